@@ -363,6 +363,13 @@ static enum status look_ahead(const struct config_spec *spec, int argc, char **a
     return STATUS_OK;
 }
 
+const char *config_file(const struct config_spec *spec, int argc, char **argv)
+{
+    struct first_pass first;
+    struct error error;
+    return look_ahead(spec, argc, argv, &first, &error) == STATUS_OK ? first.file : NULL;
+}
+
 /* An empty text is as good as none: "zone =" in a file that a template made. */
 static bool is_missing(const struct loader *loader, size_t i)
 {

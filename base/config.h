@@ -66,6 +66,9 @@ NODISCARD enum status config_load(const struct config_spec *spec, int *argc, cha
                                   void *config, enum config_action *out_action,
                                   struct error *error);
 
+/* The file that config_load() would read, or NULL. Borrowed from argv or the environment. */
+const char *config_file(const struct config_spec *spec, int argc, char **argv);
+
 /* A copy of argv that config_load() may use up, to read it all again later; free() it. NULL when
  * out of memory. The words themselves are borrowed. */
 char **config_copy_words(int argc, char *const *argv);

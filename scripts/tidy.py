@@ -35,6 +35,7 @@ LAYERS = {
     "lib/analytics": "lib/aws",
     "lib/archive": "proto/schema",
     "lib/flow": "proto/schema",
+    "lib/risk": "",
     "lib/dynamodb": "",
     "lib/gzip": "",
     "lib/record": "lib/gzip",
@@ -70,7 +71,7 @@ LAYERS = {
                         "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip "
                         "lib/record",
     "broker/cluster/health": "",
-    "broker/cluster/peers": "proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
+    "broker/cluster/peers": "lib/risk proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
                                   "broker/cluster/peers proto/route broker/queue/catalog broker/storage/disks broker/stream/shard",
     "broker/cluster/repair": "proto/net proto/schema broker/cluster/peers proto/route broker/stream/shard",
@@ -94,7 +95,7 @@ LAYERS = {
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
-    "controller/active": "lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
+    "controller/active": "lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
@@ -102,7 +103,7 @@ LAYERS = {
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
                           "controller/gateway/kms controller/state/db controller/state/secret",
-    "controller/rpc": "controller/state/db "
+    "controller/rpc": "lib/risk controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
@@ -116,7 +117,7 @@ LAYERS = {
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
     "lib/function": "lib/delivery/event lib/objects",
-    "apps/status": "client/admin lib/delivery/spec lib/flow",
+    "apps/status": "lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/handle lib/aws lib/delivery/spec lib/process",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
@@ -146,14 +147,14 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
-          "controller/core/election/backlog.h",
+          "controller/core/election/backlog.h", "controller/active/copies.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/sql/record/nested.h", "broker/stream/shard/due.h",
           "controller/state/db/indexes.h", "proto/route/search.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/worker/probes",
+        "apps/worker/probes", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

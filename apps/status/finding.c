@@ -41,6 +41,13 @@ size_t judge_find(const struct judge *judge, const struct judge_finding *like)
     return at;
 }
 
+bool judge_has(const struct judge *judge, const char *code, const char *name)
+{
+    struct judge_finding like = {.code = code};
+    (void)snprintf(like.name, sizeof(like.name), "%s", name);
+    return judge_find(judge, &like) < judge->count;
+}
+
 void judge_duration(uint64_t ms, char out[DURATION_BYTES])
 {
     static const struct {

@@ -10,6 +10,7 @@
 
 #include "apps/status/archive.h"
 #include "apps/status/prom.h"
+#include "apps/status/risks.h"
 #include "apps/status/rules.h"
 #include "base/address.h"
 #include "base/cleanup.h"
@@ -107,13 +108,15 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
         bool answers = answer->error.status == WEIR_OK;
         /* Nor does each of the others need to say that they miss it. */
         if (!is_said(processes->cluster, ask->name, judge_says_expired(answer)) &&
-            !(answers && one_is_away)) {
+            !(answers && one_is_away) && !judge_has(judge, "descriptors_exhausted", ask->name)) {
             judge_process(judge, ask->name, ask->host, ask->port, answer);
         }
         if (answers) {
             look_at_metrics(judge, ask->name, answer->text);
+            judge_resources(judge, ask->name, answer->text);
         }
     }
+    judge_trust(judge, processes->asks, processes->answers, processes->count);
 }
 
 static enum weir_status check_queues(const struct health_options *options,
@@ -140,13 +143,21 @@ static enum weir_status check_queues(const struct health_options *options,
 static bool check_cluster(const struct health_options *options, const struct weir_cluster *cluster,
                           uint32_t timeout_ms, struct health *out)
 {
+    AUTO(arena_release) struct arena arena = {0};
     struct weir_archive *archive = NULL;
+    Weir__Risks *risks = NULL;
     if (cluster->active_controller != 0) {
         enum weir_status status = weir_archive_status(options->client, timeout_ms, &archive, NULL);
         out->archive = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without one */
+        status = risks_get(options->client, timeout_ms, &arena, &risks, NULL);
+        if (status != WEIR_OK && status != WEIR_UNSUPPORTED) {
+            judge_add(&out->judge, ABOUT("risks_unknown", "cluster", ""), WARNING,
+                      "try again, or raise --timeout", "the replicas cannot be checked: %s",
+                      weir_status_text(status));
+        }
     }
     const struct weir_cluster rest = archive_without_restoring(cluster, archive);
-    judge_cluster(&out->judge, &rest, clock_unix_ms());
+    judge_cluster_at_risk(&out->judge, &rest, risks, clock_unix_ms());
     if (archive != NULL) {
         judge_restore(&out->judge, archive);
         judge_archive_problems(&out->judge, archive);
@@ -154,86 +165,6 @@ static bool check_cluster(const struct health_options *options, const struct wei
     bool is_restoring = archive != NULL && archive->shards_restoring > 0;
     weir_archive_free(archive);
     return is_restoring;
-}
-
-/* ---- shards without a survivor ---- */
-
-enum { LOST_STREAMS_MAX = 16 }; /* leaves room for other findings */
-
-/* The disks of a broker that lists none may be intact. */
-static bool may_survive(const struct weir_cluster *cluster, const struct weir_replica *replica)
-{
-    bool lists_disks = false;
-    for (size_t i = 0; i < cluster->disk_count; i++) {
-        const struct weir_disk *disk = &cluster->disks[i];
-        if (disk->broker != replica->broker_id) {
-            continue;
-        }
-        if (disk->disk_gen == replica->disk_gen && strcmp(disk->state, "out") != 0) {
-            return true;
-        }
-        lists_disks = true;
-    }
-    return !lists_disks;
-}
-
-static bool is_lost(const struct weir_cluster *cluster, const struct weir_shard *shard)
-{
-    for (uint32_t i = 0; i < shard->replica_count; i++) {
-        if (may_survive(cluster, &shard->replicas[i])) {
-            return false;
-        }
-    }
-    return shard->replica_count > 0 && strcmp(shard->state, "DELETED") != 0;
-}
-
-static void look_at_stream(struct judge *judge, const struct weir_cluster *cluster,
-                           const struct weir_stream *stream)
-{
-    uint32_t lost = 0, first = 0;
-    for (uint32_t i = 0; i < stream->shard_count; i++) {
-        if (is_lost(cluster, &stream->shards[i]) && lost++ == 0) {
-            first = stream->shards[i].number;
-        }
-    }
-    if (lost == 0) {
-        return;
-    }
-    char todo[JUDGE_TEXT_BYTES];
-    (void)snprintf(
-        todo, sizeof(todo),
-        "if the disks are lost for good, recover each shard, beginning with: weirctl shard force-recover %s %u %s --dry-run",
-        stream->name, first,
-        weir_stream_archive_local_s(stream) != 0 ? "--from-archive" : "--empty");
-    judge_add(judge, ABOUT("shards_without_survivor", "cluster", stream->name, "weirctl disk list"),
-              PROBLEM, todo, "stream %s has no replica left of %u shard%s", stream->name, lost,
-              lost == 1 ? "" : "s");
-}
-
-/* Names as many as the time allows: the cluster's own finding has counted them all. */
-static void check_survivors(const struct health_options *options,
-                            const struct weir_cluster *cluster, struct judge *judge,
-                            uint32_t timeout_ms)
-{
-    uint64_t until_ms = clock_steady_ms() + timeout_ms;
-    size_t findings_max = judge->count + LOST_STREAMS_MAX;
-    struct weir_space *space = NULL; /* unlike the list of streams, it has those of topics */
-    struct weir_error error;
-    if (cluster->shards_without_majority == 0 ||
-        weir_space_get(options->client, false, timeout_ms, &space, &error) != WEIR_OK) {
-        return;
-    }
-    for (size_t i = 0; i < space->count && judge->count < findings_max; i++) {
-        struct weir_stream *stream = NULL;
-        uint64_t now_ms = clock_steady_ms();
-        if (now_ms < until_ms && space->logs[i].kind != WEIR_SPACE_QUEUES &&
-            weir_stream_describe(options->client, space->logs[i].name, false,
-                                 (uint32_t)(until_ms - now_ms), &stream, &error) == WEIR_OK) {
-            look_at_stream(judge, cluster, stream);
-            weir_stream_free(stream);
-        }
-    }
-    weir_space_free(space);
 }
 
 /* ---- flows ---- */
@@ -348,7 +279,6 @@ enum weir_status health_check(const struct health_options *options, struct healt
         } else if (cluster->active_controller != 0) { /* else nobody could answer */
             out->queues =
                 check_queues(options, cluster, judge, time_for_step(&budget, PROCESSES_PERCENT));
-            check_survivors(options, cluster, judge, time_for_step(&budget, STEP_MIN_PERCENT));
             if (options->arena != NULL) {
                 check_flows(options, &budget, out);
             }

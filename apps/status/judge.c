@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/status/risks.h"
 #include "apps/status/rules.h"
 #include "apps/status/size.h"
 
@@ -87,7 +88,7 @@ static bool lacks_a_disk(const struct weir_cluster *cluster, size_t broker)
 }
 
 static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cluster,
-                              const struct away *away, uint32_t lost)
+                              const Weir__Risks *risks, const struct away *away, uint32_t lost)
 {
     char todo[JUDGE_TEXT_BYTES], which[64], lacking[NAMES_BYTES] = "";
     uint32_t all = cluster->shards;
@@ -110,10 +111,17 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
             "%s records: disks with their replicas are missing on %s", which, lacking);
         return;
     }
+    if (away->count == 0 && risks != NULL && risks->n_streams > 0) {
+        judge_add(judge, ABOUT("replicas_lost", "cluster", ""), OUTAGE,
+                  "see the findings on their streams and queues",
+                  "%s records: replicas are damaged or missing", which);
+        return;
+    }
     if (away->count == 0) {
         judge_add(judge, ABOUT("brokers_partitioned", "cluster", ""), OUTAGE,
                   "see 'weirctl health': names that do not resolve, or a firewall",
-                  "%s records: the brokers cannot reach each other", which);
+                  "%s records: the brokers cannot reach each other%s", which,
+                  risks == NULL ? ", or have lost replicas" : "");
         return;
     }
     judge_add(judge, ABOUT("shards_without_majority", "cluster", "", "systemctl start weir-broker"),
@@ -121,18 +129,19 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
               away->count == 1 ? "is" : "are");
 }
 
-static void judge_shards(struct judge *judge, const struct weir_cluster *cluster)
+static void judge_shards(struct judge *judge, const struct weir_cluster *cluster,
+                         const Weir__Risks *risks)
 {
     const struct away away = who_is_away(cluster);
     char todo[JUDGE_TEXT_BYTES];
     if (cluster->shards_without_majority > 0) {
-        judge_lost_shards(judge, cluster, &away, cluster->shards_without_majority);
+        judge_lost_shards(judge, cluster, risks, &away, cluster->shards_without_majority);
         return;
     }
     /* A broker whose failover is held keeps its leaderships, but one broker is no majority. */
     if (cluster->active_controller != 0 && cluster->shards > 0 && away.count > 1 &&
         away.count + 1 == cluster->broker_count && !away.is_reached) {
-        judge_lost_shards(judge, cluster, &away, cluster->shards);
+        judge_lost_shards(judge, cluster, risks, &away, cluster->shards);
         return;
     }
     if (cluster->shards_without_leader > 0) {
@@ -192,6 +201,11 @@ static void judge_space(struct judge *judge, const struct weir_broker_status *br
     if (is_full && reserve_bytes == 0) {
         judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
                   "%s rejects records: its disk is full", broker->name);
+    } else if (is_full && broker->disk_free_bytes >= reserve_bytes) {
+        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full,
+                  "check the inodes (df -i) and the quota of that filesystem",
+                  "%s rejects records: its filesystem refuses writes, though %s are free",
+                  broker->name, free_text);
     } else if (is_full) {
         judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
                   "%s rejects records: %s are free, disk-reserve is %s", broker->name, free_text,
@@ -224,9 +238,18 @@ static enum severity severity_of_full_group(const struct weir_cluster *cluster, 
     return PROBLEM;
 }
 
+/* A disk that has turned read-only, or has lost its mount, still has its records. */
+static const char *advice_for_failed_disk(bool may_wipe)
+{
+    return may_wipe
+               ? "check its mount and the kernel's log, and restart the broker. Only if it is broken, replace the disk and start with an empty directory: other brokers have all its records"
+               : "keep its data, which may be the only copy of some records. Check the kernel's log, repair the disk or mount it again, and restart the broker";
+}
+
 /* One of several disks, unless the same was said of its whole broker. */
 static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
-                       const struct weir_broker_status *broker, const struct weir_disk *disk)
+                       const struct weir_broker_status *broker, const struct weir_disk *disk,
+                       bool may_wipe)
 {
     static const char make_room[] =
         "free space on that disk ('weirctl space' shows what fills it), or move its replicas: "
@@ -244,10 +267,8 @@ static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
                   severity == OUTAGE ? ", and shards on two full disks take no records" : "");
     } else if (differs) {
         judge_add(judge, ABOUT("disk_lost", "broker", broker->name, "weirctl disk list"), WARNING,
-                  "its replicas are rebuilt elsewhere; fix the cause or replace the disk, and "
-                  "restart the broker",
-                  "%s runs without %s: %s", broker->name, disk->path,
-                  disk->error[0] != '\0' ? disk->error : "a read or write failed");
+                  advice_for_failed_disk(may_wipe), "%s runs without %s: %s", broker->name,
+                  disk->path, disk->error[0] != '\0' ? disk->error : "a read or write failed");
     } else if (disk->slow && broker->unfit[0] == '\0') {
         judge_add(judge, ABOUT("disk_slow", "broker", broker->name, "weirctl disk list"), WARNING,
                   "check for other load on that disk", "%s has a slow disk: %s", broker->name,
@@ -262,7 +283,7 @@ static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
 
 /* Further groups of a directory that are as its first group add nothing. */
 static void judge_disks(struct judge *judge, const struct weir_cluster *cluster,
-                        const struct weir_broker_status *broker)
+                        const struct weir_broker_status *broker, bool may_wipe)
 {
     const struct weir_disk *last = NULL;
     for (size_t i = 0; i < cluster->disk_count; i++) {
@@ -272,7 +293,7 @@ static void judge_disks(struct judge *judge, const struct weir_cluster *cluster,
                        disk->path[length] == '/' && strcmp(disk->state, last->state) == 0 &&
                        disk->slow == last->slow;
         if (disk->broker == broker->id && !repeats) {
-            judge_disk(judge, cluster, broker, disk);
+            judge_disk(judge, cluster, broker, disk, may_wipe);
             last = disk;
         }
     }
@@ -289,7 +310,7 @@ static void judge_empty_broker(struct judge *judge, const struct weir_broker_sta
 }
 
 static void judge_broker(struct judge *judge, const struct weir_cluster *cluster, size_t at,
-                         uint64_t now_ms)
+                         bool may_wipe, uint64_t now_ms)
 {
     const struct weir_broker_status *broker = &cluster->brokers[at];
     if (judge_is_away(cluster, broker) && has_no_replicas(cluster, at)) {
@@ -305,15 +326,15 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     }
     if (strcmp(broker->disk_state, "out") == 0) {
         judge_add(judge, ABOUT("disk_lost", "broker", broker->name), WARNING,
-                  "replace the disk, and start the broker with an empty directory",
-                  "%s has lost its disk: a read or write failed", broker->name);
+                  advice_for_failed_disk(may_wipe), "%s has lost its disk: a read or write failed",
+                  broker->name);
     } else {
         judge_space(
             judge, broker,
             cluster->broker_details == NULL ? 0 : cluster->broker_details[at].disk_reserve_bytes,
             severity_of_full_disk(cluster));
     }
-    judge_disks(judge, cluster, broker);
+    judge_disks(judge, cluster, broker, may_wipe);
     if (lacks_a_disk(cluster, at) && cluster->shards_without_majority == 0) {
         judge_add(
             judge, ABOUT("replicas_missing", "broker", broker->name, "weirctl moves list"), WARNING,
@@ -332,8 +353,10 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     } else if (broker->unfit[0] != '\0' && strcmp(broker->unfit, "disk full") != 0 &&
                strcmp(broker->unfit, "cert expired") != 0) {
         judge_add(judge, ABOUT("broker_unfit", "broker", broker->name), WARNING,
-                  "check for other load on that machine or disk", "%s leads nothing: %s",
-                  broker->name, broker->unfit);
+                  strcmp(broker->unfit, "unreachable") == 0
+                      ? CHECK_NETWORK
+                      : "check for other load on that machine or disk",
+                  "%s leads nothing: %s", broker->name, broker->unfit);
     }
     if (broker->holes > 0) {
         judge_add(
@@ -344,7 +367,8 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     }
 }
 
-static void judge_zones(struct judge *judge, const struct weir_cluster *cluster)
+static void judge_zones(struct judge *judge, const struct weir_cluster *cluster,
+                        const Weir__Risks *risks)
 {
     size_t zones = 0;
     for (size_t i = 0; i < cluster->broker_count; i++) {
@@ -362,6 +386,8 @@ static void judge_zones(struct judge *judge, const struct weir_cluster *cluster)
     } else if (cluster->broker_count < REPLICAS) {
         judge_add(judge, ABOUT("too_few_brokers", "cluster", ""), OUTAGE, "start more brokers",
                   "there are %zu brokers; a stream needs three", cluster->broker_count);
+    } else {
+        judge_placement(judge, cluster, risks);
     }
 }
 
@@ -374,8 +400,10 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
                 add_name(away, cluster->controllers[i].name);
             }
         }
-        (void)snprintf(todo, sizeof(todo), "start %s again: a majority has to run",
-                       away[0] != '\0' ? away : "those that are down");
+        (void)snprintf(
+            todo, sizeof(todo),
+            "start %s again: a majority has to run. If one exits again, see its log and the free space of its disk",
+            away[0] != '\0' ? away : "those that are down");
         judge_add(
             judge, ABOUT("no_controller", "cluster", "", "systemctl start weir-controller"),
             PROBLEM, todo,
@@ -407,14 +435,24 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
     }
 }
 
-void judge_cluster(struct judge *judge, const struct weir_cluster *cluster, uint64_t now_ms)
+void judge_cluster_at_risk(struct judge *judge, const struct weir_cluster *cluster,
+                           const Weir__Risks *risks, uint64_t now_ms)
 {
-    judge_shards(judge, cluster);
+    judge_shards(judge, cluster, risks);
     judge_controllers(judge, cluster);
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        judge_broker(judge, cluster, i, now_ms);
+        judge_broker(judge, cluster, i, risks_allow_wipe(risks, cluster, cluster->brokers[i].id),
+                     now_ms);
     }
-    judge_zones(judge, cluster);
+    if (risks != NULL) {
+        judge_risks(judge, cluster, risks);
+    }
+    judge_zones(judge, cluster, risks);
+}
+
+void judge_cluster(struct judge *judge, const struct weir_cluster *cluster, uint64_t now_ms)
+{
+    judge_cluster_at_risk(judge, cluster, NULL, now_ms);
 }
 
 bool judge_stops(const struct judge *judge)

@@ -16,6 +16,11 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
  * them. */
 void judge_process(struct judge *judge, const char *name, const char *host, unsigned port,
                    const struct weir_process_answer *answer);
+/* Descriptors, inodes, and the disk of a controller, by the metrics of a process. */
+void judge_resources(struct judge *judge, const char *name, const char *metrics);
+/* Processes that would reject another's certificate on a new connection. */
+void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
+                 const struct weir_process_answer *answers, size_t count);
 /* A ledger without a leader, or with parts that no queue has. */
 void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
                   const struct weir_queue_ledger *ledger);

@@ -9,7 +9,7 @@ enum { CERTIFICATE_DAYS = 30 };
 static const double limit_near = 0.9;
 static const uint64_t day_ms = UINT64_C(24) * 60 * 60 * 1000;
 
-static const char *kind_of(const char *process)
+const char *judge_kind_of(const char *process)
 {
     return strncmp(process, "broker", 6) == 0 ? "broker" : "controller";
 }
@@ -59,12 +59,28 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
         if (error->status != WEIR_OK) {
             judge_add(
                 judge, ABOUT("controller_down", "controller", ""), PROBLEM,
-                judge_says_expired(&answers[i]) ? RENEW_CERTIFICATE
-                                                : "start it; if it is running, check the network",
+                judge_says_expired(&answers[i])
+                    ? RENEW_CERTIFICATE
+                    : "start it; if it exits again, see its log and the free space of its disk; if it is running, check the network",
                 "the controller at %s:%u does not respond (%s)", asks[i].host,
                 (unsigned)asks[i].port, reason_of(error, asks[i].name, asks[i].host, asks[i].port));
         }
     }
+}
+
+static void judge_not_ready(struct judge *judge, const char *name, const char *why)
+{
+    static const char cannot_start[] = "it could not start again";
+    if (strncmp(why, cannot_start, strlen(cannot_start)) == 0) {
+        judge_add(judge, ABOUT("restart_would_fail", judge_kind_of(name), name), PROBLEM,
+                  "correct that file, and do not restart the process before", "%s runs, but %s",
+                  name, why);
+        return;
+    }
+    judge_add(
+        judge, ABOUT("process_not_ready", judge_kind_of(name), name), WARNING,
+        "stop no other process yet; if this lasts and no other finding explains it, see its log",
+        "%s is not ready: %s", name, why);
 }
 
 void judge_process(struct judge *judge, const char *name, const char *host, unsigned port,
@@ -72,12 +88,13 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
 {
     bool is_broker = strncmp(name, "broker", 6) == 0;
     if (judge_says_expired(answer)) {
-        judge_add(judge, ABOUT("certificate_expired", kind_of(name), name),
+        judge_add(judge, ABOUT("certificate_expired", judge_kind_of(name), name),
                   is_broker ? OUTAGE : PROBLEM, RENEW_CERTIFICATE,
                   "the certificate of %s has expired: new clients cannot connect to it", name);
     } else if (answer->error.status != WEIR_OK) {
         judge_add(
-            judge, ABOUT("process_unreachable", kind_of(name), name), is_broker ? OUTAGE : WARNING,
+            judge, ABOUT("process_unreachable", judge_kind_of(name), name),
+            is_broker ? OUTAGE : WARNING,
             answer->error.status == WEIR_DENIED
                 ? "its certificate and this client's must be valid and from the same CA, and this client needs permission to read metrics"
             : answer->failure == WEIR_PROCESS_TIMED_OUT
@@ -86,9 +103,7 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
             "%s cannot be reached from here at %s:%u: %s", name, host, port,
             reason_of(&answer->error, name, host, port));
     } else if (!answer->ready) {
-        judge_add(judge, ABOUT("process_not_ready", kind_of(name), name), WARNING,
-                  "it may still be starting; otherwise see its log", "%s is not ready: %s", name,
-                  answer->why);
+        judge_not_ready(judge, name, answer->why);
     }
 }
 
@@ -159,6 +174,7 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
         (void)snprintf(todo, sizeof(todo),
                        "use less of it, or raise %s (docs/reference/configuration.md)", limit);
     }
-    judge_add(judge, ABOUT("limit_near", kind_of(where), where), used >= 1 ? at_the_limit : WARNING,
-              todo, "%s: %.0f percent of %s are used", where, used * 100, limit);
+    judge_add(judge, ABOUT("limit_near", judge_kind_of(where), where),
+              used >= 1 ? at_the_limit : WARNING, todo, "%s: %.0f percent of %s are used", where,
+              used * 100, limit);
 }

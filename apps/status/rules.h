@@ -12,9 +12,17 @@ struct about {
 #define ABOUT(...) (&(const struct about){.code = __VA_ARGS__})
 
 #define RENEW_CERTIFICATE "renew it with weirctl certificates; processes reload it automatically"
+#define RAISE_DESCRIPTORS \
+    "raise its limit on open files (LimitNOFILE, ulimit -n), or close idle clients"
+#define CHECK_NETWORK \
+    "check the network between the brokers: advertised-host, firewalls in both directions, and the MTU"
 
 void judge_add(struct judge *judge, const struct about *about, enum severity severity,
                const char *todo, const char *format, ...) __attribute__((format(printf, 5, 6)));
+
+bool judge_has(const struct judge *judge, const char *code, const char *name);
+/* "broker" or "controller", by the name of a process. */
+const char *judge_kind_of(const char *process);
 
 enum { DURATION_BYTES = 32 };
 

@@ -280,7 +280,9 @@ NODISCARD static enum status check(const void *config, struct error *error)
     return process_config_check(c->certificate_check_ms, c->log_level, c->log_format, error);
 }
 
-static struct process_config program = {.spec = &spec, .check = check};
+static struct process_config program = {.spec = &spec,
+                                        .check = check,
+                                        .config_bytes = sizeof(struct server_config)};
 
 enum status server_config_load(int argc, char **argv, struct server_config *out, bool *out_exit,
                                struct error *error)

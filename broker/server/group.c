@@ -158,6 +158,7 @@ void group_housekeep(struct group *g)
         g->retention_ms = soon ? 0 : (now(g) / RETENTION_EVERY_MS + 1) * RETENTION_EVERY_MS;
     }
     loads_run(&g->loads, now(g));
+    faults_run(&g->faults, now(g));
     data_key_fetch_look(&g->data_keys, group_controller(g), false);
     group_publish_beat(g);
     arm(g);
@@ -407,6 +408,7 @@ static void connect_parts(struct group *g)
     g->counts = (struct counts){.shards = g->shards, .route = route};
     g->loads =
         (struct loads){.api = g->api, .shards = g->shards, .orders = &g->orders, .boot = s->boot};
+    g->faults = (struct faults){.peers = g->peers, .orders = &g->orders, .is_first = g->index == 0};
     g->quarantine = (struct quarantine){
         .broker = s->config->id,
         .data_dir = g->path,

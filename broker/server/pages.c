@@ -25,7 +25,7 @@ static void check_groups(struct server_loop *l, void *context)
         }
         all->working++;
         if (l->error.status == STATUS_OK &&
-            !peers_are_whole(g->peers, l->error.text, sizeof(l->error.text))) {
+            !peers_are_whole(g->peers, g->orders.disk_gen, l->error.text, sizeof(l->error.text))) {
             l->error.status = STATUS_UNAVAILABLE;
         }
     }
@@ -49,6 +49,9 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
     } else if (!controllers_is_watching(s->controllers) ||
                route_version(s->control->view.route) < controllers_floor_version(s->controllers)) {
         text = "its metadata is stale";
+    } else if (!assigned_are_rebuilt(s->control->view.route, s->config->id, why,
+                                     PROCESS_WHY_BYTES)) {
+        return false;
     }
     for (uint32_t i = 0; text == NULL && i < s->loop_count; i++) {
         text = s->loops[i].error.status == STATUS_OK ? NULL : s->loops[i].error.text;
@@ -260,6 +263,9 @@ enum status server_open_pages(struct server *s, struct error *error)
         .serves = is_serving,
     };
     memcpy(&options.tls[2], s->entrances.tls, sizeof(s->entrances.tls));
+    for (uint32_t i = 0; i < s->disks->count; i++) {
+        options.data_dirs[options.data_dir_count++] = s->disks->disk[i].path;
+    }
     lock_init(&s->denials_lock);
     s->denials = rights_journal_new();
     if (s->denials == NULL) {

@@ -22,6 +22,7 @@
 #include "broker/server/counts.h"
 #include "broker/server/doubts.h"
 #include "broker/server/entrances.h"
+#include "broker/server/faults.h"
 #include "broker/server/health.h"
 #include "broker/server/judge.h"
 #include "broker/server/leave.h"
@@ -63,6 +64,7 @@ struct group {
     struct judge judge;
     struct health health;
     struct loads loads;
+    struct faults faults;
     struct quarantine quarantine;
     struct counts counts;
     PUBLISHED(Weir__BrokerBeat) beat; /* orders.beat, for the control thread */

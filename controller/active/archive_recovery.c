@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/active/archive.h"
+#include "controller/active/copies.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
 #include "lib/archive/wire.h"
@@ -95,16 +96,16 @@ static enum status check_replicas(const struct controller *c, const struct archi
                                   const Weir__ArchiveControl *in, struct error *error)
 {
     const struct db_shard *shard = &plan->shard;
+    struct copies copies;
+    enum risk_level level = copies_assess(c, shard, &copies).level;
     uint32_t here = 0, survivor = 0;
-    for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
-        const struct db_replica *voter = &shard->cfg.voter[v];
-        const struct db_broker *broker = watch_broker(c->watch, voter->broker);
-        if (db_broker_has_disk(broker, voter->disk_gen) && broker->mode != DB_BROKER_REMOVED) {
-            here += brokers_client(c, voter->broker) != NULL ? 1 : 0;
-            survivor = voter->broker;
+    for (uint32_t v = 0; v < copies.count; v++) {
+        if (copies.state[v] != COPY_DISK_GONE && copies.state[v] != COPY_MISSING) {
+            survivor = shard->cfg.voter[v].broker;
+            here += brokers_client(c, survivor) != NULL ? 1 : 0;
         }
     }
-    if (here > shard->cfg.voter_count / 2 && shard->phase != DB_SHARD_ELECTING &&
+    if (level < RISK_STOPPED && shard->phase != DB_SHARD_ELECTING &&
         shard->phase != DB_SHARD_NO_QUORUM) {
         return error_set(
             error, STATUS_INVALID,
@@ -113,7 +114,7 @@ static enum status check_replicas(const struct controller *c, const struct archi
     if (here > 0 && starts_empty(plan)) {
         return error_set(
             error, STATUS_INVALID,
-            "a running broker has a replica: find it with weirctl shard list, and recover with --survivor");
+            "a running broker has a replica, or a part of one: recover with the --survivor that weirctl health names");
     }
     if (survivor != 0 && !in->recovery->insist) {
         return error_set(error, STATUS_INVALID,

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "controller/active/copies.h"
 #include "controller/active/duty.h"
 
 enum {
@@ -60,12 +61,13 @@ static bool is_expired(const struct controller *c, const Weir__BrokerBeat *beat)
 }
 
 /* A full disk takes no records: its broker should not lead either, for as long as it is full. */
-static uint32_t why_of(const struct controller *c, const Weir__BrokerBeat *beat)
+static uint32_t why_of(const struct controller *c, uint32_t broker, const Weir__BrokerBeat *beat)
 {
-    return is_expired(c, beat) ? (uint32_t)FITNESS_CERTIFICATE
-           : beat->unfit != 0  ? beat->unfit
-           : is_full(beat)     ? (uint32_t)FITNESS_FULL
-                               : (uint32_t)FITNESS_WELL;
+    return is_expired(c, beat)                       ? (uint32_t)FITNESS_CERTIFICATE
+           : copies_broker_is_unreachable(c, broker) ? (uint32_t)FITNESS_UNREACHABLE
+           : beat->unfit != 0                        ? beat->unfit
+           : is_full(beat)                           ? (uint32_t)FITNESS_FULL
+                                                     : (uint32_t)FITNESS_WELL;
 }
 
 /* ---- events ---- */
@@ -159,7 +161,7 @@ static void announce(struct controller *c, const struct fitness_broker *broker)
 void fitness_note_beat(struct controller *c, const struct client *client,
                        const Weir__BrokerBeat *beat)
 {
-    if (fitness_beat(own(c), controller_now(c), client->broker, why_of(c, beat),
+    if (fitness_beat(own(c), controller_now(c), client->broker, why_of(c, client->broker, beat),
                      c->liveness.total) != STATUS_OK) {
         trace(TRACE_WARNING, "brokers", "out of memory: how broker-%u is will be asked again",
               client->broker);

@@ -82,7 +82,8 @@ enum status fitness_beat(struct fitness *fitness, uint64_t now_ms, uint32_t id, 
     broker->why = why < FITNESS_WHYS ? (enum fitness_why)why : FITNESS_DISK;
     if (broker->why == FITNESS_WELL) {
         broker->unfit = false;
-    } else if (!broker->unfit && has_room(fitness, brokers)) {
+    } else if (!broker->unfit &&
+               (broker->why == FITNESS_UNREACHABLE || has_room(fitness, brokers))) {
         broker->unfit = true;
         broker->since_ms = now_ms;
         broker->moved_ms = 0;
@@ -108,7 +109,8 @@ uint32_t fitness_share(struct fitness *fitness, uint64_t now_ms, uint32_t id, ui
     broker->most = leading > broker->most ? leading : broker->most;
     uint32_t share = (uint32_t)((uint64_t)broker->most * FITNESS_SHARE_PERCENT / 100);
     share = share > 0 ? share : 1;
-    return share < leading && broker->why != FITNESS_CERTIFICATE ? share : leading;
+    bool is_urgent = broker->why == FITNESS_CERTIFICATE || broker->why == FITNESS_UNREACHABLE;
+    return share < leading && !is_urgent ? share : leading;
 }
 
 const char *fitness_text(enum fitness_why why)
@@ -124,6 +126,8 @@ const char *fitness_text(enum fitness_why why)
         return "disk full";
     case FITNESS_CERTIFICATE:
         return "cert expired";
+    case FITNESS_UNREACHABLE:
+        return "unreachable";
     case FITNESS_WELL:
     case FITNESS_WHYS:
         break;

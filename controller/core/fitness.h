@@ -31,6 +31,7 @@ enum fitness_why {
     FITNESS_CLOCK,
     FITNESS_FULL,
     FITNESS_CERTIFICATE, /* it has expired: new clients cannot reach the broker at all */
+    FITNESS_UNREACHABLE, /* say the other brokers; this is believed of any number */
     FITNESS_WHYS
 };
 
@@ -66,7 +67,7 @@ void fitness_forget_silent(struct fitness *fitness, uint64_t now_ms);
 enum fitness_why fitness_of(const struct fitness *fitness, uint32_t id);
 
 /* How many of its `leading` leaderships may be asked to move now; to be called at least every
- * second, and what is not done is asked again then. All of them for FITNESS_CERTIFICATE. */
+ * second, and what is not done is asked again then. All of them if clients cannot connect. */
 uint32_t fitness_share(struct fitness *fitness, uint64_t now_ms, uint32_t id, uint32_t leading);
 
 /* "slow disk"; "" when it is well. */

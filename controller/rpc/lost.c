@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "controller/active/copies.h"
 #include "controller/rpc/internal.h"
 
 enum { ALL_REACHED = 256 }; /* more do not fit into a beat */
@@ -58,11 +59,14 @@ static bool reach_init(struct reach *reach, const struct controller *c)
 static bool may_commit(const struct controller *c, const struct reach *reach,
                        const struct db_shard *shard)
 {
+    struct copies copies;
+    if (copies_assess(c, shard, &copies).level >= RISK_STOPPED) {
+        return false;
+    }
     size_t voter[REPLICA_VOTERS_MAX];
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
-        voter[v] = disks_client(c, shard->cfg.voter[v]) == NULL
-                       ? reach->count
-                       : index_of(reach, shard->cfg.voter[v].broker);
+        voter[v] = !copy_is_running(copies.state[v]) ? reach->count
+                                                     : index_of(reach, shard->cfg.voter[v].broker);
     }
     for (uint32_t v = 0; v < shard->cfg.voter_count; v++) {
         uint32_t reached = 0;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "controller/rpc/internal.h"
+#include "lib/risk/risk.h"
 #include "proto/schema/cluster_limits.h"
 
 enum { READY_BEHIND_MAX = 100 /* entries */ };
@@ -182,6 +183,26 @@ static bool others_are_well(const struct controller *c, const struct raft_node_s
     return true;
 }
 
+/* deploy/docker/healthcheck knows this reason, which is true of every controller at once. */
+static bool has_all_voters(const struct raft_node_status *raft, char why[PROCESS_WHY_BYTES])
+{
+    struct copies voters = {0};
+    for (uint32_t i = 0; i < raft->server_count; i++) {
+        const struct raft_node_server_status *server = &raft->servers[i];
+        if (server->voter) {
+            bool is_up = server->connected || server->server.id == raft->id;
+            voters.state[voters.count++] = is_up ? COPY_CURRENT : COPY_OFFLINE;
+        }
+    }
+    const struct risk risk = risk_of_controllers(&voters);
+    if (risk.level >= RISK_DEGRADED) {
+        (void)snprintf(why, PROCESS_WHY_BYTES,
+                       "the majority is at risk: %u of %u voting controllers are up",
+                       risk.in_state[COPY_CURRENT], voters.count);
+    }
+    return risk.level < RISK_DEGRADED;
+}
+
 static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
 {
     const struct controller *c = context;
@@ -202,7 +223,7 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
                        (unsigned long long)raft.applied, (unsigned long long)commit);
         return false;
     }
-    return others_are_well(c, &raft, why);
+    return others_are_well(c, &raft, why) && has_all_voters(&raft, why);
 }
 
 /* Who may do what, and did. */
@@ -225,6 +246,8 @@ enum status observe_open(struct controller *c, struct error *error)
         .tls = {c->options.tls},
         .name = c->node->name,
         .directory = c->options.dir,
+        .data_dirs = {c->options.dir},
+        .data_dir_count = 1,
         .boot = c->options.boot,
         .role = FORMAT_OF_CONTROLLERS,
         .spec = c->options.spec,

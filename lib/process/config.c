@@ -1,10 +1,19 @@
 #include "lib/process/config.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/trace.h"
 #include "lib/process/log_sink.h"
 
 enum { CERTIFICATE_CHECK_MIN_MS = 100 };
+
+static struct process_config *rehearsed; /* this process's, if it can be read again */
+static bool is_rehearsal;
 
 enum status process_config_load(struct process_config *program, int argc, char **argv, void *config,
                                 bool *out_exit, struct error *error)
@@ -12,6 +21,12 @@ enum status process_config_load(struct process_config *program, int argc, char *
     if (program->argv == NULL) {
         program->argc = argc;
         program->argv = config_copy_words(argc, argv);
+        const char *file = config_file(program->spec, argc, argv);
+        struct stat st;
+        if (program->config_bytes > 0 &&
+            (file == NULL || (stat(file, &st) == 0 && S_ISREG(st.st_mode)))) {
+            rehearsed = program;
+        }
     }
     enum config_action action;
     enum status status = config_load(program->spec, &argc, argv, config, &action, error);
@@ -28,6 +43,23 @@ enum status process_config_load(struct process_config *program, int argc, char *
     return status;
 }
 
+/* Certificates and keys must be readable. A backup is needed only for its restore. */
+static enum status check_files(const struct config_spec *spec, const void *config,
+                               struct error *error)
+{
+    for (const struct config_key *key = spec->keys; key < spec->keys + spec->key_count; key++) {
+        const char *ending = strrchr(key->name, '-'), *path = "";
+        if (key->type == CONFIG_STRING && ending != NULL && strcmp(ending, "-file") == 0 &&
+            strcmp(key->name, "restore-file") != 0) {
+            memcpy((void *)&path, (const char *)config + key->offset, sizeof(path));
+        }
+        if (path[0] != '\0' && access(path, R_OK) != 0) {
+            return error_set(error, STATUS_INVALID, "%s: %s: %s", key->name, path, strerror(errno));
+        }
+    }
+    return STATUS_OK;
+}
+
 enum status process_config_again(struct process_config *program, void *scratch, struct error *error)
 {
     bool exits = false;
@@ -37,9 +69,27 @@ enum status process_config_again(struct process_config *program, void *scratch, 
     }
     enum status status = process_config_load(program, program->argc, words, scratch, &exits, error);
     if (status == STATUS_OK) {
+        if (is_rehearsal) {
+            status = check_files(program->spec, scratch, error);
+        }
         config_release(program->spec, scratch);
     }
     free(words);
+    return status;
+}
+
+enum status process_config_rehearse(struct error *error)
+{
+    if (rehearsed == NULL) {
+        return STATUS_OK;
+    }
+    AUTO(free_pointer) void *scratch = calloc(1, rehearsed->config_bytes);
+    if (scratch == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    is_rehearsal = true;
+    enum status status = process_config_again(rehearsed, scratch, error);
+    is_rehearsal = false;
     return status;
 }
 
@@ -54,10 +104,14 @@ enum status process_config_check(uint64_t certificate_check_ms, const char *log_
     if (log_format_parse(log_format, &format) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "log-format: '%s' is not text or json", log_format);
     }
-    if (log_level_set(log_level) != STATUS_OK) {
+    enum trace_level level;
+    if (log_level_parse(log_level, &level) != STATUS_OK) {
         return error_set(error, STATUS_INVALID,
                          "log-level: '%s' is not error, warning, info or debug", log_level);
     }
-    log_sink_install(format);
+    if (!is_rehearsal) {
+        trace_set_level(level);
+        log_sink_install(format);
+    }
     return STATUS_OK;
 }

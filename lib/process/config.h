@@ -23,6 +23,7 @@ struct process_config {
     /* What must hold of a struct that config_load() has filled; ends with process_config_check().
      * INVALID with a sentence. */
     enum status (*check)(const void *config, struct error *error);
+    size_t config_bytes; /* the size of that struct; 0: process_config_rehearse() does nothing */
     /* The command line, from the first load on; the words themselves are borrowed. */
     int argc;
     char **argv;
@@ -38,6 +39,10 @@ NODISCARD enum status process_config_load(struct process_config *program, int ar
  * NO_MEMORY too when nothing was loaded before. */
 NODISCARD enum status process_config_again(struct process_config *program, void *scratch,
                                            struct error *error);
+
+/* Reads this process's configuration as its next start would, and changes nothing. Errors are those
+ * of process_config_load(). OK if it came from a pipe. */
+NODISCARD enum status process_config_rehearse(struct error *error);
 
 /* Looks at the keys that all have, and when all are good sets the log by them. INVALID with a
  * sentence. */

@@ -168,13 +168,23 @@ enum status log_format_parse(const char *name, enum log_format *out)
     return STATUS_OK;
 }
 
-enum status log_level_set(const char *name)
+enum status log_level_parse(const char *name, enum trace_level *out)
 {
     for (int level = TRACE_ERROR; level <= TRACE_DEBUG; level++) {
         if (strcmp(trace_level_name((enum trace_level)level), name) == 0) {
-            trace_set_level((enum trace_level)level);
+            *out = (enum trace_level)level;
             return STATUS_OK;
         }
     }
     return STATUS_INVALID;
+}
+
+enum status log_level_set(const char *name)
+{
+    enum trace_level level = TRACE_INFO;
+    enum status status = log_level_parse(name, &level);
+    if (status == STATUS_OK) {
+        trace_set_level(level);
+    }
+    return status;
 }

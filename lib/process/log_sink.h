@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/status.h"
+#include "base/trace.h"
 
 enum log_format { LOG_TEXT, LOG_JSON };
 
@@ -24,3 +25,4 @@ NODISCARD enum status log_format_parse(const char *name, enum log_format *out);
 
 /* "error", "warning", "info", "debug": sets the level; INVALID for anything else. */
 NODISCARD enum status log_level_set(const char *name);
+NODISCARD enum status log_level_parse(const char *name, enum trace_level *out);

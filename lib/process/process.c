@@ -7,12 +7,47 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "lib/process/config.h"
 #include "lib/process/log_sink.h"
+#include "lib/process/resources.h"
 #include "lib/process/samples.h"
+#include "proto/net/tls_check.h"
 #include "proto/schema/common.pb-c.h"
 #include "proto/schema/process.pb-c.h"
 
 enum { FORMAT_MESSAGES_MAX = 32 };
+
+/* ---- readiness ---- */
+
+/* Those of a worker are reloaded by the thread of its client. */
+static bool owns_certificates(const struct process *p)
+{
+    return p->options.role != FORMAT_OF_ALL && p->options.tls[0] != NULL;
+}
+
+/* The cause may quote the configuration, so pages without authentication leave it out. apps/status
+ * and deploy/docker/healthcheck know the first words. */
+static bool could_start_again(const struct process *p, bool tells_cause,
+                              char why[PROCESS_WHY_BYTES])
+{
+    struct error error;
+    enum status status = process_config_rehearse(&error);
+    for (size_t i = 0; status == STATUS_OK && owns_certificates(p) && i < NET_RELOAD_MAX; i++) {
+        status =
+            p->options.tls[i] == NULL ? status : net_tls_check_files(p->options.tls[i], &error);
+    }
+    if (status == STATUS_OK || resources_exhausted_descriptors() != 0) {
+        return true;
+    }
+    (void)snprintf(why, PROCESS_WHY_BYTES, "it could not start again: %.170s",
+                   tells_cause ? error.text : "weirctl health names the file");
+    return false;
+}
+
+static bool check_ready(const struct process *p, bool tells_cause, char why[PROCESS_WHY_BYTES])
+{
+    return p->options.ready(p->options.context, why) && could_start_again(p, tells_cause, why);
+}
 
 /* ---- metrics of any process ---- */
 
@@ -75,6 +110,10 @@ static void write_metrics(const struct process *p, bool is_ready, bool is_summar
                 (double)p->options.boot);
     write_usage(p, m);
     write_certificates(p, m);
+    if (owns_certificates(p)) {
+        net_tls_write_authorities(p->options.tls[0], m);
+    }
+    resources_write_metrics(p->options.data_dirs, p->options.data_dir_count, m);
     if (is_summary && p->options.summary != NULL) {
         p->options.summary(p->options.context, m);
     } else {
@@ -90,7 +129,7 @@ static void answer_metrics(const struct process *p, struct page *out)
 {
     char why[PROCESS_WHY_BYTES] = "";
     struct metrics m = {0};
-    write_metrics(p, p->options.ready(p->options.context, why), false, &m);
+    write_metrics(p, check_ready(p, false, why), false, &m);
     out->status = m.failed ? 500 : 200;
     out->type = "text/plain; version=0.0.4; charset=utf-8";
     if (m.failed) {
@@ -107,12 +146,9 @@ static void answer_health(const struct process *p, struct page *out)
 }
 
 /* 200, or 503 with the reason. */
-static void answer_whether(const struct process *p,
-                           bool (*is_so)(void *context, char why[PROCESS_WHY_BYTES]),
-                           struct page *out)
+static void answer_whether(bool is_so, const char *why, struct page *out)
 {
-    char why[PROCESS_WHY_BYTES] = "";
-    out->status = is_so == NULL || is_so(p->options.context, why) ? 200 : 503;
+    out->status = is_so ? 200 : 503;
     if (out->status != 200 && (buf_append(&out->body, why, strlen(why)) != STATUS_OK ||
                                buf_append(&out->body, "\n", 1) != STATUS_OK)) {
         buf_release(&out->body); /* the status says it */
@@ -121,12 +157,15 @@ static void answer_whether(const struct process *p,
 
 static void answer_serving(const struct process *p, struct page *out)
 {
-    answer_whether(p, p->options.serves, out);
+    char why[PROCESS_WHY_BYTES] = "";
+    answer_whether(p->options.serves == NULL || p->options.serves(p->options.context, why), why,
+                   out);
 }
 
 static void answer_ready(const struct process *p, struct page *out)
 {
-    answer_whether(p, p->options.ready, out);
+    char why[PROCESS_WHY_BYTES] = "";
+    answer_whether(check_ready(p, false, why), why, out);
 }
 
 static const struct {
@@ -259,7 +298,7 @@ static void tell_metrics(const struct process *p, struct session_call *call)
     state.name = text_of(p->options.name);
     state.software = text_of(WEIR_SOFTWARE);
     state.boot = p->options.boot;
-    state.ready = p->options.ready(p->options.context, why);
+    state.ready = check_ready(p, true, why);
     state.why = why;
     fill_formats(p, &all, &state);
     write_metrics(p, state.ready, request->summary, &m);

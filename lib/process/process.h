@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/config.h"
+#include "base/disk_set.h"
 #include "base/formats.h"
 #include "base/metrics.h"
 #include "lib/process/audit.h"
@@ -18,6 +19,8 @@ struct process_options {
     const struct net_tls *tls[NET_RELOAD_MAX]; /* with which it serves; NULL: none */
     const char *name;                          /* "broker-3" */
     const char *directory; /* the audit log's folder is made there; NULL: there is none */
+    const char *data_dirs[DISKS_MAX]; /* whose space and inodes are measured */
+    size_t data_dir_count;
     uint64_t boot;
     enum format_role role;
     const struct config_spec

@@ -29,6 +29,8 @@ struct net_tls {
     bool is_public;                      /* of net_tls_open_public(): no authority, no identity */
     char *file[TLS_FILES];
     struct tls_stamp stamp[TLS_FILES];
+    bool has_failed_reload; /* the files of `stamp` are not those in use */
+    bool has_pipe;          /* one of them can be read only once */
 };
 
 enum { TLS_REASON_BYTES = 160 };
@@ -57,6 +59,10 @@ NODISCARD enum status tls_load_pair(SSL_CTX *ctx, const char *cert_file, const c
 /* tls_reload.c: notes the files' names and stamps. NO_MEMORY. */
 NODISCARD enum status tls_files_note(struct net_tls *tls, const char *ca_file,
                                      const char *cert_file, const char *key_file,
+                                     struct error *error);
+
+/* tls_reload.c: reads and checks the files of `tls`. *out is for net_tls_close(), also after an error. */
+NODISCARD enum status tls_open_again(const struct net_tls *tls, struct net_tls **out,
                                      struct error *error);
 
 /* Names OpenSSL's call back for a conn's input and output (conn.c). */

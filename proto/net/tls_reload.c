@@ -41,6 +41,7 @@ enum status tls_files_note(struct net_tls *tls, const char *ca_file, const char 
         [TLS_CA] = ca_file, [TLS_CERT] = cert_file, [TLS_KEY] = key_file};
     for (int i = 0; i < TLS_FILES; i++) {
         tls->file[i] = names[i] == NULL ? NULL : strdup(names[i]);
+        tls->has_pipe |= names[i] != NULL && stamp_of(names[i]).inode == 0;
         if (names[i] != NULL && tls->file[i] == NULL) {
             return error_set(error, STATUS_NO_MEMORY, "out of memory");
         }
@@ -117,18 +118,23 @@ SSL *tls_new_ssl(struct net_tls *tls)
     return ssl;
 }
 
+enum status tls_open_again(const struct net_tls *tls, struct net_tls **out, struct error *error)
+{
+    if (tls->is_public) {
+        return net_tls_open_public(tls->file[TLS_CERT], tls->file[TLS_KEY], out, error);
+    }
+    enum status status =
+        net_tls_open(tls->file[TLS_CA], tls->file[TLS_CERT], tls->file[TLS_KEY], out, error);
+    return status == STATUS_OK ? check_identity(tls, *out, error) : status;
+}
+
 enum status net_tls_reload(struct net_tls *tls, struct error *error)
 {
     struct net_tls *new = NULL;
     struct tls_stamp seen[TLS_FILES]; /* before: one may be replaced while they are read */
     stamp_all(tls->file, seen);
-    enum status status =
-        tls->is_public
-            ? net_tls_open_public(tls->file[TLS_CERT], tls->file[TLS_KEY], &new, error)
-            : net_tls_open(tls->file[TLS_CA], tls->file[TLS_CERT], tls->file[TLS_KEY], &new, error);
-    if (status == STATUS_OK && !tls->is_public) {
-        status = check_identity(tls, new, error);
-    }
+    enum status status = tls_open_again(tls, &new, error);
+    tls->has_failed_reload = status != STATUS_OK;
     if (status == STATUS_OK) {
         /* Open connections hold the old one; it goes with the last of them. */
         SSL_CTX *old = tls->ctx;

@@ -149,8 +149,7 @@ assert client.get_records(ShardIterator=it)["Records"]
             for name in ("broker-1", "broker-3"):
                 wait_for(f"{name} is not ready", 20, lambda name=name: self.ready(name)[0] == 503)
             expect(all(s["leader"] == "broker-1" for s in self.cluster.shards(STREAM)), "broker-1 does not lead all shards")
-            why = self.ready("broker-3")[1]
-            expect("of its leader lacks a replica" in why, f"broker-3 gives as its reason {why!r}")
+            wait_for("the leader tells broker-3", 20, lambda: "of its leader lacks a replica" in self.ready("broker-3")[1])
         finally:
             self.cluster.local("cont", "broker-2")
         wait_for("all ready again", 40, lambda: all(self.ready(name)[0] == 200 for name in self.cluster.names()))

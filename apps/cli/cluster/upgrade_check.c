@@ -6,6 +6,8 @@
 
 #include "apps/cli/cluster/processes.h"
 #include "apps/cli/cluster/upgrade.h"
+#include "apps/status/risks.h"
+#include "base/cleanup.h"
 
 enum { STREAM_REPLICAS = 3, ANSWER_MS = 5000, WARNINGS_MAX = 64 };
 
@@ -38,25 +40,24 @@ static void against(struct verdict *v, const char *format, ...)
 
 static void judge_controllers(struct verdict *v, const struct weir_cluster *cluster)
 {
-    unsigned voters = 0, there = 0;
     for (size_t i = 0; i < cluster->controller_count; i++) {
         const struct weir_controller_status *c = &cluster->controllers[i];
         if (!c->voter) {
             against(v, "%s is a learner and does not vote yet", c->name);
             continue;
         }
-        voters++;
         if (strcmp(c->state, "unreachable") == 0) {
             against(v, "%s is unreachable from the active controller", c->name);
-        } else {
-            there++;
         }
         if (c->differs) {
             against(v, "the state of %s differs from the others': replace it", c->name);
         }
     }
-    if ((there - 1) * 2 <= voters && voters > 1) {
-        against(v, "stopping a controller would leave no majority: %u of %u are up", there, voters);
+    const struct risk risk = risks_of_controllers(cluster);
+    uint32_t up = risk.in_state[COPY_CURRENT];
+    if (risk.level >= RISK_DEGRADED) {
+        against(v, "stopping a controller could leave no majority: %u of %u are up", up,
+                up + risk.in_state[COPY_OFFLINE]);
     }
 }
 
@@ -122,6 +123,7 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
     return status;
 }
 
+/* For controllers of release 1.0 and older. */
 static enum weir_status judge_moves(struct program *program, struct verdict *v,
                                     struct weir_error *error)
 {
@@ -137,6 +139,27 @@ static enum weir_status judge_moves(struct program *program, struct verdict *v,
     return status;
 }
 
+static enum weir_status judge_copies(struct program *program, struct verdict *v,
+                                     struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__Risks *risks = NULL;
+    enum weir_status status =
+        risks_get(program->client, program->timeout_ms, &arena, &risks, error);
+    if (status != WEIR_OK) {
+        return status == WEIR_UNSUPPORTED ? judge_moves(program, v, error) : status;
+    }
+    if (risks->degraded > 0) {
+        against(v, "%u shards are under-replicated", risks->degraded);
+    }
+    for (size_t i = 0; i < risks->n_streams; i++) {
+        const Weir__Risks__Stream *stream = risks->streams[i];
+        against(v, "shard %u of stream %s %s: see weirctl health", stream->first, stream->name,
+                risk_text((enum risk_level)stream->level));
+    }
+    return WEIR_OK;
+}
+
 /* Processes that answer as the ones that the cluster's status has; each also says itself whether
  * one may go on. */
 static void judge_processes(struct verdict *v, const struct processes *p)
@@ -148,6 +171,12 @@ static void judge_processes(struct verdict *v, const struct processes *p)
         } else if (!answer->ready) {
             against(v, "%s is not ready: %s", p->asks[i].name, answer->why);
         }
+    }
+    static struct judge trust; /* too large for the stack */
+    trust.count = 0;
+    judge_trust(&trust, p->asks, p->answers, p->count);
+    for (size_t i = 0; i < trust.count; i++) {
+        against(v, "%s", trust.finding[i].what);
     }
 }
 
@@ -327,7 +356,7 @@ static enum weir_status judge_all(struct program *program, struct verdict *v,
     judge_brokers(v, p->cluster);
     judge_processes(v, p);
     enum weir_status status = judge_releases(v, p, error);
-    status = status == WEIR_OK ? judge_moves(program, v, error) : status;
+    status = status == WEIR_OK ? judge_copies(program, v, error) : status;
     return status == WEIR_OK ? judge_shards(program, v, error) : status;
 }
 

@@ -37,6 +37,7 @@ struct peer {
     bool was_used;                  /* since the last tick */
     uint32_t lacking, lacking_told; /* its part of Ping.lacking: now, and as presence has it */
     uint64_t failing_ms;            /* since when no connection to it opens; 0: one did */
+    uint64_t stalled_ms[2]; /* when its pings last timed out, and the time before; 0: never */
     char unreached[PEER_WHY_BYTES]; /* why, once that has lasted; else "" */
 
     /* Leader to follower. */
@@ -91,10 +92,11 @@ struct peers {
     size_t backlog_bytes;
     struct list catch_ups; /* all that the store has; appends.c */
     struct net_timer copy_timer;
-    uint32_t lacking;  /* shards that we lead and that lack a replica */
-    uint64_t stall_ms; /* the latest that the timer was since it was asked for */
-    uint32_t alone;    /* shards led here of which no other voter is heard */
-    uint32_t missing;  /* a broker that has such a replica; 0: none */
+    uint32_t lacking;   /* shards that we lead and that lack a replica */
+    uint64_t stall_ms;  /* the latest that the timer was since it was asked for */
+    uint32_t alone;     /* shards led here of which no other voter is heard */
+    uint32_t missing;   /* a broker that has such a replica; 0: none */
+    bool has_seen_halt; /* since peers_take_suspicion() */
 };
 
 /* The link that carries appends to that disk, or NULL. */

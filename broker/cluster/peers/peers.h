@@ -18,6 +18,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "broker/cluster/peers/assigned.h"
 #include "broker/cluster/peers/presence.h"
 #include "broker/stream/shard/shard.h"
 #include "proto/net/net.h"
@@ -110,7 +111,19 @@ size_t peers_backlog_bytes(const struct peers *peers);
  * told. */
 uint32_t peers_lacking(const struct peers *peers);
 
-/* Whether every shard that has a replica here has an open leader and all its replicas, as far as we
- * and its leader know: then this broker may be stopped without a shard being down to one. Else
- * `why` has a sentence. */
-bool peers_are_whole(const struct peers *peers, char *why, size_t size);
+/* assigned_copies() of a shard that is assigned to this group, with what its replica here knows. */
+void peers_copies(const struct peers *peers, const struct route_shard *row, struct copies *out);
+/* Whether a follower lags, or a replica has halted since the last call. */
+bool peers_take_suspicion(struct peers *peers);
+
+/* Whether every shard that is assigned to this group's disk has an open leader and all its replicas,
+ * as far as we and its leader know: then this broker may be stopped without a shard being down to
+ * one. Else `why` has a sentence. */
+bool peers_are_whole(const struct peers *peers, uint32_t disk_gen, char *why, size_t size);
+
+struct broken_link {
+    uint32_t broker;
+    const char *why; /* borrowed for this turn of the loop */
+};
+/* Of the first group: at most `capacity` live brokers to which no connection has worked for seconds. */
+size_t peers_broken_links(const struct peers *peers, struct broken_link *out, size_t capacity);

@@ -3,7 +3,7 @@
 #include "base/minmax.h"
 #include "broker/cluster/peers/internal.h"
 
-enum { IDLE_PING_MS = 10 * 1000, IDLE_TICK_MS = 1000 };
+enum { IDLE_PING_MS = 10 * 1000, IDLE_TICK_MS = 1000, STALLS_WITHIN_MS = 4 * PEER_SILENT_MS };
 
 static uint64_t now(const struct peers *peers)
 {
@@ -157,6 +157,8 @@ static void tick_link(struct peer *peer, bool was_away)
             net_link_hurry(peer->link);
         }
     } else if (!was_away && has_timed_out(peer)) {
+        peer->stalled_ms[1] = peer->stalled_ms[0];
+        peer->stalled_ms[0] = now(peer->peers);
         session_close(peer->session, STATUS_TIMEOUT, "no answer to pings");
     } else {
         if (is_ping_due(peer)) {
@@ -232,6 +234,28 @@ void peer_note_use(struct peer *peer)
                                       on_timer),
                       "a timer that is set has its room");
     }
+}
+
+size_t peers_broken_links(const struct peers *peers, struct broken_link *out, size_t capacity)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < peers->count && count < capacity; i++) {
+        const struct peer *peer = peers->peer[i];
+        const struct route_broker *row = route_broker(peers->options.route, peer->id.broker);
+        if (!is_broker_link(peer) || peer->link == NULL || row == NULL || !row->alive) {
+            continue;
+        }
+        if (peer->session == NULL &&
+            now(peers) >= peer->state.received_ms + PEER_SILENT_MS + PEER_HEARD_MS) {
+            out[count++] = (struct broken_link){
+                row->id, peer->unreached[0] != '\0' ? peer->unreached : "no connection opens"};
+        } else if (peer->stalled_ms[1] != 0 &&
+                   now(peers) < peer->stalled_ms[1] + STALLS_WITHIN_MS) {
+            out[count++] = (struct broken_link){
+                row->id, "connections open and stall, as when large packets are dropped"};
+        }
+    }
+    return count;
 }
 
 bool peers_is_heard(const struct peers *peers, uint32_t broker)

@@ -28,6 +28,7 @@ void peers_count_lacking(struct peers *peers)
     }
     FOR_EACH_DUE (shard, peers->options.shards, SHARD_TASK_REPLICATION) {
         struct shard_lack lack;
+        peers->has_seen_halt |= shard->role == REPLICA_HALTED;
         if (shard->role != REPLICA_LEADING) {
             continue;
         }
@@ -60,9 +61,53 @@ uint32_t peers_lacking(const struct peers *peers)
     return peers->lacking;
 }
 
+bool peers_take_suspicion(struct peers *peers)
+{
+    bool has_seen_halt = peers->has_seen_halt;
+    peers->has_seen_halt = false;
+    return has_seen_halt || peers->lacking > 0;
+}
+
+/* Of the shard's voter on `broker`, as far as the replica here knows. */
+static enum copy_state state_of(const struct shard *shard, const struct replica_view *view,
+                                uint32_t broker)
+{
+    if (broker == shard->self.broker) {
+        return view->role == REPLICA_HALTED ? COPY_HALTED
+               : !view->uncertain           ? COPY_CURRENT
+               : view->epoch != 0           ? COPY_BEHIND
+                                            : COPY_UNCERTAIN;
+    }
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct replica_member_view *member = &view->member[i];
+        if (member->id.broker == broker && !member->learner && shard_member_lags(shard, member)) {
+            return COPY_BEHIND;
+        }
+    }
+    return COPY_CURRENT;
+}
+
+void peers_copies(const struct peers *peers, const struct route_shard *row, struct copies *out)
+{
+    const struct shard *shard = shards_find(peers->options.shards, row->shard);
+    struct replica_view view;
+    if (shard != NULL) {
+        replica_view(shard->replica, &view);
+    }
+    assigned_copies(peers->options.route, row, out);
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint32_t broker = row->config.broker[i];
+        if (out->state[i] == COPY_CURRENT && shard != NULL) {
+            out->state[i] = state_of(shard, &view, broker);
+        } else if (out->state[i] == COPY_CURRENT && broker == peers->options.broker) {
+            out->state[i] = COPY_MISSING;
+        }
+    }
+}
+
 /* What speaks against a shard that another broker leads; NULL: nothing. */
-static const char *trouble(const struct peers *peers, const struct shard *shard,
-                           const struct route_shard *row)
+static const char *trouble_with_leader(const struct peers *peers, const struct shard *shard,
+                                       const struct route_shard *row)
 {
     uint64_t now_ms = net_now_ms(peers->options.loop);
     const struct link_state leader = presence_link(peers->options.presence, row->leader_broker);
@@ -83,18 +128,25 @@ static const char *trouble(const struct peers *peers, const struct shard *shard,
     return leader.lacks > 0 ? "or another shard of its leader lacks a replica" : NULL;
 }
 
-static bool is_voter(const struct shard *shard, const struct route_shard *row)
+/* NULL: the shard can do without this group for a while. */
+static const char *trouble(const struct peers *peers, const struct route_shard *row)
 {
-    for (uint32_t i = 0; i < row->config.count; i++) {
-        if (row->config.broker[i] == shard->self.broker &&
-            row->config.disk_gen[i] == shard->self.disk_gen) {
-            return true;
-        }
+    const struct shard *shard = shards_find(peers->options.shards, row->shard);
+    if (shard == NULL || shard->role == REPLICA_HALTED) {
+        return shard == NULL ? "has no replica here" : "has a halted replica here";
     }
-    return false; /* it has moved away, and is dropped soon */
+    const char *what =
+        shard->role == REPLICA_LEADING ? NULL : trouble_with_leader(peers, shard, row);
+    if (what != NULL) {
+        return what;
+    }
+    struct copies copies;
+    peers_copies(peers, row, &copies);
+    enum risk_level level = risk_assess(&copies, REPLICAS_PER_SHARD).level;
+    return level >= RISK_DEGRADED ? risk_text(level) : NULL;
 }
 
-static bool are_whole(const struct peers *peers, const struct route *route, char *why, size_t size)
+static bool are_whole(const struct peers *peers, uint32_t disk_gen, char *why, size_t size)
 {
     if (peers->lacking > 0) {
         if (peers->missing == 0) {
@@ -105,27 +157,23 @@ static bool are_whole(const struct peers *peers, const struct route *route, char
         }
         return false;
     }
-    for (struct shard *shard = shards_next(peers->options.shards, NULL); shard != NULL;
-         shard = shards_next(peers->options.shards, shard)) {
-        const struct route_shard *row = route_shard(route, shard->id);
-        const struct route_stream *stream = route_stream(route, (uint32_t)(shard->id >> 32));
-        if (row == NULL || stream == NULL || row->phase == WEIR__SHARD_PHASE__SHARD_DELETED ||
-            shard->role == REPLICA_LEADING || !is_voter(shard, row)) {
-            continue;
-        }
-        const char *what = trouble(peers, shard, row);
+    const struct route *route = peers->options.route;
+    const struct replica_id disk = {.broker = peers->options.broker, .disk_gen = disk_gen};
+    struct assigned_cursor cursor = {0};
+    for (const struct route_shard *row; (row = assigned_next(route, disk, &cursor)) != NULL;) {
+        const char *what = trouble(peers, row);
         if (what != NULL) {
-            (void)snprintf(why, size, "shard %u of stream %.100s %s", (unsigned)shard->id,
-                           stream->name, what);
+            (void)snprintf(why, size, "shard %u of stream %.100s %s", (unsigned)row->shard,
+                           route_stream_at(route, cursor.stream)->name, what);
             return false;
         }
     }
     return true;
 }
 
-bool peers_are_whole(const struct peers *peers, char *why, size_t size)
+bool peers_are_whole(const struct peers *peers, uint32_t disk_gen, char *why, size_t size)
 {
-    if (are_whole(peers, peers->options.route, why, size)) {
+    if (are_whole(peers, disk_gen, why, size)) {
         return true;
     }
     for (uint32_t i = 0; i < peers->count; i++) {

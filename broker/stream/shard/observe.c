@@ -57,11 +57,16 @@ size_t shard_list_gaps(const struct shard *shard, uint64_t *out, size_t capacity
     return gap_source_list(&log, out, capacity);
 }
 
+bool shard_member_lags(const struct shard *shard, const struct replica_member_view *member)
+{
+    return !member->connected ||
+           (member->match < shard->commit_before && member->match < shard->commit);
+}
+
 void shard_lack(const struct shard *shard, struct shard_lack *out)
 {
     struct replica_view view;
     replica_view(shard->replica, &view);
-    uint64_t wanted = shard->commit_before < view.commit ? shard->commit_before : view.commit;
     uint64_t now_ms = shard->set->hooks.now_ms(shard->set->hooks.context);
     *out = (struct shard_lack){.whole = view.role == REPLICA_LEADING && view.open,
                                .lag_ms = view.lacking_ms == 0 ? 0 : since(now_ms, view.lacking_ms)};
@@ -70,7 +75,7 @@ void shard_lack(const struct shard *shard, struct shard_lack *out)
         if (member->learner) {
             continue;
         }
-        if (!member->connected || member->match < wanted) {
+        if (shard_member_lags(shard, member)) {
             out->whole = false;
             out->missing = member->id.broker;
         }

@@ -367,6 +367,8 @@ struct shard_lack {
     uint64_t lag[REPLICA_MEMBERS_MAX];             /* records that each lacks of the log's end */
 };
 void shard_lack(const struct shard *shard, struct shard_lack *out);
+/* Whether it is not connected, or lacks what was committed when the shard was observed last. */
+bool shard_member_lags(const struct shard *shard, const struct replica_member_view *member);
 
 /* The number of records at offsets [from, to) of its log and its archive, without control batches. */
 uint64_t shard_count_records(const struct shard *shard, uint64_t from, uint64_t to);

@@ -1,0 +1,125 @@
+/* The rules for what a process needs to go on, or to start again, by its metrics. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/status/prom.h"
+#include "apps/status/rules.h"
+#include "apps/status/size.h"
+
+/* A share counts as low only below the amount: large filesystems last long on a few percent. */
+enum { LOW_PERCENT = 10, AMPLE_INODES = 100000, CONTROLLER_MIN_BYTES = 16 << 20 };
+static const double controller_ample_bytes = 4.0 * (1 << 30);
+
+static bool is_low(double left, double all)
+{
+    return left < all * LOW_PERCENT / 100;
+}
+
+static void judge_inodes(struct judge *judge, const char *name, const char *metrics)
+{
+    char path[PROM_LABEL_BYTES];
+    const char *again = metrics;
+    double all = 0, left = 0;
+    while (prom_next(&metrics, "weir_filesystem_inodes", "path", path, &all) &&
+           prom_next(&again, "weir_filesystem_free_inodes", "path", path, &left)) {
+        if (is_low(left, all) && left < AMPLE_INODES) {
+            judge_add(judge, ABOUT("inodes_low", judge_kind_of(name), name),
+                      left < 1 ? PROBLEM : WARNING,
+                      "delete files of other programs on that filesystem, or enlarge it",
+                      "%s has %.0f of %.0f inodes left in %s, and needs one for each new file",
+                      name, left, all, path);
+            return; /* its further groups mostly share that filesystem */
+        }
+    }
+}
+
+/* Brokers have a reserve, which judge_cluster() goes by. */
+static void judge_controller_space(struct judge *judge, const char *name, const char *metrics)
+{
+    char path[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES];
+    double all = prom_max(metrics, "weir_filesystem_bytes"), left = 0;
+    if (prom_next(&metrics, "weir_filesystem_free_bytes", "path", path, &left) &&
+        (left < CONTROLLER_MIN_BYTES || (is_low(left, all) && left < controller_ample_bytes))) {
+        text_size(left > 0 ? (uint64_t)left : 0, size);
+        judge_add(judge, ABOUT("controller_disk_low", "controller", name),
+                  left < CONTROLLER_MIN_BYTES ? PROBLEM : WARNING,
+                  "free space on that disk, but delete nothing in the data directory",
+                  "%s has %s free in %s, and exits when that disk is full", name, size, path);
+    }
+}
+
+void judge_resources(struct judge *judge, const char *name, const char *metrics)
+{
+    double most = prom_max(metrics, "process_max_fds"),
+           used = prom_max(metrics, "process_open_fds");
+    if (is_low(most - used, most) && !judge_has(judge, "descriptors_exhausted", name)) {
+        judge_add(judge, ABOUT("descriptors_low", judge_kind_of(name), name), WARNING,
+                  RAISE_DESCRIPTORS, "%s uses %.0f of its %.0f file descriptors", name, used, most);
+    }
+    judge_inodes(judge, name, metrics);
+    if (strcmp(judge_kind_of(name), "controller") == 0) {
+        judge_controller_space(judge, name, metrics);
+    }
+}
+
+/* ---- certificate authorities ---- */
+
+enum { ISSUERS_MAX = 4 };
+
+struct issuers {
+    size_t count;
+    char id[ISSUERS_MAX][PROM_LABEL_BYTES];
+};
+
+/* None of a process that does not answer, or is of release 1.0 or older. */
+static void read_issuers(const struct weir_process_answer *answer, struct issuers *out)
+{
+    const char *at = answer->error.status == WEIR_OK ? answer->text : "";
+    double value = 0;
+    size_t found = 0; /* of a longer chain the top counts */
+    memset(out, 0, sizeof(*out));
+    while (prom_next(&at, "weir_certificate_issuer_info", "authority", out->id[found % ISSUERS_MAX],
+                     &value)) {
+        found++;
+    }
+    out->count = found < ISSUERS_MAX ? found : ISSUERS_MAX;
+}
+
+static bool would_reject(const struct weir_process_answer *answer, const struct issuers *issuers)
+{
+    const char *at = answer->error.status == WEIR_OK ? answer->text : "";
+    char id[PROM_LABEL_BYTES] = "";
+    double value = 0;
+    while (prom_next(&at, "weir_certificate_trusted_info", "authority", id, &value)) {
+        for (size_t i = 0; i < issuers->count; i++) {
+            if (strcmp(id, issuers->id[i]) == 0) {
+                return false;
+            }
+        }
+    }
+    return id[0] != '\0';
+}
+
+void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
+                 const struct weir_process_answer *answers, size_t count)
+{
+    struct issuers issuers, last = {0};
+    for (size_t i = 0; i < count; i++) {
+        read_issuers(&answers[i], &issuers);
+        if (issuers.count == 0 || memcmp(issuers.id, last.id, sizeof(last.id)) == 0) {
+            continue;
+        }
+        last = issuers;
+        for (size_t j = 0; j < count; j++) {
+            const char *name = asks[j].name;
+            if (would_reject(&answers[j], &issuers) &&
+                !judge_has(judge, "issuer_not_trusted", name)) {
+                judge_add(
+                    judge, ABOUT("issuer_not_trusted", judge_kind_of(name), name), PROBLEM,
+                    "add that CA to its ca-file, and restart nothing before that",
+                    "%s does not trust the CA of the certificate of %s: their next connection will fail",
+                    name, asks[i].name);
+            }
+        }
+    }
+}

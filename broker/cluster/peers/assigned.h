@@ -1,0 +1,22 @@
+/* The replicas that the metadata assign to a broker, whether or not it has them. On the thread that
+ * owns the route. */
+#pragma once
+
+#include "lib/risk/risk.h"
+#include "proto/route/route.h"
+
+/* Zeroed at the start. */
+struct assigned_cursor {
+    uint32_t stream, shard;
+};
+
+/* The next shard with a voter on that disk, in the order of IDs; NULL at the end. Disk generation 0
+ * means any disk that the broker has or had. A whole round reads every shard of the cluster. */
+const struct route_shard *assigned_next(const struct route *route, struct replica_id disk,
+                                        struct assigned_cursor *cursor);
+
+/* The voters of row->config as far as the metadata tell: CURRENT, OFFLINE or DISK_GONE. */
+void assigned_copies(const struct route *route, const struct route_shard *row, struct copies *out);
+
+/* False if some are assigned to a disk that the broker no longer has; `why` then has a sentence. */
+bool assigned_are_rebuilt(const struct route *route, uint32_t broker, char *why, size_t size);

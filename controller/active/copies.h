@@ -1,0 +1,26 @@
+/* The state of every replica as the active controller knows it: from the rows, the brokers' sessions
+ * and heartbeats, and the faults that they report. A running replica that is not reported counts as
+ * current, which never permits a forced recovery.
+ *
+ * Thread: the loop's. Only while this controller is active. */
+#pragma once
+
+#include "controller/context/context.h"
+#include "lib/risk/risk.h"
+#include "proto/schema/risk.pb-c.h"
+
+/* Fills *out in the order of row->cfg. While a replica joins, an election needs a majority of the
+ * previous configuration too (R15), so the level may be worse than these copies alone suggest. */
+struct risk copies_assess(const struct controller *c, const struct db_shard *row,
+                          struct copies *out);
+
+/* The broker from whose running replica a forced recovery would lose the least; 0: none runs. */
+uint32_t copies_best_survivor(const struct controller *c, const struct db_shard *row,
+                              const struct copies *copies);
+
+/* Links between running brokers that do not open, at most `capacity`. Borrowed for this turn. */
+size_t copies_broken_links(const struct controller *c, Weir__BrokenLink **out, size_t capacity);
+/* Whether most other running brokers cannot connect to it. */
+bool copies_broker_is_unreachable(const struct controller *c, uint32_t broker);
+/* Its limit on open files if it has reached that, else 0. */
+uint64_t copies_exhausted_descriptors(const struct controller *c, uint32_t broker);

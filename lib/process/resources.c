@@ -1,0 +1,88 @@
+#include "lib/process/resources.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/disk_set.h"
+
+enum { SPARE_DESCRIPTORS = 4 };
+
+static uint64_t descriptors_max(void)
+{
+    struct rlimit limit;
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+}
+
+/* A new descriptor gets the lowest free number. */
+uint64_t resources_exhausted_descriptors(void)
+{
+    uint64_t most = descriptors_max();
+    int fd = open("/", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno == EMFILE || errno == ENFILE ? most : 0;
+    }
+    (void)close(fd);
+    return (uint64_t)fd + SPARE_DESCRIPTORS >= most ? most : 0;
+}
+
+static uint64_t descriptors_open(void)
+{
+    static const char path[] = "/proc/self/fd";
+    struct stat st;
+    if (stat(path, &st) == 0 && st.st_size > 0) { /* Linux 6.2 and later count them */
+        return (uint64_t)st.st_size;
+    }
+    DIR *directory = opendir(path);
+    if (directory == NULL) {
+        return resources_exhausted_descriptors();
+    }
+    uint64_t count = 0;
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+        count += entry->d_name[0] != '.';
+    }
+    (void)closedir(directory);
+    return count;
+}
+
+static void write_filesystems(const char *const *directories, size_t count, struct metrics *m)
+{
+    static const struct {
+        const char *name, *help;
+    } families[] = {
+        {"weir_filesystem_bytes", "Size of the filesystem of a data directory."},
+        {"weir_filesystem_free_bytes", "Free space there."},
+        {"weir_filesystem_inodes", "Inodes of that filesystem; 0: it has no fixed number."},
+        {"weir_filesystem_free_inodes", "Free inodes there."},
+    };
+    struct statvfs fs[DISKS_MAX] = {0};
+    CHECK(count <= DISKS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        (void)statvfs(directories[i], &fs[i]); /* without blocks it is left out */
+    }
+    for (size_t f = 0; count > 0 && f < sizeof(families) / sizeof(families[0]); f++) {
+        metrics_family(m, families[f].name, METRIC_GAUGE, families[f].help);
+        for (size_t i = 0; i < count; i++) {
+            const uint64_t values[] = {
+                (fs[i].f_blocks - fs[i].f_bfree + fs[i].f_bavail) * fs[i].f_frsize,
+                fs[i].f_bavail * fs[i].f_frsize, fs[i].f_files, fs[i].f_favail};
+            if (fs[i].f_blocks > 0) {
+                metrics_put(m, (double)values[f], "path", directories[i], NULL);
+            }
+        }
+    }
+}
+
+void resources_write_metrics(const char *const *directories, size_t count, struct metrics *m)
+{
+    metrics_one(m, "process_open_fds", METRIC_GAUGE, "Open file descriptors.",
+                (double)descriptors_open());
+    metrics_one(m, "process_max_fds", METRIC_GAUGE, "The limit on open file descriptors.",
+                (double)descriptors_max());
+    write_filesystems(directories, count, m);
+}

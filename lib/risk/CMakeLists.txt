@@ -1,0 +1,1 @@
+weir_library(risk SOURCES risk.c LINK base)

@@ -1,0 +1,84 @@
+#include "proto/net/tls_check.h"
+
+#include <unistd.h>
+
+#include <openssl/err.h>
+#include <openssl/x509_vfy.h>
+
+#include "base/hex.h"
+#include "proto/net/tls.h"
+
+enum { KEY_ID_BYTES = 8 };
+
+enum status net_tls_check_files(const struct net_tls *tls, struct error *error)
+{
+    bool is_in_doubt = tls->has_failed_reload || net_tls_is_changed(tls);
+    for (int i = 0; i < TLS_FILES; i++) {
+        is_in_doubt = is_in_doubt || (tls->stamp[i].inode != 0 && access(tls->file[i], R_OK) != 0);
+    }
+    struct net_tls *again = NULL;
+    enum status status =
+        is_in_doubt && !tls->has_pipe ? tls_open_again(tls, &again, error) : STATUS_OK;
+    net_tls_close(again);
+    return status;
+}
+
+/* Among the first `count`. */
+static bool has_key_of(const STACK_OF(X509) * all, int count, const X509 *certificate)
+{
+    for (int i = 0; i < count; i++) {
+        if (EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(all, i)), X509_get0_pubkey(certificate)) ==
+            1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void put_keys(const STACK_OF(X509) * all, int first, struct metrics *m)
+{
+    for (int i = first; i < sk_X509_num(all); i++) {
+        const X509 *certificate = sk_X509_value(all, i);
+        uint8_t digest[EVP_MAX_MD_SIZE];
+        char id[2 * KEY_ID_BYTES + 1] = "";
+        if (!has_key_of(all, i, certificate) &&
+            X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL) == 1) {
+            hex_write(digest, KEY_ID_BYTES, id);
+            metrics_put(m, 1, "authority", id, NULL);
+        }
+    }
+}
+
+/* A further certificate may be cross-signed, by a CA that we know nothing about. */
+static bool sends_only(const STACK_OF(X509) * sent, const STACK_OF(X509) * chain)
+{
+    int found = 0;
+    for (int i = 0; i < sk_X509_num(sent); i++) {
+        for (int j = 0; j < sk_X509_num(chain); j++) {
+            found += X509_cmp(sk_X509_value(sent, i), sk_X509_value(chain, j)) == 0;
+        }
+    }
+    return found >= sk_X509_num(sent);
+}
+
+void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(tls->ctx);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    STACK_OF(X509) *sent = NULL;
+    (void)SSL_CTX_get0_chain_certs(tls->ctx, &sent);
+    metrics_family(m, "weir_certificate_issuer_info", METRIC_GAUGE,
+                   "A CA above the certificate of this process, by a hash of its key.");
+    if (check != NULL &&
+        X509_STORE_CTX_init(check, store, SSL_CTX_get0_certificate(tls->ctx), sent) == 1 &&
+        X509_verify_cert(check) == 1 && sends_only(sent, X509_STORE_CTX_get0_chain(check))) {
+        put_keys(X509_STORE_CTX_get0_chain(check), 1, m);
+    }
+    X509_STORE_CTX_free(check);
+    metrics_family(m, "weir_certificate_trusted_info", METRIC_GAUGE,
+                   "A CA that this process trusts, by a hash of its key.");
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store);
+    put_keys(trusted, 0, m);
+    sk_X509_pop_free(trusted, X509_free);
+    ERR_clear_error();
+}
