@@ -96,7 +96,7 @@ LAYERS = {
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance "
+                         "controller/core/balance lib/analytics "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",

@@ -229,6 +229,19 @@ static void add_state(struct judge *judge, const struct phrases *p, enum flow_st
     }
 }
 
+static void add_old_rules(struct judge *judge, const struct phrases *p)
+{
+    char todo[JUDGE_TEXT_BYTES];
+    (void)snprintf(todo, sizeof(todo),
+                   "weirctl sql upgrade %s; with --dry-run, it shows which state is kept",
+                   p->flow->name);
+    judge_add(
+        judge, ABOUT("sql_old_rules", p->about.kind, p->about.name, p->about.command), WARNING,
+        todo,
+        "%s runs under the SQL rules of an earlier release, under which some results are wrong",
+        p->who);
+}
+
 /* False: it is a worker's role. */
 static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
 {
@@ -293,6 +306,9 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     }
     p.about.code = p.wording->codes[state] != NULL ? p.wording->codes[state] : common_codes[state];
     add_state(judge, &p, state);
+    if (flow->has_old_rules) {
+        add_old_rules(judge, &p);
+    }
 }
 
 void judge_flows_unknown(struct judge *judge, const char *why)

@@ -147,6 +147,9 @@ static void write_findings(const struct flow_tracker *tracker, struct metrics *m
         if (flow_is_dropping(&flow->facts)) {
             metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "dropping", NULL);
         }
+        if (flow->facts.has_old_rules) {
+            metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "old_rules", NULL);
+        }
     }
 }
 
@@ -194,9 +197,10 @@ static void log_changes(const struct flow_tracker *tracker)
         bool has_finding = flow_has_finding(&flow->facts);
         if (has_finding != flow->had_finding && logged++ < LOGGED_MAX) {
             flow->had_finding = has_finding;
-            trace(has_finding ? TRACE_WARNING : TRACE_INFO, "flows", "%s: %s", flow->id,
+            trace(has_finding ? TRACE_WARNING : TRACE_INFO, "flows", "%s: %s%s", flow->id,
                   flow_is_dropping(&flow->facts) ? "dropping"
-                                                 : flow_state_name(flow_state(&flow->facts)));
+                                                 : flow_state_name(flow_state(&flow->facts)),
+                  flow->facts.has_old_rules ? ", under old SQL rules" : "");
         }
     }
 }

@@ -8,6 +8,7 @@
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/context/definitions.h"
+#include "lib/analytics/fence.h"
 #include "lib/delivery/spec/heartbeat.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
@@ -46,22 +47,34 @@ struct settings {
     struct idmap_node node;
     uint64_t round;
     uint64_t hold_ms;
+    uint64_t rules; /* of SQL: their version */
     bool from_queue, calls_function;
     char inputs[]; /* of SQL: streams, between commas; empty in old definitions */
 };
+
+/* weirctl 0.2.0 writes a body back without its revision, but keeps the fence. */
+static uint64_t rules_of(const struct node *body, struct arena *arena)
+{
+    const struct node *sql = node_get(body, "sql");
+    bool has_fence = sql != NULL && sql_without_fence(sql->text).size < sql->text.size;
+    return max_u64(number_of(body, "revision", arena), has_fence ? SQL_FENCE_REVISION : 1);
+}
 
 static struct settings *read_settings(const struct controller *c, const Weir__Definition *row)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct bytes body = definition_body(c, row->kind, row->name, &arena, NULL);
     bool is_delivery = strcmp(row->kind, SPEC_KIND) == 0;
-    const char *inputs = is_delivery ? "" : text_of(parse(body, &arena), "reads", &arena);
+    const struct node *sql = is_delivery ? NULL : parse(body, &arena);
+    const char *inputs = text_of(sql, "reads", &arena);
+    uint64_t rules = rules_of(sql, &arena);
     struct spec *spec = arena_take(&arena, sizeof(*spec));
     struct settings *out = arena.failed ? NULL : calloc(1, sizeof(*out) + strlen(inputs) + 1);
     if (out == NULL) {
         return NULL;
     }
     memcpy(out->inputs, inputs, strlen(inputs) + 1);
+    out->rules = rules;
     if (is_delivery) {
         status_ignore(spec_parse(body, spec, &(struct error){0}), "the known members suffice");
         out->hold_ms = spec->from_queue ? spec->retry_delay_ms : spec->interval_ms;
@@ -225,6 +238,9 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     whole.error = text_of(newest, "trouble", &arena);
     whole.is_failing = whole.error[0] != '\0';
     whole.is_unattended = newest == NULL;
+    if (flow != NULL) {
+        flow->facts.has_old_rules = settings->rules < number_of(newest, "revision", &arena);
+    }
     add_tasks(all, flow, newest, whole.has_work, &arena);
     flow_track_lane(&all->tracker, flow, &whole);
 }

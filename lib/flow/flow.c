@@ -30,7 +30,7 @@ bool flow_is_dropping(const Weir__Flow *flow)
 
 bool flow_has_finding(const Weir__Flow *flow)
 {
-    return flow_state(flow) != FLOW_OK || flow_is_dropping(flow);
+    return flow_state(flow) != FLOW_OK || flow_is_dropping(flow) || flow->has_old_rules;
 }
 
 bool flow_has_unread_records(const Weir__Flow *flow)

@@ -38,7 +38,7 @@ struct flow_lane {
 
 struct flow {
     struct idmap_node node;
-    Weir__Flow facts; /* as of the last round. The sampler sets `late_ms` */
+    Weir__Flow facts; /* as of the last round. The sampler sets `late_ms` and `has_old_rules` */
     char id[FLOW_ID_BYTES];
     bool had_finding; /* the owner's */
 

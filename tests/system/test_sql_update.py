@@ -183,6 +183,7 @@ def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tm
         cluster.bin = new
         cluster.load_env()
         assert apps.sql("update", "total", apps.file("total", TOTAL), "--dry-run")["old_rules"]
+        assert "was not upgraded" in cluster.run("weirctl", "sql", "upgrade", "total", check=False).stderr
         apps.let_the_input_expire(monkeypatch)
         for name, query in queries.items():
             assert not apps.sql("update", name, apps.file(name, query))["old_rules"]
@@ -314,3 +315,40 @@ def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tm
     assert update("-SUM", **restore) is None
     assert update("MAX", **restore, FlinkRunConfiguration={"AllowNonRestoredState": True}) == 3
     assert update("MIN") == 4
+
+
+@pytest.mark.cluster(controllers=1, analysts=1, deliveries=1)
+def test_old_rules_beside_a_delivery(own_cluster, tmp_path):
+    """weirctl 1.0.0 takes a delivery's report for that of an old SQL worker."""
+    apps, run = Apps(own_cluster, tmp_path), own_cluster.run
+    with open(tmp_path / "t.csv", "a", encoding="utf-8") as table:  # so large that it is stored in a stream
+        table.writelines(f"unused{n},0\n" for n in range(30000))
+    (tmp_path / "lake").mkdir()
+    run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path / "lake"))
+    run("weirctl", "delivery", "create", "raw", "--stream", "e", "--target", "lake", "--interval", "1s")
+    apps.put(100, 0)
+    wait_for("the delivery reports", 60, lambda: "6 records" in run("weirctl", "delivery", "describe", "raw").stdout)
+
+    def named():
+        findings = json.loads(run("weirctl", "health", "--json", check=False).stdout)["findings"]
+        return [finding["what_to_do"].split(";")[0] for finding in findings if finding["code"] == "sql_old_rules"]
+
+    own_cluster.local("term", "analyst-1")
+    query = TOTAL.replace("SUM(v * factor)", "SUM(v * factor) + CHAR_LENGTH(SUBSTRING(e.k || '2345', -2))")
+    apps.create("new", query)
+    own_cluster.create("old", 1)
+    run(f"{programs_of('2ec14c71')}/weirctl", "sql", "create", "old", apps.file("old", query), "--from", "trim-horizon")
+    own_cluster.local("start", "analyst-1")
+    apps.expect("new", 102)
+    apps.expect("old", 105)
+    assert [apps.sql("describe", name).get("old_rules") for name in ("new", "old")] == [None, True]
+    assert "weirctl sql upgrade old" in run("weirctl", "sql", "describe", "old").stdout
+    wait_for("health names it", 60, lambda: named() == ["weirctl sql upgrade old"])
+
+    (tmp_path / "t.csv").unlink()
+    assert not apps.sql("upgrade", "old")["lost"]
+    wait_for("the finding ends", 60, lambda: not named())
+    own_cluster.local("term", "analyst-1")  # it must load the table again
+    own_cluster.local("start", "analyst-1")
+    apps.put(20, 1)
+    apps.expect("old", 105, 102, 122)  # each key's current row is corrected too

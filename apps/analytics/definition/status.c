@@ -53,6 +53,7 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     if (row->body_size > 0 &&
         definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {
         out->loss_version = body.loss_version;
+        out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_NEWEST;
     }
     arena_release(&arena);
     if (row->paused) {
@@ -88,6 +89,9 @@ void application_status_write(const struct application_status *status, struct js
     json_number(json, "gaps", report->gaps);
     if (status->loss_version > 0) {
         json_number(json, "state_lost_in_version", status->loss_version);
+    }
+    if (status->has_old_rules) {
+        json_bool(json, "old_rules", true);
     }
     json_number(json, "rows_put", report->put);
     json_number(json, "behind_s", status->behind_s);

@@ -9,6 +9,7 @@ struct application_status {
     bool is_finishing; /* it is STOPPED, but several compute tasks still run to a common time */
     uint32_t version;
     uint32_t loss_version;           /* as in its body; 0 if the row has none */
+    bool has_old_rules;              /* false if the row has no body */
     struct definition_report report; /* the sums, and the tasks */
     uint64_t behind_s;
     uint64_t task_behind_s[APPLICATION_TASKS_MAX];

@@ -104,6 +104,18 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
 
 /* ---- the rules ---- */
 
+/* A list comes with the reports of all kinds of definitions, and with the workers' heartbeats. */
+static bool is_about_application(const struct weir_definitions *list,
+                                 const struct weir_report *report)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->definitions[i].id == report->definition) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The most senior worker reports, and in an upgrade that is an old one until the last has gone. */
 bool preparation_has_old_workers(const struct preparation *p)
 {
@@ -119,7 +131,7 @@ bool preparation_has_old_workers(const struct preparation *p)
     for (size_t i = 0; i < list->report_count; i++) {
         const struct weir_report *from = &list->reports[i];
         struct definition_report report;
-        if (from->age_ms < age_ms &&
+        if (from->age_ms < age_ms && is_about_application(list, from) &&
             definition_report_read(bytes_of(from->body, from->body_size), &p->plan->arena,
                                    &report) == STATUS_OK) {
             age_ms = from->age_ms;

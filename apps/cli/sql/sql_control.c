@@ -58,10 +58,13 @@ static void delete_table(struct program *program, const char *stream)
     }
 }
 
-static void delete_tables(struct program *program, const struct definition_body *body)
+/* Except those that `kept` has too. It may be NULL. */
+static void delete_tables(struct program *program, const struct definition_body *body,
+                          const struct definition_body *kept)
 {
     for (size_t i = 0; i < body->table_count; i++) {
-        if (body->stored[i].stream[0] != '\0') {
+        if (body->stored[i].stream[0] != '\0' &&
+            (!kept || strcmp(body->stored[i].stream, kept->stored[i].stream) != 0)) {
             delete_table(program, body->stored[i].stream);
         }
     }
@@ -84,6 +87,7 @@ static size_t largest_table(const struct definition_body *body, size_t *out_all_
 static int write_body(struct program *program, const char *path, struct plan *plan,
                       struct definition_body *body, struct json *out)
 {
+    const struct definition_body given = *body;
     for (;;) {
         struct weir_error error = {0};
         size_t all_bytes, largest = largest_table(body, &all_bytes);
@@ -99,13 +103,13 @@ static int write_body(struct program *program, const char *path, struct plan *pl
             }
         }
         if (largest == SIZE_MAX) {
-            delete_tables(program, body);
+            delete_tables(program, body, &given);
             return program_fail(program, WEIR_TOO_LARGE, "%s has more than %d KiB as JSON", path,
                                 DEFINITION_BYTES_MAX >> 10);
         }
         if (table_stream_put(program->client, body->tables[largest], program->timeout_ms,
                              &body->stored[largest], &error) != WEIR_OK) {
-            delete_tables(program, body);
+            delete_tables(program, body, &given);
             return program_error(program, &error);
         }
     }
@@ -118,6 +122,7 @@ struct draft {
     const char *name;
     uint32_t version;
     bool is_dry_run;
+    bool is_upgrade; /* only the rules change: it keeps the SQL and the tables */
     struct plan *plan;
     struct forecast forecast;
     struct json body; /* empty in a dry run */
@@ -169,7 +174,8 @@ static int make_body(struct program *program, const struct sql_source *source,
                                       .version = draft->version};
     struct weir_error error = {0};
     int exit_code =
-        plan->output_count == 0 && plan->select == SIZE_MAX && source->api.size == 0
+        draft->is_upgrade ? EXIT_CODE_OK
+        : plan->output_count == 0 && plan->select == SIZE_MAX && source->api.size == 0
             ? program_fail(
                   program, WEIR_INVALID,
                   "%s: there is no CREATE OUTPUT: its rows would go nowhere; or write CREATE STREAM s WITH ('stream' = 'name') AS SELECT …",
@@ -178,7 +184,7 @@ static int make_body(struct program *program, const struct sql_source *source,
     struct definition_body body = *old;
     body.sql = source->code;
     body.table_count = plan->table_count;
-    for (size_t i = 0; i < DEFINITION_TABLES_MAX; i++) {
+    for (size_t i = 0; i < DEFINITION_TABLES_MAX && !draft->is_upgrade; i++) {
         body.tables[i] = tables.texts[i];
         body.stored[i] = (struct stored_table){0};
     }
@@ -190,6 +196,9 @@ static int make_body(struct program *program, const struct sql_source *source,
     forecast_warn(program, source, &draft->forecast);
     if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
         return exit_code;
+    }
+    if (draft->is_upgrade && draft->forecast.old_rules) {
+        return program_fail(program, WEIR_IN_USE, "'%s' was not upgraded", draft->name);
     }
     return draft->forecast.lost > 0 && !preparation.accepts_loss
                ? forecast_refuse(program, &draft->forecast)
@@ -368,18 +377,19 @@ static bool wait_for_worker(struct program *program, const char *name)
     return false;
 }
 
-/* It goes on where it was: only --from begins anew. */
-int run_sql_update(struct program *program, const char *const *words)
+/* It goes on where it was: only --from begins anew. Without `path`, it keeps its SQL. */
+static int update(struct program *program, const char *name, const char *path)
 {
     AUTO(arena_release) struct arena arena = {0};
     AUTO(draft_release)
-    struct draft draft = {.name = words[0],
+    struct draft draft = {.name = name,
+                          .is_upgrade = path == NULL,
                           .is_dry_run = args_given(&program->args, "--dry-run", 0) != NULL};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
-    int exit_code = sql_get_body(program, words[0], &old, &arena, &body);
+    int exit_code = sql_get_body(program, name, &old, &arena, &body);
     AUTO(buf_release) struct buf code = {0};
-    exit_code = exit_code == EXIT_CODE_OK ? sql_read_file(program, words[1], &code) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK && path ? sql_read_file(program, path, &code) : exit_code;
     if (exit_code == EXIT_CODE_OK && (program->from || body.sql.size == 0)) {
         body.begin++;
         exit_code = set_start(program, &body);
@@ -388,25 +398,37 @@ int run_sql_update(struct program *program, const char *const *words)
         exit_code = program_fail(program, WEIR_INVALID, "--tasks needs --from; else use sql scale");
     }
     if (exit_code == EXIT_CODE_OK) {
-        const struct sql_source source = {.path = words[1], .code = buf_bytes(&code)};
+        const struct sql_source source = {.path = path ? path : name,
+                                          .code = path ? buf_bytes(&code) : body.sql};
         draft.version = old->definitions[0].version + 1;
         exit_code = make_body(program, &source, &body, &draft);
     }
-    weir_definitions_free(old);
     if (exit_code == EXIT_CODE_OK && !draft.is_dry_run) {
-        exit_code = change(program, words[0], &draft.body, draft.version - 1);
+        exit_code = change(program, name, &draft.body, draft.version - 1);
     }
     if (exit_code == EXIT_CODE_OK && !draft.is_dry_run) {
-        if (!wait_for_worker(program, words[0])) {
+        if (!wait_for_worker(program, name)) {
             (void)fprintf(stderr,
                           "%s: no worker has loaded the new SQL yet: is a weir-analyst running?\n",
                           program->name);
         }
-        delete_tables(program, &body);
+        delete_tables(program, &body, draft.is_upgrade ? &body : NULL);
     }
-    return exit_code == EXIT_CODE_OK
-               ? forecast_print(program, words[0], draft.version, draft.is_dry_run, &draft.forecast)
-               : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? forecast_print(program, name, draft.version,
+                                                           draft.is_dry_run, &draft.forecast)
+                                          : exit_code;
+    weir_definitions_free(old);
+    return exit_code;
+}
+
+int run_sql_update(struct program *program, const char *const *words)
+{
+    return update(program, words[0], words[1]);
+}
+
+int run_sql_upgrade(struct program *program, const char *const *words)
+{
+    return update(program, words[0], NULL);
 }
 
 int run_sql_scale(struct program *program, const char *const *words)
@@ -479,7 +501,7 @@ int run_sql_delete(struct program *program, const char *const *words)
         tables_fetch_body(program->client, words[0], program->timeout_ms, &arena, &body);
     int exit_code = define(program, &options, NULL);
     if (exit_code == EXIT_CODE_OK && is_known) {
-        delete_tables(program, &body);
+        delete_tables(program, &body, NULL);
     }
     if (exit_code == EXIT_CODE_OK && program->json) {
         struct json json = {0};

@@ -55,6 +55,12 @@ static void print_tasks(const struct application_status *status, struct parallel
         (void)printf("-- version %u has lost state whose input had expired\n",
                      status->loss_version);
     }
+    if (status->has_old_rules) {
+        (void)printf(
+            "-- it has the SQL rules of release 0.3.0, under which some results are wrong\n"
+            "-- to correct that: weirctl sql upgrade %s\n",
+            status->name);
+    }
     if (wanted.tasks == 0) {
         (void)printf("-- tasks: %zu (automatic)", report->task_count);
     } else {

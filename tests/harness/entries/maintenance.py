@@ -28,6 +28,9 @@ def upgrade(s):
         wait_for(f"{name} runs the new program", 20, lambda name=name: s.site.is_upgraded(name))
         if name.endswith("-1"):
             s.goes_on()
+    if "sql upgrade" in s.ctl("sql", "describe", "totals").stdout:
+        wait_for("health advises the new SQL rules", 60, lambda: any(finding["code"] == "sql_old_rules" for finding in s.health()["findings"]))
+        s.ctl("sql", "upgrade", "totals")
 
 
 def restart_brokers(s):
