@@ -364,6 +364,7 @@ static void read_plaintext(struct conn *conn)
             conn_fail(conn, STATUS_CORRUPT, "%s sends TLS messages without end", conn->address);
             return;
         }
+        conn->is_in_record = rc != 1;
         if (rc != 1) {
             int ssl_error = SSL_get_error(conn->ssl, rc);
             rx_give_back(conn);
@@ -427,6 +428,7 @@ void conn_step(struct conn *conn)
         return;
     }
     read_plaintext(conn);
+    conn_note_read(conn);
     if (conn->out_bytes > 0 && !conn->is_closing) {
         net_turn_schedule(conn->loop, &conn->flush); /* a key update, an alert */
     }

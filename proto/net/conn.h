@@ -22,6 +22,7 @@ enum {
     CONN_ADDRESSES_MAX = 4,
     CONN_ADDRESS_BYTES = HOST_BYTES + 8,
     CONN_SOURCE_BYTES = 46,
+    CONN_BULK_BYTES = 16 * 1024, /* less takes no time worth mentioning on any link */
     /* For the handshake of one who comes: a client that opens thousands of connections at once
      * needs its time, and strangers keep nobody out (admission.h). */
     CONN_HANDSHAKE_MS = 50 * 1000
@@ -70,6 +71,9 @@ struct conn {
     struct bytes in; /* ciphertext of the current read that OpenSSL has not seen */
     struct chunk *rx;
     size_t rx_wanted;
+    bool is_in_record;             /* part of a TLS record has arrived */
+    uint64_t partial_ms;           /* when the last read left something incomplete; 0: it did not */
+    uint64_t receiving_ms;         /* the sum of the times from such reads to the next */
     uint8_t full_reads, doublings; /* of the current burst (conn_read.c) */
     bool is_paced;                 /* a large request needs a turn with room */
     bool has_turn;                 /* it got one, and nothing was sent since */
@@ -126,6 +130,11 @@ size_t conn_queued(const struct conn *conn);
 
 /* Where in the stream of ciphertext the next plaintext will begin, at the earliest. */
 uint64_t conn_position(const struct conn *conn);
+
+/* progress.c. After each read. */
+void conn_note_read(struct conn *conn);
+/* Whether the other machine lacks bytes before `position`, and has taken some within so long. */
+bool conn_is_sending(const struct conn *conn, uint64_t position, uint32_t within_ms);
 
 /* For one of few that are always busy: OpenSSL keeps its 34 KiB, and does not allocate them for each
  * record. */

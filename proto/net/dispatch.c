@@ -260,6 +260,7 @@ static void on_reply(struct session *session, const struct frame *frame)
     if (request == NULL) {
         return;
     }
+    session->answered_id = max_u64(session->answered_id, request->id);
     if (frame->h.status != STATUS_OK) {
         on_error_reply(session, request, frame);
         return;

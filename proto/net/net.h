@@ -16,6 +16,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/status.h"
+#include "proto/rpc/deadline.h"
 #include "proto/rpc/rpc.h"
 
 struct uv_loop_s;
@@ -216,6 +217,12 @@ void session_close(struct session *session, enum status status, const char *why)
 
 /* Bytes that the network has not taken yet. */
 size_t session_queued(const struct session *session);
+/* For proto/rpc/deadline.h. */
+uint64_t session_receiving_ms(const struct session *session);
+/* Whether part of an incomplete frame has arrived within so long. */
+bool session_is_receiving(const struct session *session, uint32_t within_ms);
+/* Whether much is still to be sent, and the other machine has taken some within so long. */
+bool session_is_sending(const struct session *session, uint32_t within_ms);
 
 /* What goes out: a protobuf message (NULL for an empty body) and any number of attachment pieces,
  * which become one attachment. All of it is copied or encrypted before the function returns. */
@@ -248,12 +255,16 @@ struct session_request {
     struct session *session;
     struct net_timer timeout;
     uint64_t sent_from; /* where in the stream its bytes begin, at the earliest */
+    uint64_t sent_to;   /* and end */
+    struct rpc_deadline deadline;
+    uint64_t overdue_id; /* the newest call when its time was first up; 0: it was not */
     void (*done)(struct session_request *request, const struct session_reply *reply);
 };
 
 /* `done` comes exactly once (or, for streams, last with more == false), never from inside the call;
  * on any status but OK it does not come at all. timeout_ms 0: no limit. Errors as session_send(),
- * and BUSY at SESSION_CALLS_MAX. */
+ * and BUSY at SESSION_CALLS_MAX. The timeout is for the other side to answer: it does not run while
+ * the call or its reply is making progress on a slow link. */
 NODISCARD enum status session_call(struct session *session, enum rpc_method method,
                                    struct session_payload payload, uint32_t timeout_ms,
                                    struct session_request *request,

@@ -184,10 +184,36 @@ static void put_cancel(struct session *session, uint64_t id)
     }
 }
 
+/* Moves the deadline by the progress of the connection. Returns when to check again. */
+static uint64_t extend_deadline(const struct session *session, struct session_request *request,
+                                uint64_t now_ms)
+{
+    struct rpc_deadline *deadline = &request->deadline;
+    uint32_t half_ms = deadline->timeout_ms / 2 + 1;
+    if (conn_is_sending(&session->conn, request->sent_to, half_ms)) {
+        *deadline = rpc_deadline_after(now_ms, deadline->timeout_ms, session->conn.receiving_ms);
+        return now_ms + half_ms;
+    }
+    if (now_ms >= deadline->at_ms && request->overdue_id == 0) {
+        request->overdue_id = session->called_id;
+    }
+    /* A reply that was sent in time cannot be behind the reply to a later call than that. */
+    if (now_ms >= deadline->at_ms && session->answered_id <= request->overdue_id) {
+        rpc_deadline_extend(deadline, session->conn.receiving_ms);
+    }
+    return deadline->at_ms;
+}
+
 static void on_timeout(struct net_timer *timer)
 {
     struct session_request *request = CONTAINER_OF(timer, struct session_request, timeout);
     struct session *session = request->session;
+    struct net_loop *loop = session->options.loop;
+    uint64_t next_ms = extend_deadline(session, request, net_now_ms(loop));
+    if (next_ms > net_now_ms(loop) &&
+        net_timer_start(loop, timer, next_ms, on_timeout) == STATUS_OK) {
+        return;
+    }
     (void)rpc_calls_take(&session->calls, request->id);
     put_cancel(session, request->id);
     session_finish(session, request, STATUS_TIMEOUT, "no reply came in time");
@@ -203,6 +229,7 @@ enum status session_put_call(struct session *session, enum rpc_method method,
     *request = (struct session_request){
         .session = session,
         .sent_from = conn_position(&session->conn),
+        .deadline = rpc_deadline_after(net_now_ms(loop), timeout_ms, session->conn.receiving_ms),
         .done = done,
     };
     list_init(&request->node);
@@ -210,9 +237,9 @@ enum status session_put_call(struct session *session, enum rpc_method method,
     if (status != STATUS_OK) {
         return status;
     }
+    session->called_id = request->id;
     if (timeout_ms != 0) {
-        status =
-            net_timer_start(loop, &request->timeout, net_now_ms(loop) + timeout_ms, on_timeout);
+        status = net_timer_start(loop, &request->timeout, request->deadline.at_ms, on_timeout);
     }
     if (status == STATUS_OK) {
         struct frame_header h = {
@@ -222,6 +249,15 @@ enum status session_put_call(struct session *session, enum rpc_method method,
             .timeout_ms = timeout_ms,
         };
         status = session_put_frame(session, &h, payload);
+    }
+    request->sent_to =
+        session->conn.taken - session->conn.writing_bytes + conn_queued(&session->conn);
+    /* Checked early, so that one that arrives just in time can still be answered. */
+    if (status == STATUS_OK && timeout_ms != 0 &&
+        request->sent_to > request->sent_from + CONN_BULK_BYTES) {
+        status_ignore(
+            net_timer_start(loop, &request->timeout, net_now_ms(loop) + timeout_ms / 2, on_timeout),
+            "a timer that is set has its room");
     }
     if (status != STATUS_OK) {
         (void)rpc_calls_take(&session->calls, request->id);

@@ -50,8 +50,9 @@ struct session {
     struct net_timer deadline; /* of the opening, of checking its key, of lingering */
     struct error why;
 
-    struct rpc_calls calls; /* of session_request */
-    struct list cancelled;  /* of session_request, to be told */
+    struct rpc_calls calls;          /* of session_request */
+    uint64_t called_id, answered_id; /* the highest of each */
+    struct list cancelled;           /* of session_request, to be told */
     struct net_turn tell_cancelled;
     struct session_request hello;
 

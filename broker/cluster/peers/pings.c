@@ -150,8 +150,20 @@ static bool has_timed_out(const struct peer *peer)
                                 : peer->state.quiet_pings >= PEER_SILENT_MS / PING_EVERY_MS;
 }
 
+/* On a slow link, pings and pongs wait behind batches. */
+static void note_transfer(struct peer *peer)
+{
+    if (peer->session != NULL && peer->state.quiet_pings > 0 &&
+        (session_is_receiving(peer->session, PING_EVERY_MS) ||
+         (has_timed_out(peer) && session_is_sending(peer->session, PEER_HEARD_MS)))) {
+        peer->state.received_ms = now(peer->peers);
+        peer->state.quiet_pings = 0;
+    }
+}
+
 static void tick_link(struct peer *peer, bool was_away)
 {
+    note_transfer(peer);
     if (peer->session == NULL) {
         if (peer->link != NULL && peers_is_heard(peer->peers, peer->id.broker)) {
             net_link_hurry(peer->link);
