@@ -20,7 +20,7 @@
  *             state 7                          874479d
  *             topic 1                          c508e93
  *             archive 1                        faa98a2
- *   2ec14c71  command 5                        45f686d
+ *   1.0.0     command 5                        45f686d
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
  *             SQL state 2, SQL tasks 2         83394b6
@@ -68,7 +68,7 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(RAFT_LOG, "raft-log", 1, 1, FORMAT_OF_CONTROLLERS)                                           \
     /* Commands in the Raft log (controller/state/command/version.c): raised for a new one,  \
      * or a new field of one. None is proposed before all controllers know it. */     \
-    X(COMMAND, "command", 5, 2, FORMAT_OF_CONTROLLERS)                                             \
+    X(COMMAND, "command", 6, 2, FORMAT_OF_CONTROLLERS)                                             \
     /* Tables of state.db, also in snapshots and backups (controller/state/db/schema.c). */        \
     X(STATE, "state", 7, 5, FORMAT_OF_CONTROLLERS)                                                 \
     X(BACKUP, "backup", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
@@ -108,5 +108,6 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 #define FORMAT_ARCHIVE 2 /* only of heads with holes */
 #define OLDEST_ARCHIVE 1
 
-/* The pages that brokers store for the controllers (proto/schema/escrow.proto). */
+/* The pages that brokers store for the controllers (proto/schema/escrow.proto). New in the next
+ * release. */
 #define FORMAT_ESCROW 1

@@ -205,6 +205,8 @@ static void say_why_stuck(const struct controller *c, const struct db_lease *lea
     } else if (lease->worker == 0 && age > 3 * (uint64_t)c->options.lease_term_ms) {
         (void)snprintf(out, STUCK_BYTES, "no worker has leased it for %llu s",
                        (unsigned long long)(age / 1000));
+    } else if (view->stalled) {
+        (void)snprintf(out, STUCK_BYTES, "its worker reaches no broker, or has no free thread");
     } else if (lease->worker != 0 && !view->confirmed && age > c->options.lease_term_ms) {
         (void)snprintf(out, STUCK_BYTES, "its worker has not said that it processes it");
     }

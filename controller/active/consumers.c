@@ -70,6 +70,7 @@ static bool fill_assigned(const struct controller *c, uint64_t application, uint
         out->message.note.data = out->note;
         out->message.note.len = db_lease_note_get(c->db, application, shard, out->note);
     }
+    lease_start_describe(c->db, &lease, controller_clock_ms(c), &out->message);
     out->message.n_parents = lease_parents(c, shard, out->parents);
     out->message.parents = out->parents;
     return true;
@@ -90,6 +91,8 @@ static void fill(const struct controller *c, const Weir__LeaseSync *in,
     message->next_sync_ms = answer->next_sync_ms;
     message->workers = answer->workers;
     message->leases = answer->leases;
+    message->latest_in_ms =
+        lease_start_latest_in_ms(c->db, answer->application, in, controller_clock_ms(c));
     for (size_t i = 0; i < answer->assigned_count; i++) {
         if (fill_assigned(c, answer->application, answer->assigned[i],
                           &out->assigned[message->n_assigned])) {
@@ -152,6 +155,8 @@ static void make_call(const struct controller *c, const Weir__LeaseSync *in,
         .held_count = in->n_shards,
         .released = in->released,
         .released_count = in->n_released,
+        .stalled = in->stalled,
+        .stalled_count = in->n_stalled,
         .draining = in->draining,
         .leaving = in->leaving,
     };
@@ -161,15 +166,6 @@ static void make_call(const struct controller *c, const Weir__LeaseSync *in,
             streams[out->stream_count++] = watch_stream_find(c->watch, in->streams[i]->name)->id;
         }
     }
-}
-
-static void fill_join(const Weir__LeaseSync *in, Weir__CmdLeaseJoin *join, Weir__Command *command)
-{
-    weir__cmd_lease_join__init(join);
-    join->application = in->application;
-    join->streams = in->streams;
-    join->n_streams = in->n_streams;
-    *command = COMMAND(LEASE_JOIN, lease_join, join);
 }
 
 struct join_call {
@@ -215,7 +211,7 @@ static uint32_t join_weight(const struct controller *c, const Weir__LeaseSync *i
 }
 
 /* A stream that was not there when the application began, or was made again since. */
-static void begin_new_streams(struct controller *c, const Weir__LeaseSync *in, uint64_t application,
+static void begin_new_streams(struct controller *c, Weir__LeaseSync *in, uint64_t application,
                               const struct lease_call *call)
 {
     struct db_lease_stream row;
@@ -224,11 +220,10 @@ static void begin_new_streams(struct controller *c, const Weir__LeaseSync *in, u
         fresh = !db_lease_stream_get(c->db, application, call->streams[i], &row);
     }
     if (fresh) {
-        Weir__CmdLeaseJoin join;
-        Weir__Command command;
-        fill_join(in, &join, &command);
+        Weir__CmdLeaseJoin join = lease_start_join(c->db, in, controller_clock_ms(c));
         join.lenient = true;
-        lease_command(c, &command, join_weight(c, in), &lease_duty(c)->begins);
+        lease_command(c, &COMMAND(LEASE_JOIN, lease_join, &join), join_weight(c, in),
+                      &lease_duty(c)->begins);
     }
 }
 
@@ -251,7 +246,7 @@ static void leave(struct controller *c, struct session_call *call,
     command_for_call(c, call, &COMMAND(LEASE_GONE, lease_gone, &gone), 100, answer_left);
 }
 
-static void sync_now(struct controller *c, struct session_call *call, const Weir__LeaseSync *in)
+static void sync_now(struct controller *c, struct session_call *call, Weir__LeaseSync *in)
 {
     uint32_t streams[LEASE_STREAMS_MAX];
     struct lease_call asked;
@@ -330,7 +325,8 @@ static void join_done(struct pipeline_request *request, const struct db_result *
 }
 
 /* The message is needed until the join is committed: another copy of it. */
-static enum status begin_join(struct controller *c, struct session_call *call)
+static enum status begin_join(struct controller *c, struct session_call *call,
+                              Weir__LeaseSync *original)
 {
     struct join_call *join = calloc(1, sizeof(*join));
     Weir__LeaseSync *in = weir__lease_sync__unpack(NULL, call->body.size, call->body.data);
@@ -340,9 +336,8 @@ static enum status begin_join(struct controller *c, struct session_call *call)
         return STATUS_NO_MEMORY;
     }
     *join = (struct join_call){.controller = c, .call = call, .in = in};
-    Weir__CmdLeaseJoin message;
-    Weir__Command command;
-    fill_join(in, &message, &command);
+    Weir__CmdLeaseJoin message = lease_start_join(c->db, original, controller_clock_ms(c));
+    Weir__Command command = COMMAND(LEASE_JOIN, lease_join, &message);
     message.worker = in->worker;
     message.incarnation = in->incarnation;
     uint32_t weight = join_weight(c, in);
@@ -365,7 +360,7 @@ static bool sync_is_good(struct session_call *call, const Weir__LeaseSync *in)
         what = "an incarnation has 16 bytes";
     } else if (in->n_shards != in->n_counters || in->n_shards != in->n_bytes_per_s) {
         what = "shards, counters and bytes_per_s are lists of one length";
-    } else if (in->n_shards > HELD_MAX || in->n_released > HELD_MAX) {
+    } else if (in->n_shards > HELD_MAX || in->n_released > HELD_MAX || in->n_stalled > HELD_MAX) {
         what = "a worker has 100000 leases at most";
     } else if (in->worker[0] == '\0') {
         what = "a worker has a name";
@@ -392,7 +387,7 @@ void handle_lease_sync(struct controller *c, struct session_call *call, Weir__Le
     if (reject_deleted_delivery(c, call, in)) {
         return;
     }
-    enum status status = begin_join(c, call);
+    enum status status = begin_join(c, call, in);
     if (status != STATUS_OK) {
         reply_error(call, in, status);
     }

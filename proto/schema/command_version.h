@@ -4,3 +4,6 @@
 /* The first after release bc0af23f. What controllers of that release would apply differently, or do
  * not serve, waits until the cluster has reached it. */
 enum { COMMAND_VERSION_5 = 5 };
+
+/* The first after release 1.0. */
+enum { COMMAND_VERSION_6 = 6 };

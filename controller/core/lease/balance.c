@@ -75,7 +75,8 @@ static bool find_move(const struct balance *b, struct lease **out_lease, struct 
             if (is_even(b, from->load - to->load, LEASE_BAND_PERCENT)) {
                 break;
             }
-            struct lease *lease = choose(b->app, from, to, b->mean, b->now);
+            struct lease *lease =
+                worker_is_suspect(to, b->now) ? NULL : choose(b->app, from, to, b->mean, b->now);
             if (lease != NULL) {
                 *out_lease = lease;
                 *out_from = from;

@@ -10,6 +10,8 @@ struct lease {
     bool measured;
     uint64_t listed_ms;   /* its owner listed it, or got it */
     bool confirmed;       /* by the last call of its owner */
+    bool stalled;         /* likewise */
+    uint64_t retry_ms;    /* stalled: not passed to a suspect worker before */
     bool gone;            /* its records are not kept any more */
     uint64_t proposed_ms; /* a proposal that changes the owner is under way; 0: none */
     uint64_t proposed_worker;
@@ -29,6 +31,8 @@ struct worker {
     struct lease_worker_row row;
     uint64_t renewed_ms;
     bool seen, draining, leaving;
+    uint64_t suspect_until_ms; /* it had stalled leases, and is the last choice for others */
+    uint32_t relapses;
     uint64_t proposed_ms;                /* its end is under way; 0: not */
     uint32_t streams[LEASE_STREAMS_MAX]; /* ascending */
     size_t stream_count;
@@ -90,6 +94,10 @@ bool stream_is_gone(const struct leases *l, uint32_t stream);
 uint32_t stream_shards(const struct leases *l, uint32_t stream); /* 0: unknown */
 
 bool worker_is_taker(const struct worker *worker);
+static inline bool worker_is_suspect(const struct worker *worker, uint64_t now)
+{
+    return now < worker->suspect_until_ms;
+}
 /* May it get leases of this shard's stream now? */
 bool worker_takes(const struct worker *worker, uint64_t shard);
 /* NULL: all of the lease's parents are finished, or have no lease. Else one that is not. */

@@ -40,9 +40,11 @@ enum {
                               at so often */
     LEASE_GATHER_MS = 300, /* after a join, for the other workers that are being started */
     LEASE_GATHER_MAX_MS = 2000,
-    LEASE_NEXT_FAST_MS = 250,   /* until a worker's next call when something is about to happen */
-    LEASE_NEXT_MS = 1000,       /* else, or more when there are many workers */
-    LEASE_CALM_TERMS = 6,       /* a lease that was moved to balance stays so long */
+    LEASE_NEXT_FAST_MS = 250, /* until a worker's next call when something is about to happen */
+    LEASE_NEXT_MS = 1000,     /* else, or more when there are many workers */
+    LEASE_CALM_TERMS = 6,     /* a lease that was moved to balance stays so long */
+    LEASE_SUSPECT_TERMS_MAX =
+        180, /* a worker that stalls gets no leases for that long, doubling to this */
     LEASE_BAND_PERCENT = 10,    /* of the mean: loads that differ by less are equal */
     LEASE_DAMPING_PERCENT = 60, /* of half the difference: what one move may carry at most, if a
                                    smaller lease is there */
@@ -131,6 +133,8 @@ struct lease_call {
     size_t held_count;
     const uint64_t *released; /* counters */
     size_t released_count;
+    const uint64_t *stalled; /* shards */
+    size_t stalled_count;
     bool draining, leaving;
 };
 
@@ -179,6 +183,7 @@ uint64_t lease_deadline(const struct leases *l);
 struct lease_view {
     uint64_t bytes_per_s;
     bool confirmed;        /* its owner's last call listed it */
+    bool stalled;          /* ... as one that it cannot process */
     uint64_t hand_over_ms; /* its owner was asked for it, and has so long; 0: it was not */
     bool waits_for_parents;
     uint64_t waits_for; /* one of them */

@@ -19,3 +19,12 @@ enum {
     MUTANT_NO_HAND_OVER_LIMIT, /* whoever does not answer keeps it */
     MUTANT_COUNT
 };
+
+/* Those that only real consumers notice, in weir-consumer-sim. */
+enum {
+    CONSUMER_MUTANT_LATEST_AT_ASSIGNMENT = 21,
+    CONSUMER_MUTANT_TRUSTS_CLOCKS = 22,
+    CONSUMER_MUTANT_STALLED_STAYS = 23,
+    CONSUMER_MUTANT_FORGETS_PARENTS_GAPS = 24,
+    CONSUMER_MUTANT_FUTURE_IS_NOW = 25,
+};

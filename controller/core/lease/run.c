@@ -143,7 +143,8 @@ static struct worker *finisher_of_parents(const struct app *app, const struct le
 
 static bool is_avoided(const struct lease *lease, const struct worker *worker, uint64_t now)
 {
-    return lease->avoid == worker->row.id && now < lease->avoid_until_ms;
+    return worker_is_suspect(worker, now) ||
+           (lease->avoid == worker->row.id && now < lease->avoid_until_ms);
 }
 
 static struct worker *least_loaded(const struct app *app, const struct lease *lease, bool avoiding,
@@ -242,16 +243,54 @@ static enum status update_streams(const struct leases *l, struct app *app, uint6
     return status;
 }
 
+/* The next worker after the lease's owner that could take it, in a circle; NULL: there is none. */
+static struct worker *next_in_turn(const struct app *app, const struct lease *lease)
+{
+    struct worker *first = NULL;
+    for (size_t i = 0; i < app->worker_count; i++) {
+        struct worker *worker = app->worker[i];
+        if (worker->row.id != lease->row.worker && worker_takes(worker, lease->row.shard)) {
+            if (worker->row.id > lease->row.worker) {
+                return worker;
+            }
+            first = first != NULL ? first : worker;
+        }
+    }
+    return first;
+}
+
+/* If all workers are suspect, they take turns: each may reach other brokers. */
+static void move_stalled(const struct leases *l, struct app *app, struct lease *lease, uint64_t now)
+{
+    struct worker *heir = least_loaded(app, lease, true, now);
+    if (heir == NULL && now >= lease->retry_ms) {
+        heir = next_in_turn(app, lease);
+    }
+    if (heir != NULL) {
+        lease->asked = true;
+        lease->heir = heir->row.id;
+        lease->asked_until_ms = now + l->limits.hand_over_ms;
+        lease->retry_ms = now + (uint64_t)LEASE_CALM_TERMS * l->limits.term_ms;
+        add_load(app, lease, heir);
+    }
+}
+
 /* A lease that somebody has. */
 static enum status look_at_owned(const struct leases *l, struct app *app, struct lease *lease,
                                  const struct worker *owner, uint64_t now,
                                  struct lease_effects *out)
 {
+    if (lease->proposed_ms != 0) { /* it was lost, but the owner may have been told */
+        return pass_on(app, lease, now, out);
+    }
     const struct worker *heir = lease->heir == 0 ? NULL : worker_get(app, lease->heir);
     if (lease->asked && !owner->draining &&
         (heir == NULL || !worker_takes(heir, lease->row.shard))) {
         lease->asked = false; /* who should have got it is gone */
         lease->heir = 0;
+    }
+    if (lease->stalled && !lease->asked) {
+        move_stalled(l, app, lease, now);
     }
     if (owner->draining && !lease->asked) {
         lease->asked = true;

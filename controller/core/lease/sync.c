@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/backoff.h"
 #include "controller/core/lease/internal.h"
 
 void lease_answer_release(struct lease_answer *answer)
@@ -77,11 +78,12 @@ static enum status take_held(struct app *app, struct worker *worker, const struc
 {
     enum status status = STATUS_OK;
     for (struct lease *lease = worker->first; lease != NULL; lease = lease->next_of_owner) {
-        lease->confirmed = false;
+        lease->confirmed = lease->stalled = false;
     }
     for (size_t i = 0; i < call->held_count && status == STATUS_OK; i++) {
         struct lease *lease = lease_get(app, call->shards[i]);
-        if (lease == NULL || lease->row.counter != call->counters[i] ||
+        /* A change of owner that was proposed may commit at any moment. */
+        if (lease == NULL || lease->proposed_ms != 0 || lease->row.counter != call->counters[i] ||
             lease->row.worker != worker->row.id) {
             status = add_number(&answer->lost, &answer->lost_count, &answer->lost_capacity,
                                 call->counters[i]);
@@ -93,6 +95,29 @@ static enum status take_held(struct app *app, struct worker *worker, const struc
         lease->measured = true;
     }
     return status;
+}
+
+static void suspect(const struct leases *l, struct worker *worker, uint64_t now)
+{
+    uint64_t first_ms = (uint64_t)LEASE_CALM_TERMS * l->limits.term_ms;
+    uint64_t max_ms = (uint64_t)LEASE_SUSPECT_TERMS_MAX * l->limits.term_ms;
+    if (worker->suspect_until_ms != 0 && !worker_is_suspect(worker, now)) {
+        worker->relapses = now < worker->suspect_until_ms + max_ms ? worker->relapses + 1 : 0;
+    }
+    worker->suspect_until_ms = now + backoff_ms(first_ms, max_ms, worker->relapses);
+}
+
+static void take_stalled(const struct leases *l, struct app *app, struct worker *worker,
+                         const struct lease_call *call, uint64_t now)
+{
+    for (size_t i = 0; i < call->stalled_count && !LEASE_MUTANT(CONSUMER_MUTANT_STALLED_STAYS);
+         i++) {
+        struct lease *lease = lease_get(app, call->stalled[i]);
+        if (lease != NULL && lease->row.worker == worker->row.id && lease->confirmed) {
+            lease->stalled = app->stirred = true;
+            suspect(l, worker, now);
+        }
+    }
 }
 
 static int by_number(const void *a, const void *b)
@@ -138,7 +163,7 @@ static enum status tell(const struct leases *l, struct worker *worker, uint64_t 
             lease->asked = true;
             lease->asked_until_ms = now + l->limits.hand_over_ms;
         }
-        if (is_proposed(lease->proposed_ms, now)) {
+        if (lease->proposed_ms != 0) {
             continue; /* on its way to somebody else */
         }
         if (!lease->confirmed && !lease->asked) {
@@ -188,6 +213,7 @@ enum status lease_sync(struct leases *l, uint64_t now, const struct lease_call *
     }
     list_owned(app);
     status = take_held(app, worker, call, now, out_answer);
+    take_stalled(l, app, worker, call, now);
     if (status == STATUS_OK && call->released_count > 0) {
         count_loads(app, now);
         status = take_released(l, app, worker, call, now, out);
@@ -219,6 +245,7 @@ enum status lease_view(const struct leases *l, uint64_t now, uint64_t applicatio
     *out = (struct lease_view){
         .bytes_per_s = lease->row.worker == 0 ? 0 : lease->bytes_per_s,
         .confirmed = lease->confirmed,
+        .stalled = lease->stalled,
         .hand_over_ms = !lease->asked                 ? 0
                         : lease->asked_until_ms > now ? lease->asked_until_ms - now
                                                       : 1,

@@ -320,7 +320,7 @@ static enum status take_row(struct leases *l, uint64_t now, const struct lease_i
     }
     lease->row = *in->row;
     lease->listed_ms = now;
-    lease->confirmed = lease->asked = false;
+    lease->confirmed = lease->stalled = lease->asked = false;
     lease->proposed_ms = lease->proposed_worker = 0;
     if (lease->row.worker != 0) {
         lease->heir = lease->avoid = 0;

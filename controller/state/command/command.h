@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "controller/state/command/lease_start.h"
 #include "controller/state/db/db.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/queue_rows.pb-c.h"

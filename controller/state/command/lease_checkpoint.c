@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "controller/core/lease/mutant.h"
 #include "controller/state/command/leases.h"
+#include "proto/schema/command_version.h"
 
 /* ---- checkpoints ---- */
 
@@ -75,6 +76,8 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
         return STATUS_VALIDATION;
     }
     if (moves) {
+        bool has_gaps = to.type == DB_SHARD_END && command_has_reached(db, COMMAND_VERSION_6);
+        lease.flags = has_gaps ? item->checkpoint->sub_sequence & DB_LEASE_GAPS : 0;
         lease.checkpoint = to;
         lease.checkpoint_ms = db_meta(db)->time_ms;
     }
@@ -188,6 +191,7 @@ static void reset_shard(struct reset *reset, uint64_t shard, struct db_result *r
         return;
     }
     lease.checkpoint = reset->position;
+    lease.flags = 0;
     lease.has_pending = false;
     lease.checkpoint_ms = 0;
     lease_give(reset->db, &lease, 0);

@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "base/stream_name.h"
 #include "controller/core/lease/mutant.h"
+#include "controller/state/command/lease_start.h"
+#include "proto/schema/command_version.h"
 
 bool lease_name_is_good(const char *what, const char *name, const char *more,
                         struct db_result *result)
@@ -76,8 +78,9 @@ struct beginning {
     struct db *db;
     uint64_t application;
     struct db_position initial;
-    uint32_t from; /* shards below this number are not new */
-    bool all_from_horizon;
+    uint32_t from;  /* shards below this number are not new */
+    bool is_growth; /* the application reads the stream already */
+    uint32_t flags;
     uint32_t made;
 };
 
@@ -89,7 +92,13 @@ static void begin_shard(const struct db_shard *shard, void *context)
     if (shard->phase == DB_SHARD_DELETED || (uint32_t)shard->id < b->from) {
         return;
     }
-    if (!b->all_from_horizon) {
+    if (b->is_growth) {
+        if (b->initial.type == DB_AT_TIMESTAMP &&
+            shard->created_s <= b->initial.timestamp_ms / 1000) {
+            lease.checkpoint = b->initial;
+        }
+        lease.flags = b->flags;
+    } else {
         bool closed = lineage->state == DB_SHARD_CLOSED;
         if (closed &&
             (b->initial.type == DB_LATEST || (b->initial.type == DB_AT_TIMESTAMP &&
@@ -128,7 +137,11 @@ static void grow(struct db *db, uint64_t application, uint32_t stream_id)
         return;
     }
     struct beginning b = {
-        .db = db, .application = application, .from = row.next_shard, .all_from_horizon = true};
+        .db = db, .application = application, .from = row.next_shard, .is_growth = true};
+    if (command_has_reached(db, COMMAND_VERSION_6)) {
+        b.flags = DB_LEASE_FROM_FIRST;
+        b.initial = row.initial;
+    }
     db_shard_each(db, stream_id, begin_shard, &b);
     row.next_shard = stream.shard_count;
     db_lease_stream_put(db, application, &row);
@@ -294,6 +307,30 @@ static void assign(struct db *db, uint64_t application, const Weir__CmdLeaseChan
     lease_give(db, &lease, in->worker);
 }
 
+static bool keep_gaps(const struct db_lease *lease, void *context)
+{
+    struct db_lease changed = *lease;
+    changed.flags |= lease_start_gaps(context, lease);
+    if (changed.flags != lease->flags) {
+        db_lease_put(context, &changed);
+    }
+    return true;
+}
+
+/* Before the leases of expired shards are deleted, their children take over what was left unread. */
+static void pass_on_gaps(struct db *db, const Weir__CmdLeaseChange *in)
+{
+    for (size_t i = 0; i < in->n_gone_shards; i++) {
+        uint32_t stream = (uint32_t)(in->gone_shards[i] >> 32);
+        if (stream < INT32_MAX && (i == 0 || stream != in->gone_shards[i - 1] >> 32) &&
+            command_has_reached(db, COMMAND_VERSION_6)) {
+            grow(db, in->application, stream);
+            db_lease_each(db, in->application, db_shard_id(stream, 0), db_shard_id(stream + 1, 0),
+                          keep_gaps, db);
+        }
+    }
+}
+
 static void remove_shard(struct db *db, uint64_t application, uint64_t id)
 {
     struct db_shard shard;
@@ -336,6 +373,7 @@ void command_lease_change(struct db *db, const Weir__Command *command, struct db
     for (size_t i = 0; i < in->n_grown_streams; i++) {
         grow(db, in->application, in->grown_streams[i]);
     }
+    pass_on_gaps(db, in);
     for (size_t i = 0; i < in->n_gone_shards; i++) {
         remove_shard(db, in->application, in->gone_shards[i]);
     }

@@ -400,6 +400,9 @@ struct db_lease_worker {
     uint64_t joined_ms;
 };
 
+/* The gaps are those of LeaseGap: before a shard without a checkpoint, or at a finished one's end. */
+enum { DB_LEASE_GAPS = 3, DB_LEASE_FROM_FIRST = 4 };
+
 struct db_lease {
     uint64_t application, shard;
     uint64_t worker; /* 0: nobody */
@@ -407,6 +410,7 @@ struct db_lease {
     uint64_t owned_ms; /* cluster time when the tenure began */
     struct db_position checkpoint, pending;
     bool has_pending;
+    uint32_t flags;         /* DB_LEASE_*; none with DB_AT_OFFSET, whose column they use */
     uint64_t checkpoint_ms; /* 0: never */
 };
 

@@ -257,6 +257,10 @@ static bool lease_next(struct db *db, uint64_t application, uint64_t first, uint
                 l.checkpoint_ms)) {
         return false;
     }
+    if (at->type != DB_AT_OFFSET) {
+        l.flags = (uint32_t)at->offset;
+        at->offset = 0;
+    }
     l.has_pending = pending_type >= 0;
     if (l.has_pending) {
         l.pending = pending;
@@ -284,9 +288,10 @@ void db_lease_put(struct db *db, const struct db_lease *lease)
     const struct db_position *at = &lease->checkpoint, none = {0};
     const struct db_position *pending = lease->has_pending ? &lease->pending : &none;
     int64_t pending_type = lease->has_pending ? (int64_t)pending->type : -1;
+    uint64_t offset = at->type != DB_AT_OFFSET && lease->flags != 0 ? lease->flags : at->offset;
     note_lease(db, lease->application, lease->shard);
     DB_RUN(db, DB_LEASE_PUT, lease->application, lease->shard, lease->worker, lease->counter,
-           lease->owned_ms, at->type, at->offset, at->sub_sequence, at->timestamp_ms, pending_type,
+           lease->owned_ms, at->type, offset, at->sub_sequence, at->timestamp_ms, pending_type,
            pending->offset, pending->sub_sequence, lease->checkpoint_ms);
 }
 
