@@ -13,6 +13,7 @@
 
 #include "client/consumer/core.h"
 #include "client/handle/handle.h"
+#include "client/reader/reader.h"
 #include "proto/schema/lease.pb-c.h"
 
 enum {
@@ -34,8 +35,7 @@ enum {
 struct fetched {
     struct core_batch core;
     struct weir_records *records;
-    uint64_t left;      /* keys and data of the records that were not handed over */
-    bool skipped, lost; /* to be told with the first of them */
+    uint64_t left; /* keys and data of the records that were not processed */
 };
 
 /* Of a lease or of the syncs. Written on the loop, under consumer.lock. */
@@ -51,21 +51,29 @@ struct weir_lease {
     char shard_id[WEIR_SHARD_ID_BYTES];
     uint32_t number;
     uint64_t created_s;
-    struct weir_reader *reader;
-    bool skipped, lost; /* to be told with what is read next */
+    struct weir_reader *reader; /* also while it is being opened */
+    bool is_cut_off;            /* reads fail although the shard has a leader */
     /* How far the last thing read was behind the newest, then. */
     uint64_t tip_records, tip_bytes, tip_ms;
     uint64_t newest_ms; /* arrival of the last record read */
-    struct consumer_trouble trouble;
+    struct consumer_trouble trouble, job_trouble;
     struct list checkpoint; /* on consumer.checkpoints */
 
     /* The callback under way; the processing thread's from consumer_run() to `processed`. */
     struct list job; /* on consumer.jobs */
     enum core_job kind;
-    bool hand_over, good;
+    bool hand_over, good, is_declined;
+    uint64_t queued_ms, took_ms;
+    uint64_t delivery_bytes; /* keys and data */
+    struct mark job_end;     /* behind its records */
     struct weir_delivery delivery;
     struct weir_lease_start start;
     struct net_mail processed;
+
+    /* Under consumer.lock. */
+    uint64_t begun_ms;   /* of the callback; 0: it has not begun */
+    struct mark seen;    /* job_end of the last one that began, unless it failed */
+    struct list resumed; /* on consumer.resumed */
 
     void *data; /* the program's */
 };
@@ -76,6 +84,7 @@ struct consumer_opening {
     void *context;
     struct net_timer patience;
     uint32_t timeout_ms;
+    bool is_early; /* LeaseSyncReply.latest_in_ms */
 };
 
 struct weir_consumer {
@@ -93,6 +102,7 @@ struct weir_consumer {
 
     struct consumer_opening opening;
     struct core core;
+    struct coder coder; /* for all its readers */
     struct net_timer timer;
     struct net_mail stop_mail;
     uint64_t stop_within_ms;
@@ -119,9 +129,16 @@ struct weir_consumer {
     struct list jobs; /* weir_lease.job */
     uint32_t threads_max, threads, idle, jobs_waiting;
     pthread_t *thread_ids;
-    bool poll, quit;         /* no job comes any more */
-    bool stop_sent, stopped; /* under the lock; `stopped`: the core has ended */
-    struct weir_error why;   /* once stopped */
+    bool poll, quit;     /* no job comes any more */
+    bool stopped;        /* under the lock: the core has ended */
+    uint64_t begun_ms;   /* of the newest callback */
+    struct list resumed; /* leases that resume_mail has to look at, ... */
+    bool is_all_resumed; /* ... or all */
+    bool
+        is_starved; /* shards were given away for lack of threads, and no callback has begun since */
+    bool is_resume_sent;
+    struct net_mail resume_mail;
+    struct weir_error why; /* once stopped */
     struct weir_consumer_counters counters;
     void (*execute)(void (*run)(void *job), void *job, void *context);
     void *execute_context;
@@ -135,6 +152,9 @@ void consumer_on_stop(struct net_mail *mail);
 void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
                       const char *text);
 void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lease);
+/* Reports a callback that takes long. True: another worker would serve the shard better. */
+bool lease_check_progress(struct weir_lease *lease, uint64_t now);
+void lease_end_job_trouble(struct weir_lease *lease);
 
 /* sync.c */
 NODISCARD enum status consumer_sync_init(struct weir_consumer *consumer);
@@ -148,10 +168,16 @@ void lease_open(struct weir_lease *lease);
 void lease_fetch(struct weir_lease *lease);
 void lease_close(struct weir_lease *lease);
 void lease_deliver(struct weir_lease *lease, const struct core_effect *effect);
+void lease_withdraw(struct weir_lease *lease);
+void lease_processed(struct weir_lease *lease); /* its job has come back */
 void lease_answer(struct core_request *request);
 void lease_drop(struct core_batch *batch);
 
 /* pool.c */
 NODISCARD enum status consumer_pool_init(struct weir_consumer *consumer);
 void consumer_run(struct weir_lease *lease); /* its callback, on another thread */
+/* Decides, once, whether the job's callback is called. An executor that does the work itself asks
+ * first, and runs the job in either case. */
+bool consumer_begin_job(struct weir_lease *lease);
+bool consumer_unqueue_job(struct weir_lease *lease); /* false: it is not in the queue */
 void consumer_pool_release(struct weir_consumer *consumer);

@@ -1,4 +1,3 @@
-#include "base/backoff.h"
 #include "client/consumer/core_internal.h"
 
 static int mark_rank(struct mark mark)
@@ -35,34 +34,11 @@ void core_touch(struct core *core, struct core_lease *lease)
     }
 }
 
-uint32_t core_read_bytes(const struct core *core)
+void core_touch_all(struct core *core)
 {
-    uint64_t readers = core->lease_count > 0 ? core->lease_count : 1;
-    uint64_t bytes = core->options.prefetch_bytes / readers / 4;
-    if (bytes > CORE_READ_BYTES_MAX) {
-        bytes = CORE_READ_BYTES_MAX;
+    LIST_FOR_EACH (node, &core->leases) {
+        core_touch(core, CONTAINER_OF(node, struct core_lease, node));
     }
-    return bytes < CORE_READ_BYTES_MIN ? CORE_READ_BYTES_MIN : (uint32_t)bytes;
-}
-
-/* Whether one more read of this shard fits: what waits, what the reader has ahead, and that. A
- * shard with nothing may always read: others that stand still must not starve it. */
-static bool has_room(const struct core *core, const struct core_lease *lease)
-{
-    uint64_t share = core->options.prefetch_bytes / (core->lease_count > 0 ? core->lease_count : 1);
-    return list_empty(&lease->batches) ||
-           lease->queued_bytes + 2 * (uint64_t)core_read_bytes(core) <= share;
-}
-
-static void drop_batches(struct core *core, struct core_lease *lease)
-{
-    while (!list_empty(&lease->batches)) {
-        list_push(&lease->dropped, list_pop(&lease->batches));
-    }
-    core->queued_bytes -= lease->queued_bytes;
-    core->queued_records -= lease->queued_records;
-    lease->queued_bytes = 0;
-    lease->queued_records = 0;
 }
 
 void core_lose(struct core *core, struct core_lease *lease)
@@ -86,139 +62,6 @@ void core_drain(struct core *core, struct core_lease *lease, uint64_t now)
     }
 }
 
-/* ---- callbacks ---- */
-
-static enum core_job running_job(const struct core_lease *lease)
-{
-    if (lease->stored.kind < MARK_AT && lease->stored.kind != MARK_OLDEST) {
-        return JOB_NONE; /* where it begins is checkpointed first */
-    }
-    if (lease->restart || lease->told_end) {
-        return JOB_NONE;
-    }
-    if (!lease->begun) { /* it may have read to the end while it waited for that checkpoint */
-        return lease->reader >= READER_OPEN || lease->over ? JOB_INITIALISED : JOB_NONE;
-    }
-    if (!list_empty(&lease->batches)) {
-        return JOB_RECORDS;
-    }
-    return lease->over ? JOB_ENDED : JOB_NONE;
-}
-
-static enum core_job choose_job(const struct core *core, const struct core_lease *lease,
-                                uint64_t now)
-{
-    if (lease->phase == CORE_RUNNING) {
-        return now < core->sure_until_ms ? running_job(lease) : JOB_NONE;
-    }
-    if (!lease->owed || lease->closed) {
-        return JOB_NONE;
-    }
-    if (lease->phase == CORE_DRAINING) {
-        return lease->told_last ? JOB_NONE : JOB_SHUTDOWN;
-    }
-    if (lease->phase == CORE_LOST && !lease->told_last) {
-        return JOB_LOST;
-    }
-    return JOB_CLOSED;
-}
-
-static void hand_over_records(struct core *core, struct core_lease *lease, struct core_effect *out)
-{
-    struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
-    uint32_t left = batch->count - batch->taken;
-    uint32_t most = core->options.records_max;
-    out->batch = batch;
-    out->first = batch->taken;
-    out->count = most != 0 && most < left ? most : left;
-    batch->taken += out->count;
-    lease->queued_records -= out->count;
-    core->queued_records -= out->count;
-    const struct weir_read_record *last = &batch->records[batch->taken - 1];
-    bool cut = batch->taken < batch->count && last[1].position.offset == last->position.offset;
-    lease->delivered = cut ? mark_at(last->position.offset, last->sub_sequence + 1)
-                           : mark_at(last->position.offset + 1, 0);
-}
-
-static void run(struct core *core, struct core_lease *lease, enum core_job job,
-                struct core_effect *out)
-{
-    out->kind = EFFECT_RUN;
-    out->job = lease->job = job;
-    if (job == JOB_INITIALISED) {
-        lease->begun = lease->owed = true;
-    } else if (job == JOB_RECORDS) {
-        hand_over_records(core, lease, out);
-    } else if (job == JOB_ENDED) {
-        lease->told_end = true;
-    } else if (job == JOB_SHUTDOWN || job == JOB_LOST) {
-        lease->told_last = true;
-        out->hand_over = !core->stopping;
-    } else {
-        lease->closed = true;
-    }
-}
-
-static void restart_later(struct core_lease *lease, uint64_t now)
-{
-    lease->restart = true;
-    lease->due_ms = now;
-    lease->opened_due_ms = now + backoff_ms(RETRY_MIN_MS, RETRY_MAX_MS, lease->failures++);
-}
-
-void core_measure(struct core_lease *lease, uint64_t now)
-{
-    uint64_t span = now - lease->rate_ms;
-    if (span >= RATE_MS) {
-        double rate = (double)(lease->bytes_processed - lease->rate_bytes) * 1000.0 / (double)span;
-        lease->bytes_per_s = lease->bytes_per_s * 0.7 + rate * 0.3;
-        lease->rate_ms = now;
-        lease->rate_bytes = lease->bytes_processed;
-    }
-}
-
-static void records_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now)
-{
-    if (!list_empty(&lease->batches)) { /* else it was dropped meanwhile */
-        struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
-        if (batch->taken == batch->count) {
-            list_remove(&batch->node);
-            list_push(&lease->dropped, &batch->node);
-            lease->queued_bytes -= batch->bytes;
-            core->queued_bytes -= batch->bytes;
-            lease->bytes_processed += batch->bytes;
-        }
-    }
-    core_measure(lease, now);
-    if (good) {
-        lease->failures = 0;
-    }
-    if (good && core->options.automatic && lease->phase <= CORE_DRAINING) {
-        uint64_t due = lease->checkpointed_ms + core->options.automatic_ms;
-        core_want(lease, lease->delivered, lease->phase == CORE_DRAINING || due < now ? now : due);
-    }
-}
-
-void core_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now)
-{
-    enum core_job job = lease->job;
-    CHECK(job != JOB_NONE);
-    lease->job = JOB_NONE;
-    core_touch(core, lease);
-    if (job == JOB_RECORDS) {
-        records_processed(core, lease, good, now);
-    }
-    if (job == JOB_ENDED && good) {
-        lease->delivered = mark_end();
-        if (core->options.automatic && lease->phase <= CORE_DRAINING) {
-            core_want(lease, mark_end(), now);
-        }
-    }
-    if (!good && lease->phase <= CORE_DRAINING && job <= JOB_ENDED) {
-        restart_later(lease, now); /* at the next owner, when it is handed over */
-    }
-}
-
 /* ---- effects ---- */
 
 /* Nothing of the old run is left: what was read is dropped, the reader closed, no checkpoint
@@ -228,35 +71,11 @@ static void begin_again(struct core_lease *lease)
 {
     lease->restart = false;
     lease->over = lease->told_end = lease->begun = lease->prepared = false;
-    lease->start = lease->from = lease->delivered = lease->wanted = lease->stored;
+    lease->start = lease->delivered = lease->wanted = lease->stored;
+    lease->from = mark_max(lease->origin, lease->stored);
+    lease->gaps = mark_compare(lease->stored, lease->origin) <= 0 ? lease->origin_gaps : 0;
     core_answer(lease, mark_top(), STATUS_CANCELLED,
                 "the shard begins again at its checkpoint, after a failure");
-}
-
-static bool reader_effect(const struct core *core, struct core_lease *lease, uint64_t now,
-                          struct core_effect *out)
-{
-    bool wanted = lease->phase == CORE_RUNNING && !lease->restart && !lease->over && !lease->reopen;
-    if (lease->reopen && lease->reader == READER_NONE) {
-        lease->reopen = false;
-        wanted = lease->phase == CORE_RUNNING && !lease->restart && !lease->over;
-    }
-    if (!wanted && (lease->reader == READER_OPEN || lease->reader == READER_FETCHING)) {
-        lease->reader = lease->reader == READER_FETCHING ? READER_CLOSING : READER_NONE;
-        out->kind = EFFECT_CLOSE;
-        return true;
-    }
-    if (wanted && lease->reader == READER_NONE && now >= lease->opened_due_ms) {
-        lease->reader = READER_OPENING;
-        out->kind = EFFECT_OPEN;
-        return true;
-    }
-    if (wanted && lease->reader == READER_OPEN && has_room(core, lease)) {
-        lease->reader = READER_FETCHING;
-        out->kind = EFFECT_FETCH;
-        return true;
-    }
-    return false;
 }
 
 static bool is_idle(const struct core_lease *lease)
@@ -281,7 +100,7 @@ static void release_if_drained(struct core *core, struct core_lease *lease)
 static bool is_over(const struct core *core, const struct core_lease *lease)
 {
     bool known = lease->phase == CORE_LOST || lease->phase == CORE_FINISHED ||
-                 (lease->phase == CORE_RELEASED && lease->named && !core->syncing);
+                 (lease->phase == CORE_RELEASED && (lease->named || core->left) && !core->syncing);
     return known && is_idle(lease) && (!lease->owed || lease->closed);
 }
 
@@ -290,8 +109,9 @@ static void put_in_order(struct core *core, struct core_lease *lease)
 {
     bool running = lease->phase == CORE_RUNNING;
     if ((!running || lease->restart) && lease->job != JOB_RECORDS) {
-        drop_batches(core, lease);
+        core_drop_batches(core, lease);
     }
+    core_drop_excess(core, lease);
     if (running && lease->restart && lease->job == JOB_NONE && !lease->sending &&
         !lease->to_prepare && lease->reader == READER_NONE &&
         mark_compare(lease->wanted, lease->stored) <= 0) {
@@ -315,18 +135,19 @@ static bool lease_next(struct core *core, struct core_lease *lease, uint64_t now
         out->batch = CONTAINER_OF(list_pop(&lease->dropped), struct core_batch, node);
         return true;
     }
-    if (lease->job == JOB_NONE) {
-        enum core_job job = choose_job(core, lease, now);
-        if (job != JOB_NONE) {
-            run(core, lease, job, out);
-            return true;
-        }
+    if (lease->phase != CORE_RUNNING && !lease->is_withdrawn) {
+        lease->is_withdrawn = true;
+        out->kind = EFFECT_WITHDRAW;
+        return true;
+    }
+    if (core_next_job(core, lease, now, out)) {
+        return true;
     }
     if (core_next_checkpoint(lease, now)) {
         out->kind = EFFECT_CHECKPOINT;
         return true;
     }
-    if (reader_effect(core, lease, now, out)) {
+    if (core_next_read(core, lease, now, out)) {
         return true;
     }
     if (is_over(core, lease)) {
@@ -463,90 +284,5 @@ void core_tick(struct core *core, uint64_t now)
         struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
         core_measure(lease, now);
         core_touch(core, lease);
-    }
-}
-
-/* ---- reading ---- */
-
-void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, uint64_t now)
-{
-    lease->reader = READER_OPEN;
-    lease->open_failures = 0;
-    if (lease->from.kind == MARK_NEWEST || lease->from.kind == MARK_TIME) {
-        lease->start = lease->from = lease->delivered = mark_at(offset, 0);
-        core_want(lease, lease->from, now); /* a later owner must begin there, too */
-    }
-    core_touch(core, lease);
-}
-
-static void open_later(struct core_lease *lease, uint64_t now)
-{
-    uint64_t at = now + backoff_ms(RETRY_MIN_MS, OPEN_RETRY_MAX_MS, lease->open_failures++);
-    lease->opened_due_ms = at > lease->opened_due_ms ? at : lease->opened_due_ms;
-}
-
-void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now)
-{
-    lease->reader = READER_NONE;
-    open_later(lease, now);
-    core_touch(core, lease);
-}
-
-static void fetch_over(struct core *core, struct core_lease *lease)
-{
-    lease->reader = lease->reader == READER_CLOSING ? READER_NONE : READER_OPEN;
-    core_touch(core, lease);
-}
-
-/* Of the record at the checkpoint some user records may have been processed. */
-static void skip_processed(const struct core_lease *lease, struct core_batch *batch)
-{
-    while (batch->taken < batch->count && lease->start.kind == MARK_AT &&
-           batch->records[batch->taken].position.offset == lease->start.offset &&
-           batch->records[batch->taken].sub_sequence < lease->start.sub) {
-        batch->taken++;
-    }
-}
-
-void core_fetched(struct core *core, struct core_lease *lease, struct core_batch *batch,
-                  uint64_t next)
-{
-    bool wanted =
-        lease->reader == READER_FETCHING && lease->phase == CORE_RUNNING && !lease->restart;
-    batch->taken = 0;
-    skip_processed(lease, batch);
-    if (wanted) {
-        lease->from = mark_at(next, 0);
-    }
-    if (wanted && batch->taken < batch->count) {
-        list_push(&lease->batches, &batch->node);
-        lease->queued_bytes += batch->bytes;
-        lease->queued_records += batch->count - batch->taken;
-        core->queued_bytes += batch->bytes;
-        core->queued_records += batch->count - batch->taken;
-    } else {
-        list_push(&lease->dropped, &batch->node);
-    }
-    fetch_over(core, lease);
-}
-
-void core_fetched_nothing(struct core *core, struct core_lease *lease)
-{
-    fetch_over(core, lease);
-}
-
-void core_ended(struct core *core, struct core_lease *lease)
-{
-    lease->over = lease->reader == READER_FETCHING;
-    fetch_over(core, lease);
-}
-
-void core_fetch_failed(struct core *core, struct core_lease *lease, uint64_t now)
-{
-    bool closing = lease->reader == READER_CLOSING;
-    fetch_over(core, lease);
-    if (!closing) {
-        lease->reopen = true;
-        open_later(lease, now);
     }
 }

@@ -14,13 +14,16 @@
  * For one lease at most one callback is under way. Whatever comes in: call the function for it,
  * then core_next() until it has no more effects, then set a timer for core_next_ms().
  *
+ * A job may wait long for a thread. So that thread asks core_may_begin() at the last moment, which
+ * reads only the atomic fields. All else belongs to one thread.
+ *
  * The protocol with the controllers, and who may checkpoint: proto/schema/lease.proto. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include <weir/reader.h>
+#include <weir/consumer.h>
 
 #include "base/bytes.h"
 #include "base/idmap.h"
@@ -48,16 +51,19 @@ static inline struct mark mark_at(uint64_t offset, uint32_t sub)
     return (struct mark){.kind = MARK_AT, .offset = offset, .sub = sub};
 }
 
+/* Why records are missing; bits, as LeaseGap of the protocol. */
+enum { GAP_EXPIRED = 1, GAP_LOST = 2 };
+
 /* What was read at once. Its records are its owner's; these fields are set before core_fetched()
  * and the core's from then on. */
 struct core_batch {
     struct list node;
     uint32_t count, taken; /* records, and those that were handed to the processor */
-    uint64_t bytes;
+    uint32_t gaps;         /* before the next record to take; set by the core */
+    uint64_t bytes;        /* of memory */
     const struct weir_read_record *records;
 };
 
-/* Somebody who waits for a checkpoint. Embedded; the core's until EFFECT_ANSWER. */
 /* What a pending checkpoint says beside its place. */
 enum { CORE_NOTE_BYTES = 256 };
 struct core_note {
@@ -65,13 +71,15 @@ struct core_note {
     uint16_t size;
 };
 
+/* Somebody who waits for a checkpoint. Embedded; the core's until EFFECT_ANSWER. */
 struct core_request {
     struct list node;
     struct mark mark;
-    bool last;    /* at what was handed over last, whatever `mark` says */
-    bool prepare; /* the first of two phases: only a pending checkpoint */
-    bool commit;  /* the second: at what was prepared, whatever `mark` says */
-    bool advance; /* with `prepare`: `done` is checkpointed in the same step */
+    struct mark seen; /* `delivered` of the last callback that had begun at the call */
+    bool last;        /* at `seen`, whatever `mark` says */
+    bool prepare;     /* the first of two phases: only a pending checkpoint */
+    bool commit;      /* the second: at what was prepared, whatever `mark` says */
+    bool advance;     /* with `prepare`: `done` is checkpointed in the same step */
     struct mark done;
     struct core_note note; /* of `prepare` */
     enum status status;    /* with EFFECT_ANSWER */
@@ -97,13 +105,25 @@ struct core_lease {
     struct list node, dirty; /* core.leases; core.dirty */
     struct idmap_node by_shard, by_counter;
     uint64_t shard, counter;
-    enum core_phase phase;
+    _Atomic enum core_phase phase;
+    bool is_listed;              /* in a sync ... */
+    _Atomic bool is_confirmed;   /* ... that was answered: only that renews it */
+    _Atomic bool is_paused;      /* set by any thread; core_touch() must follow its end */
+    _Atomic uint64_t revoked_ms; /* a hand-over's limit, at the earliest; 0: none */
+    bool is_withdrawn;           /* EFFECT_WITHDRAW was given */
     enum core_reader reader;
     enum core_job job;     /* under way */
     struct mark stored;    /* what the controllers have */
-    struct mark delivered; /* what the processor was given, at most */
-    struct mark wanted;    /* to be checkpointed; `stored` when nothing is */
-    struct mark sent;      /* ... on its way */
+    struct mark delivered; /* behind the records of all jobs, including `job` */
+    struct {
+        struct mark delivered;
+        uint32_t count;
+        bool owed;
+    } undo;                 /* of `job`, for core_declined() */
+    uint32_t records_limit; /* of one callback, from their durations; 0: not measured */
+    uint64_t overhead_ms;   /* what a callback takes even with few records */
+    struct mark wanted;     /* to be checkpointed; `stored` when nothing is */
+    struct mark sent;       /* ... on its way */
     bool sending;
     struct mark pending;        /* beside `stored`, what the controllers tell the next owner ... */
     bool has_pending, prepared; /* ... if so; it is of this run */
@@ -114,16 +134,19 @@ struct core_lease {
     struct core_note pending_note, preparing_note, sent_note;
     uint64_t due_ms; /* no checkpoint and no opening before */
     uint64_t opened_due_ms;
-    struct mark start; /* where this run began: user records below it are left out */
-    struct mark from;  /* where the next reader begins */
-    bool reopen;       /* the reader is of no use any more */
-    bool begun;        /* JOB_INITIALISED of this run was given */
-    bool owed;         /* ... of any run: so is JOB_CLOSED */
+    struct mark start;          /* where this run began: user records below it are left out */
+    struct mark from;           /* where the next reader begins */
+    struct mark origin;         /* where a run begins while nothing is checkpointed */
+    uint32_t origin_gaps, gaps; /* before `origin`; before `from`, and in no batch yet */
+    bool reopen;                /* the reader is of no use any more */
+    bool begun;                 /* JOB_INITIALISED of this run was given */
+    bool owed;                  /* ... of any run: so is JOB_CLOSED */
     bool told_end, told_last, closed;
-    bool over;         /* the reader has come to the shard's end */
-    bool restart;      /* from `stored`, once nothing is under way */
-    bool named;        /* RELEASED, and the last sync said so */
-    uint32_t failures; /* of callbacks, in a row */
+    bool over;             /* the reader has come to the shard's end */
+    bool restart;          /* from `stored`, once nothing is under way */
+    bool named;            /* RELEASED, and the last sync said so */
+    uint32_t failures;     /* of callbacks, since one got past ... */
+    struct mark failed_at; /* ... this */
     uint32_t open_failures;
     uint64_t checkpointed_ms;
     struct list batches, dropped; /* core_batch */
@@ -136,7 +159,7 @@ struct core_lease {
 
 struct core_options {
     uint64_t prefetch_bytes; /* of all shards together */
-    uint32_t records_max;    /* of one callback; 0: as they come */
+    uint32_t records_max;    /* of one callback; 0: by their durations */
     bool automatic;          /* checkpoints what was processed by itself ... */
     uint32_t automatic_ms;   /* ... at most every so often */
 };
@@ -153,7 +176,10 @@ struct core {
     uint64_t due_ms;                       /* no lease wants to be looked at before, by itself */
     bool joined;                           /* the controllers know this incarnation */
     bool syncing, sync_again;
-    uint64_t sync_sent_ms, sync_at_ms, sure_until_ms, term_ms;
+    uint64_t sync_sent_ms, sync_at_ms, term_ms; /* term_ms is 0 before the first join */
+    _Atomic uint64_t sure_until_ms;
+    _Atomic bool is_paused;     /* set by any thread; core_touch_all() must follow its end */
+    _Atomic bool is_stop_asked; /* set by any thread; core_stop() must follow */
     uint32_t sync_failures;
     bool stopping, leaving, stopped;
     bool leave_sent, left; /* the last sync says it; it was answered, or nobody will */
@@ -168,8 +194,9 @@ enum core_effect_kind {
     EFFECT_OPEN,  /* a reader at lease->from: core_opened() or core_open_failed() */
     EFFECT_FETCH, /* core_fetched(), core_fetched_nothing(), core_ended() or core_fetch_failed() */
     EFFECT_CLOSE, /* the reader; a fetch under way is answered nevertheless */
-    EFFECT_RUN,   /* the callback for `job`: core_processed() */
-    EFFECT_DROP,  /* free `batch` */
+    EFFECT_RUN,   /* the callback for `job`: core_processed() or core_declined() */
+    EFFECT_WITHDRAW, /* the lease is ending: decline its job if it waits, and give up an opening */
+    EFFECT_DROP,     /* free `batch` */
     EFFECT_CHECKPOINT, /* lease->sent, with sending_prepare as the pending one (and sent_done, with
                         * sending_advance): core_checkpointed() */
     EFFECT_ANSWER,     /* `request` is its owner's again */
@@ -194,7 +221,12 @@ uint64_t core_next_ms(const struct core *core, uint64_t now);
 /* A timer that core_next_ms() asked for. */
 void core_tick(struct core *core, uint64_t now);
 
-/* How much a reader should read at once, so that all of them keep within their budget. */
+/* Looks at the lease, or at all, with the next core_next(). */
+void core_touch(struct core *core, struct core_lease *lease);
+void core_touch_all(struct core *core);
+
+/* How much a reader should read at once, so that all of them keep within their budget. A batch
+ * may take twice that in memory, and the reader as much again. */
 uint32_t core_read_bytes(const struct core *core);
 
 /* ---- the controllers ---- */
@@ -208,8 +240,11 @@ bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, 
                    struct mark checkpoint, uint64_t now);
 /* ... and beside its checkpoint there was a pending one. Right after core_assigned(). */
 void core_assigned_pending(struct core_lease *lease, struct mark pending, struct bytes note);
+/* Likewise, the fields of LeaseAssigned for a shard without a checkpoint. */
+void core_assigned_start(struct core_lease *lease, bool from_first, uint32_t gaps,
+                         uint64_t begins_ms);
 void core_lost(struct core *core, uint64_t counter);
-void core_hand_over(struct core *core, uint64_t counter, uint64_t now);
+void core_hand_over(struct core *core, uint64_t counter, uint64_t within_ms, uint64_t now);
 /* The rest of the reply, last. */
 void core_synced(struct core *core, uint64_t now, uint64_t term_ms, uint64_t next_ms);
 /* `text` must live on. */
@@ -220,6 +255,8 @@ void core_sync_failed(struct core *core, uint64_t now, enum status status, const
 /* `offset`: where it begins, a record or the tip. */
 void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, uint64_t now);
 void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now);
+/* Records are missing before what is read next. Before core_opened(), core_fetched(), core_ended(). */
+void core_note_gaps(struct core_lease *lease, uint32_t gaps);
 /* `next`: the offset behind all that was read. */
 void core_fetched(struct core *core, struct core_lease *lease, struct core_batch *batch,
                   uint64_t next);
@@ -230,6 +267,15 @@ void core_fetch_failed(struct core *core, struct core_lease *lease, uint64_t now
 
 /* ---- processing ---- */
 
+/* Any thread. */
+enum weir_lease_state core_state(const struct core *core, const struct core_lease *lease,
+                                 uint64_t now);
+bool core_may_begin(const struct core *core, const struct core_lease *lease, enum core_job job,
+                    uint64_t now);
+/* The job's callback was not called. It is offered again if it is still due. */
+void core_declined(struct core *core, struct core_lease *lease);
+/* How long the callback of a JOB_RECORDS took. Before core_processed(). */
+void core_timed(struct core_lease *lease, uint64_t took_ms);
 /* The callback has returned; `good` false: begin again at the checkpoint, after a pause. */
 void core_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now);
 

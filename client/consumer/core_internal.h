@@ -2,6 +2,7 @@
 #pragma once
 
 #include "client/consumer/core.h"
+#include "client/reader/mutant.h"
 
 enum {
     RETRY_MIN_MS = 200, /* doubling */
@@ -12,8 +13,15 @@ enum {
     RATE_MS = 5000,
 };
 
-/* Looks at the lease with the next core_next(). */
-void core_touch(struct core *core, struct core_lease *lease);
+/* The lease's next EFFECT_RUN, or the next effect for its reader. False: none is due. */
+bool core_next_job(struct core *core, struct core_lease *lease, uint64_t now,
+                   struct core_effect *out);
+bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t now,
+                    struct core_effect *out);
+void core_drop_batch(struct core *core, struct core_lease *lease, struct core_batch *batch);
+void core_drop_batches(struct core *core, struct core_lease *lease);
+/* A lease's share shrinks when others are assigned. What exceeds it is read again later. */
+void core_drop_excess(struct core *core, struct core_lease *lease);
 /* No word of it to the processor but this; nothing of it is checkpointed any more. */
 void core_lose(struct core *core, struct core_lease *lease);
 void core_drain(struct core *core, struct core_lease *lease, uint64_t now);
@@ -31,6 +39,11 @@ uint64_t core_sync_pause_ms(const struct core *core);
 static inline struct mark mark_end(void)
 {
     return (struct mark){.kind = MARK_END};
+}
+
+static inline struct mark mark_max(struct mark a, struct mark b)
+{
+    return mark_compare(a, b) > 0 ? a : b;
 }
 
 /* Above every other, for core_answer(). */

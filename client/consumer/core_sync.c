@@ -22,8 +22,12 @@ void core_sync_sent(struct core *core, uint64_t now)
     core->must_leave = false;
     core->leave_sent = core->leaving;
     core->sync_sent_ms = now;
+    if (core->leaving) {
+        core->sure_until_ms = 0; /* this call frees the leases */
+    }
     LIST_FOR_EACH (node, &core->leases) {
         struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
+        lease->is_listed = true;
         lease->named |= lease->phase == CORE_RELEASED;
         core_measure(lease, now);
     }
@@ -73,6 +77,16 @@ void core_assigned_pending(struct core_lease *lease, struct mark pending, struct
     lease->has_pending = mark_compare(pending, lease->stored) > 0;
 }
 
+void core_assigned_start(struct core_lease *lease, bool from_first, uint32_t gaps,
+                         uint64_t begins_ms)
+{
+    if (from_first && lease->stored.kind == MARK_OLDEST) {
+        lease->origin = lease->from = mark_at(0, 0);
+    }
+    lease->origin_gaps = lease->gaps = gaps;
+    lease->opened_due_ms = begins_ms;
+}
+
 static struct core_lease *find_counter(struct core *core, uint64_t counter)
 {
     struct idmap_node *node = idmap_find(&core->by_counter, counter);
@@ -87,18 +101,12 @@ void core_lost(struct core *core, uint64_t counter)
     }
 }
 
-void core_hand_over(struct core *core, uint64_t counter, uint64_t now)
+void core_hand_over(struct core *core, uint64_t counter, uint64_t within_ms, uint64_t now)
 {
     struct core_lease *lease = find_counter(core, counter);
     if (lease != NULL) {
+        lease->revoked_ms = core->sync_sent_ms + within_ms;
         core_drain(core, lease, now);
-    }
-}
-
-static void touch_all(struct core *core)
-{
-    LIST_FOR_EACH (node, &core->leases) {
-        core_touch(core, CONTAINER_OF(node, struct core_lease, node));
     }
 }
 
@@ -109,21 +117,23 @@ void core_synced(struct core *core, uint64_t now, uint64_t term_ms, uint64_t nex
     core->joined = true;
     core->left = core->leave_sent;
     core->term_ms = term_ms;
-    core->sure_until_ms = core->sync_sent_ms + term_ms;
+    core->sure_until_ms = core->left ? 0 : core->sync_sent_ms + term_ms;
     core->sync_at_ms = core->sync_sent_ms + next_ms;
     if (next_ms >= 4 * TOGETHER_MS) {
         core->sync_at_ms -= core->sync_at_ms % TOGETHER_MS;
     }
-    if (core->left) {
-        LIST_FOR_EACH (node, &core->leases) {
-            struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
-            if (lease->phase != CORE_RELEASED) {
-                core_lose(core, lease); /* its time was up */
-            }
+    LIST_FOR_EACH (node, &core->leases) {
+        struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
+        lease->is_confirmed = lease->is_listed;
+        if (lease->revoked_ms < core->sync_sent_ms) {
+            lease->revoked_ms = 0; /* the controllers have dropped their request */
+        }
+        if (core->left && lease->phase != CORE_RELEASED) {
+            core_lose(core, lease); /* its time was up */
         }
     }
     (void)now;
-    touch_all(core);
+    core_touch_all(core);
 }
 
 /* The controllers do not know us any more. */
@@ -152,8 +162,9 @@ static bool is_final(const struct core *core, enum status status)
     case STATUS_CLOSING:
         return true;
     case STATUS_NOT_FOUND:
-    case STATUS_LIMIT:
         return !core->joined;
+    case STATUS_LIMIT:
+        return core->term_ms == 0;
     default:
         return false;
     }
@@ -189,7 +200,7 @@ void core_sync_failed(struct core *core, uint64_t now, enum status status, const
     } else {
         core->sync_at_ms = now + backoff_ms(RETRY_MIN_MS, SYNC_RETRY_MAX_MS, core->sync_failures++);
     }
-    touch_all(core);
+    core_touch_all(core);
 }
 
 void core_stop(struct core *core, uint64_t now, uint64_t by_ms)
@@ -217,7 +228,7 @@ void core_fail(struct core *core, enum status status, const char *text)
             lease->named = true;
             core_lose(core, lease);
         }
-        touch_all(core);
+        core_touch_all(core);
     }
 }
 
@@ -279,11 +290,38 @@ static void answer_prepared(struct core_lease *lease, struct mark mark, enum sta
 static const char nothing_left[] =
     "the shard's end is checkpointed: there is nothing left to prepare";
 
+/* How far the caller may checkpoint. The shard may have begun again since the call. */
+static struct mark seen_of(const struct core_lease *lease, const struct core_request *request)
+{
+    if (mark_compare(request->seen, lease->delivered) > 0) {
+        return lease->stored;
+    }
+    return MUTANT_IS(CONSUMER_MUTANT_CHECKPOINTS_QUEUED) ? lease->delivered
+                                                         : mark_max(request->seen, lease->stored);
+}
+
+/* The caller cannot tell whether a user record is the last of its aggregated record. */
+static bool is_in_last_stored(const struct core_lease *lease, struct mark mark)
+{
+    return mark.kind == MARK_AT && mark.sub > 0 &&
+           mark_compare(mark_at(mark.offset + 1, 0), lease->stored) == 0;
+}
+
+/* `initialised` has found that what an earlier run prepared was done: this run begins behind it. */
+static void adopt_pending(struct core *core, struct core_lease *lease)
+{
+    core_drop_batches(core, lease);
+    lease->start = lease->from = lease->delivered = lease->undo.delivered = lease->pending;
+    lease->over = lease->pending.kind == MARK_END;
+    lease->reopen = lease->prepared = true;
+    lease->gaps = 0;
+}
+
 /* What is wrong with it; NULL: nothing. */
 static const char *judge(const struct core *core, const struct core_lease *lease,
                          const struct core_request *request)
 {
-    struct mark most = lease->told_end ? mark_end() : lease->delivered;
+    struct mark most = request->commit ? lease->pending : seen_of(lease, request);
     if (request->prepare && lease->phase == CORE_FINISHED) {
         return nothing_left;
     }
@@ -309,10 +347,16 @@ static const char *judge(const struct core *core, const struct core_lease *lease
 void core_checkpoint(struct core *core, struct core_lease *lease, struct core_request *request,
                      uint64_t now)
 {
+    if (request->commit && lease->has_pending && !lease->prepared &&
+        lease->job == JOB_INITIALISED) {
+        adopt_pending(core, lease);
+    }
     if (request->commit) {
         request->mark = lease->pending;
     } else if (request->last) {
-        request->mark = lease->told_end ? mark_end() : lease->delivered;
+        request->mark = seen_of(lease, request);
+    } else if (!request->prepare && is_in_last_stored(lease, request->mark)) {
+        request->mark = lease->stored;
     }
     const char *wrong = judge(core, lease, request);
     if (lease->phase == CORE_LOST || lease->phase == CORE_RELEASED) {

@@ -7,6 +7,8 @@
 #include "client/consumer/consumer.h"
 #include "client/reader/reader.h"
 
+enum { UNKNOWN_SHARD_TRIES = 5 /* about 6 s */ };
+
 struct weir_lease *lease_new(struct weir_consumer *consumer, const char *stream, uint64_t shard)
 {
     struct weir_lease *lease = calloc(1, sizeof(*lease));
@@ -19,15 +21,42 @@ struct weir_lease *lease_new(struct weir_consumer *consumer, const char *stream,
     weir_shard_id(lease->number, lease->shard_id);
     list_init(&lease->checkpoint);
     list_init(&lease->job);
+    list_init(&lease->resumed);
     return lease;
 }
 
 /* ---- reading ---- */
 
+/* Its row in the metadata; NULL while it has not come. */
+static const struct route_shard *row_of(const struct weir_lease *lease)
+{
+    const struct route *metadata = cluster_metadata(lease->consumer->client->cluster);
+    const struct route_stream *stream = route_stream(metadata, (uint32_t)(lease->core.shard >> 32));
+    return stream != NULL && lease->number < stream->shard_count &&
+                   stream->shards[lease->number].shard != 0
+               ? &stream->shards[lease->number]
+               : NULL;
+}
+
+/* Whether the controllers consider the shard readable. */
+static bool has_leader(const struct weir_lease *lease)
+{
+    const struct route_shard *row = row_of(lease);
+    const struct route *metadata = cluster_metadata(lease->consumer->client->cluster);
+    const struct route_broker *leader =
+        row != NULL ? route_broker(metadata, row->leader_broker) : NULL;
+    return leader != NULL && leader->alive;
+}
+
 /* A denial ends the worker: it would keep shards from workers that are allowed to read them. */
 static void report_read_error(struct weir_lease *lease, const struct weir_error *error)
 {
     struct weir_consumer *consumer = lease->consumer;
+    if (lease->core.phase != CORE_RUNNING || error->status == WEIR_CANCELLED) {
+        return;
+    }
+    lease->is_cut_off =
+        lease->reader != NULL && reader_is_unanswered(lease->reader) && has_leader(lease);
     if (error->status != WEIR_DENIED) {
         consumer_trouble(consumer, lease, (enum status)error->status, error->text);
     } else if (consumer->core.failed == STATUS_OK) {
@@ -42,31 +71,21 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
     struct weir_consumer *consumer = lease->consumer;
     uint64_t now = clock_steady_ms();
     if (reader != NULL && reader->stream != (uint32_t)(lease->core.shard >> 32)) {
-        weir_reader_close(reader); /* the lease of the old one goes away soon */
+        lease_close(lease); /* the lease of the old one goes away soon */
         consumer_trouble(consumer, lease, STATUS_NOT_FOUND, "the stream was deleted and recreated");
         core_open_failed(&consumer->core, &lease->core, now);
     } else if (reader != NULL) {
-        lease->reader = reader;
         struct mark from = lease->core.from;
-        lease->skipped |=
-            from.kind == MARK_AT && reader->offset > from.offset && !reader->is_gapless;
+        if (from.kind == MARK_AT && reader->offset > from.offset && !reader->is_gapless) {
+            core_note_gaps(&lease->core, GAP_EXPIRED);
+        }
         core_opened(&consumer->core, &lease->core, reader->offset, now);
     } else {
         report_read_error(lease, error);
+        lease->reader = NULL;
         core_open_failed(&consumer->core, &lease->core, now);
     }
     consumer_pump(consumer);
-}
-
-/* Its row in the metadata; NULL while it has not come. */
-static const struct route_shard *row_of(const struct weir_lease *lease)
-{
-    const struct route *metadata = cluster_metadata(lease->consumer->client->cluster);
-    const struct route_stream *stream = route_stream(metadata, (uint32_t)(lease->core.shard >> 32));
-    return stream != NULL && lease->number < stream->shard_count &&
-                   stream->shards[lease->number].shard != 0
-               ? &stream->shards[lease->number]
-               : NULL;
 }
 
 static void options_of(const struct weir_lease *lease, char sequence[WEIR_SEQUENCE_NUMBER_BYTES],
@@ -74,9 +93,7 @@ static void options_of(const struct weir_lease *lease, char sequence[WEIR_SEQUEN
 {
     const struct weir_consumer *consumer = lease->consumer;
     const struct mark from = lease->core.from;
-    *out = (struct weir_reader_options){.read_bytes = core_read_bytes(&consumer->core),
-                                        .deaggregate = true,
-                                        .push = consumer->push};
+    *out = (struct weir_reader_options){.deaggregate = true, .push = consumer->push};
     if (from.kind == MARK_NEWEST) {
         out->from = WEIR_LATEST;
     } else if (from.kind == MARK_TIME) {
@@ -96,6 +113,11 @@ void lease_open(struct weir_lease *lease)
     struct weir_consumer *consumer = lease->consumer;
     const struct route_shard *row = row_of(lease);
     if (row == NULL) {
+        if (lease->core.open_failures >= UNKNOWN_SHARD_TRIES) {
+            lease->is_cut_off = true;
+            consumer_trouble(consumer, lease, STATUS_UNAVAILABLE,
+                             "the shard is not in the metadata that this worker has received");
+        }
         cluster_doubt(consumer->client->cluster, (uint32_t)(lease->core.shard >> 32));
         core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
         return;
@@ -104,12 +126,16 @@ void lease_open(struct weir_lease *lease)
     struct weir_reader_options options;
     lease->created_s = row->created_s;
     options_of(lease, sequence, &options);
-    enum weir_status status = weir_reader_open_async(consumer->client, lease->stream, lease->number,
-                                                     &options, OPEN_READER_MS, on_opened, lease);
-    if (status != WEIR_OK) {
-        consumer_trouble(consumer, lease, (enum status)status, weir_status_text(status));
+    enum status status = reader_open(consumer->client, lease->stream, lease->number, &options,
+                                     OPEN_READER_MS, on_opened, lease, &lease->reader, NULL);
+    if (status != STATUS_OK) {
+        consumer_trouble(consumer, lease, status, status_text(status));
         core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
+        return;
     }
+    lease->reader->opening.awaits_reply = true;
+    lease->reader->coder = &consumer->coder;
+    reader_limit(lease->reader, core_read_bytes(&consumer->core));
 }
 
 static void note_lag(struct weir_lease *lease, const struct weir_records *records)
@@ -145,15 +171,24 @@ static void keep(struct weir_lease *lease, struct weir_records *records)
     fetched->core.records = records->records;
     fetched->core.count = (uint32_t)records->count;
     fetched->left = bytes_of_records(records->records, records->count);
-    fetched->core.bytes = fetched->left + records->count * sizeof(records->records[0]);
-    lease->skipped |= records->skipped;
-    lease->lost |= records->lost;
+    fetched->core.bytes = records_block_bytes(CONTAINER_OF(records, struct records_block, records));
     core_fetched(&consumer->core, &lease->core, &fetched->core, records->next_offset);
     fetched->left -= bytes_of_records(records->records, fetched->core.taken); /* at a checkpoint */
-    if (fetched->core.taken < fetched->core.count) {
-        fetched->skipped = lease->skipped;
-        fetched->lost = lease->lost;
-        lease->skipped = lease->lost = false;
+}
+
+/* An empty answer may mean that the reader is retrying. */
+static void note_health(struct weir_lease *lease, const struct weir_records *records)
+{
+    struct weir_error error;
+    if (records->unreachable && lease->reader != NULL &&
+        !MUTANT_IS(CONSUMER_MUTANT_SILENT_WITHOUT_BROKERS)) {
+        reader_why_failing(lease->reader, &error);
+        /* Each replica has its own words for one outage. */
+        report_read_error(lease, error.status == lease->trouble.error.status ? &lease->trouble.error
+                                                                             : &error);
+    } else {
+        lease->is_cut_off = false;
+        consumer_end_trouble(lease->consumer, lease);
     }
 }
 
@@ -162,12 +197,12 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
     struct weir_lease *lease = context;
     struct weir_consumer *consumer = lease->consumer;
     if (records != NULL) {
-        consumer_end_trouble(consumer, lease);
+        note_health(lease, records);
+        core_note_gaps(&lease->core,
+                       (records->skipped ? GAP_EXPIRED : 0U) | (records->lost ? GAP_LOST : 0U));
     }
     if (records == NULL) {
-        if (error->status != WEIR_CANCELLED) {
-            report_read_error(lease, error);
-        }
+        report_read_error(lease, error);
         core_fetch_failed(&consumer->core, &lease->core, clock_steady_ms());
     } else if (records->ended) {
         weir_records_free(records);
@@ -187,12 +222,14 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
 
 void lease_fetch(struct weir_lease *lease)
 {
+    reader_limit(lease->reader, core_read_bytes(&lease->consumer->core));
     enum weir_status status = weir_reader_get_async(lease->reader, FETCH_WAIT_MS, on_got, lease);
     CHECK(status == WEIR_OK); /* the core asks for one at a time */
 }
 
 void lease_close(struct weir_lease *lease)
 {
+    lease->reader->coder = &lease->reader->own_coder; /* it may outlive the consumer */
     weir_reader_close(lease->reader);
     lease->reader = NULL;
 }
@@ -206,7 +243,7 @@ void lease_drop(struct core_batch *batch)
 
 /* ---- delivering ---- */
 
-/* Of what was read and not handed over yet. */
+/* Of what was read and not processed yet. */
 static uint64_t bytes_ahead(const struct weir_lease *lease)
 {
     uint64_t bytes = 0;
@@ -223,27 +260,29 @@ static void fill_delivery(struct weir_lease *lease, const struct core_effect *ef
     const struct weir_read_record *records = effect->batch->records + effect->first;
     uint64_t arrival_ms = records[effect->count - 1].position.arrival_ms;
     uint64_t ahead = lease->core.queued_records; /* read, and behind these */
-    struct fetched *fetched = CONTAINER_OF(effect->batch, struct fetched, core);
-    fetched->left -= bytes_of_records(records, effect->count);
+    lease->delivery_bytes = bytes_of_records(records, effect->count);
     *delivery = (struct weir_delivery){
         .count = effect->count,
         .records = records,
         .behind_records = lease->tip_records + ahead,
-        .behind_bytes = lease->tip_bytes + bytes_ahead(lease),
+        .behind_bytes = lease->tip_bytes + bytes_ahead(lease) - lease->delivery_bytes,
         .behind_ms = lease->tip_ms,
-        .skipped = fetched->skipped,
-        .lost = fetched->lost,
+        .skipped = (effect->batch->gaps & GAP_EXPIRED) != 0,
+        .lost = (effect->batch->gaps & GAP_LOST) != 0,
     };
     if (ahead > 0) {
         delivery->behind_ms += lease->newest_ms > arrival_ms ? lease->newest_ms - arrival_ms : 1;
     }
-    fetched->skipped = fetched->lost = false;
 }
 
 void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
 {
     lease->kind = effect->job;
     lease->hand_over = effect->hand_over;
+    lease->job_end = lease->core.delivered;
+    lease->queued_ms = clock_steady_ms();
+    lease->begun_ms = 0;
+    lease->is_declined = false;
     lease->start = (struct weir_lease_start){.fresh = lease->core.start.kind != MARK_AT,
                                              .offset = lease->core.start.offset,
                                              .sub_sequence = lease->core.start.sub,
@@ -260,7 +299,39 @@ void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
     consumer_run(lease);
 }
 
+void lease_processed(struct weir_lease *lease)
+{
+    struct core *core = &lease->consumer->core;
+    lease_end_job_trouble(lease);
+    if (lease->is_declined) {
+        core_declined(core, &lease->core);
+        return;
+    }
+    if (lease->kind == JOB_RECORDS && lease->good) {
+        CONTAINER_OF(lease->core.batches.next, struct fetched, core.node)->left -=
+            lease->delivery_bytes;
+        core_timed(&lease->core, lease->took_ms);
+    }
+    core_processed(core, &lease->core, lease->good, clock_steady_ms());
+}
+
+void lease_withdraw(struct weir_lease *lease)
+{
+    if (consumer_unqueue_job(lease)) {
+        lease->is_declined = true;
+        lease_processed(lease);
+    }
+    if (lease->core.reader == READER_OPENING) {
+        reader_cancel_opening(lease->reader);
+    }
+}
+
 /* ---- the program's side ---- */
+
+enum weir_lease_state weir_lease_get_state(const struct weir_lease *lease)
+{
+    return core_state(&lease->consumer->core, &lease->core, clock_steady_ms());
+}
 
 const char *weir_lease_stream(const struct weir_lease *lease)
 {
@@ -350,6 +421,9 @@ NODISCARD static enum weir_status send_checkpoint(struct weir_lease *lease,
     call->lease = lease;
     call->done = done;
     call->context = context;
+    (void)pthread_mutex_lock(&lease->consumer->lock);
+    call->request.seen = lease->seen;
+    (void)pthread_mutex_unlock(&lease->consumer->lock);
     call->request.last = record == NULL;
     call->request.prepare = phase == PREPARE;
     call->request.commit = phase == COMMIT;

@@ -125,7 +125,10 @@ NODISCARD static enum status take_options(struct weir_consumer *consumer,
 static void on_patience(struct net_timer *timer)
 {
     struct weir_consumer *consumer = CONTAINER_OF(timer, struct weir_consumer, opening.patience);
-    if (consumer->opening.opened != NULL) {
+    if (consumer->core.joined) {
+        consumer->opening.is_early = false;
+        consumer_pump(consumer);
+    } else if (consumer->opening.opened != NULL) {
         const struct weir_error *why = &consumer->sync_trouble.error;
         (void)snprintf(consumer->failed_text, sizeof(consumer->failed_text), "%s",
                        why->status != WEIR_OK ? why->text : "no controller answered in time");
@@ -240,8 +243,8 @@ enum weir_status weir_consumer_open(struct weir_client *client,
 void weir_consumer_stop(struct weir_consumer *consumer, uint32_t within_ms)
 {
     (void)pthread_mutex_lock(&consumer->lock);
-    bool first = !consumer->stop_sent && !consumer->stopped;
-    consumer->stop_sent = true;
+    bool first = !consumer->core.is_stop_asked && !consumer->stopped;
+    consumer->core.is_stop_asked = true;
     if (first) { /* under the lock: it cannot be freed before the mail is there */
         consumer->stop_within_ms = within_ms != 0 ? within_ms : STOP_MS;
         consumer->stop_mail.run = consumer_on_stop;

@@ -5,10 +5,12 @@
 
 #include "base/clock.h"
 #include "client/consumer/consumer.h"
+#include "client/reader/mutant.h"
 
 enum status consumer_pool_init(struct weir_consumer *consumer)
 {
     list_init(&consumer->jobs);
+    list_init(&consumer->resumed);
     consumer->thread_ids = calloc(consumer->threads_max + 1, sizeof(*consumer->thread_ids));
     if (consumer->thread_ids == NULL) {
         return STATUS_NO_MEMORY;
@@ -32,16 +34,27 @@ void consumer_pool_release(struct weir_consumer *consumer)
 
 /* ---- the processing thread ---- */
 
-static void count_delivery(struct weir_consumer *consumer, const struct weir_delivery *delivery)
+bool consumer_begin_job(struct weir_lease *lease)
 {
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < delivery->count; i++) {
-        bytes += delivery->records[i].key_size + delivery->records[i].data_size;
+    struct weir_consumer *consumer = lease->consumer;
+    if (lease->is_declined || lease->begun_ms != 0) {
+        return !lease->is_declined;
     }
     (void)pthread_mutex_lock(&consumer->lock);
-    consumer->counters.records += delivery->count;
-    consumer->counters.bytes += bytes;
+    uint64_t now = clock_steady_ms();
+    lease->is_declined = !core_may_begin(&consumer->core, &lease->core, lease->kind, now) &&
+                         !MUTANT_IS(CONSUMER_MUTANT_BEGINS_WHAT_IS_QUEUED);
+    if (!lease->is_declined) {
+        consumer->begun_ms = lease->begun_ms = now;
+        consumer->is_starved = false;
+        lease->seen = lease->kind <= JOB_ENDED ? lease->job_end : lease->seen;
+    }
+    if (!lease->is_declined && lease->kind == JOB_RECORDS) {
+        consumer->counters.records += lease->delivery.count;
+        consumer->counters.bytes += lease->delivery_bytes;
+    }
     (void)pthread_mutex_unlock(&consumer->lock);
+    return !lease->is_declined;
 }
 
 static enum weir_processed call_program(struct weir_lease *lease)
@@ -53,7 +66,6 @@ static enum weir_processed call_program(struct weir_lease *lease)
         return p->initialised != NULL ? p->initialised(lease, &lease->start, p->context)
                                       : WEIR_PROCESSED;
     case JOB_RECORDS:
-        count_delivery(lease->consumer, &lease->delivery);
         return p->records(lease, &lease->delivery, p->context);
     case JOB_ENDED:
         return p->ended != NULL ? p->ended(lease, p->context) : WEIR_PROCESSED;
@@ -83,7 +95,7 @@ static void on_processed(struct net_mail *mail)
 {
     struct weir_lease *lease = CONTAINER_OF(mail, struct weir_lease, processed);
     struct weir_consumer *consumer = lease->consumer;
-    core_processed(&consumer->core, &lease->core, lease->good, clock_steady_ms());
+    lease_processed(lease);
     consumer_pump(consumer);
 }
 
@@ -91,10 +103,12 @@ static void run_job(void *data)
 {
     struct weir_lease *lease = data;
     struct weir_consumer *consumer = lease->consumer;
-    lease->good = call_program(lease) == WEIR_PROCESSED;
+    lease->good = !consumer_begin_job(lease) || call_program(lease) == WEIR_PROCESSED;
+    lease->took_ms = clock_steady_ms() - lease->begun_ms;
     if (!lease->good) {
         (void)pthread_mutex_lock(&consumer->lock);
         consumer->counters.failures++;
+        lease->seen = (struct mark){.kind = MARK_OLDEST};
         (void)pthread_mutex_unlock(&consumer->lock);
     }
     lease->processed.run = on_processed;
@@ -157,7 +171,8 @@ void consumer_run(struct weir_lease *lease)
         return;
     }
     (void)pthread_mutex_lock(&consumer->lock);
-    list_push(&consumer->jobs, &lease->job);
+    /* The end of a lease goes first: a hand-over and a stop have a time limit. */
+    list_push(lease->kind >= JOB_SHUTDOWN ? consumer->jobs.next : &consumer->jobs, &lease->job);
     consumer->jobs_waiting++;
     if (!consumer->poll) {
         grow(consumer);
@@ -166,21 +181,35 @@ void consumer_run(struct weir_lease *lease)
     (void)pthread_mutex_unlock(&consumer->lock);
 }
 
+bool consumer_unqueue_job(struct weir_lease *lease)
+{
+    struct weir_consumer *consumer = lease->consumer;
+    (void)pthread_mutex_lock(&consumer->lock);
+    bool is_queued = !list_empty(&lease->job);
+    list_remove(&lease->job);
+    consumer->jobs_waiting -= is_queued;
+    (void)pthread_mutex_unlock(&consumer->lock);
+    return is_queued;
+}
+
 enum weir_status weir_consumer_poll(struct weir_consumer *consumer, uint32_t wait_ms)
 {
     const struct timespec end = clock_after_ms(wait_ms);
-    bool in_time = true;
-    (void)pthread_mutex_lock(&consumer->lock);
-    struct weir_lease *lease = next_job(consumer);
-    while (lease == NULL && !consumer->quit && in_time && wait_ms > 0) {
-        in_time = clock_wait(&consumer->news, &consumer->lock, end);
-        lease = next_job(consumer);
-    }
-    bool quit = consumer->quit;
-    (void)pthread_mutex_unlock(&consumer->lock);
-    if (lease != NULL) {
+    bool in_time = wait_ms > 0;
+    for (bool has_called = false; !has_called;) {
+        (void)pthread_mutex_lock(&consumer->lock);
+        struct weir_lease *lease = next_job(consumer);
+        while (lease == NULL && !consumer->quit && in_time) {
+            in_time = clock_wait(&consumer->news, &consumer->lock, end);
+            lease = next_job(consumer);
+        }
+        bool quit = consumer->quit;
+        (void)pthread_mutex_unlock(&consumer->lock);
+        if (lease == NULL) {
+            return quit ? WEIR_CLOSING : WEIR_TIMEOUT;
+        }
+        has_called = consumer_begin_job(lease);
         run_job(lease);
-        return WEIR_OK;
     }
-    return quit ? WEIR_CLOSING : WEIR_TIMEOUT;
+    return WEIR_OK;
 }

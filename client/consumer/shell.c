@@ -34,6 +34,7 @@ static void stopped(struct weir_consumer *consumer)
     if (consumer->core.failed != STATUS_OK) {
         (void)handle_error(&why, consumer->core.failed, "%s", consumer->core.failed_text);
     }
+    coder_release(&consumer->coder);
     net_timer_stop(consumer->client->loop, &consumer->timer);
     net_timer_stop(consumer->client->loop, &consumer->opening.patience);
     weir_consumer_opened_fn *opened = consumer->opening.opened;
@@ -77,6 +78,9 @@ static bool act(struct weir_consumer *consumer, const struct core_effect *effect
     case EFFECT_RUN:
         lease_deliver(lease, effect);
         break;
+    case EFFECT_WITHDRAW:
+        lease_withdraw(lease);
+        break;
     case EFFECT_DROP:
         lease_drop(effect->batch);
         break;
@@ -91,6 +95,7 @@ static bool act(struct weir_consumer *consumer, const struct core_effect *effect
         CHECK(lease != NULL);
         consumer_end_trouble(consumer, lease);
         (void)pthread_mutex_lock(&consumer->lock);
+        list_remove(&lease->resumed);
         consumer->counters.leases--;
         consumer->counters.leases_lost += lease->core.phase == CORE_LOST;
         (void)pthread_mutex_unlock(&consumer->lock);
@@ -131,7 +136,7 @@ void consumer_pump(struct weir_consumer *consumer)
     note_queued(consumer);
     handle_timer(consumer->client, &consumer->timer,
                  core_next_ms(&consumer->core, clock_steady_ms()), on_timer);
-    if (consumer->core.joined) {
+    if (consumer->core.joined && !consumer->opening.is_early) {
         opening_over(consumer);
     }
 }

@@ -3,7 +3,13 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "client/consumer/consumer.h"
+#include "client/reader/mutant.h"
+
+static_assert((int)GAP_EXPIRED == WEIR__LEASE_GAP__LEASE_GAP_EXPIRED &&
+                  (int)GAP_LOST == WEIR__LEASE_GAP__LEASE_GAP_LOST,
+              "gaps are sent as they are");
 
 static struct mark mark_of(const Weir__LeasePosition *position)
 {
@@ -99,6 +105,7 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
         free(lease);
         return;
     }
+    core_assigned_start(&lease->core, row->from_first, row->gaps, now + row->begins_in_ms);
     if (row->pending != NULL) {
         core_assigned_pending(&lease->core, mark_of(row->pending),
                               bytes_of(row->note.data, row->note.len));
@@ -114,11 +121,13 @@ static void take_reply(struct weir_consumer *consumer, const Weir__LeaseSyncRepl
     for (size_t i = 0; i < reply->n_lost; i++) {
         core_lost(&consumer->core, reply->lost[i]);
     }
-    for (size_t i = 0; i < reply->n_assigned; i++) {
+    consumer->opening.is_early = consumer->opening.opened != NULL && reply->latest_in_ms > 0;
+    for (size_t i = 0; i < reply->n_assigned && !consumer->opening.is_early; i++) {
         take_assigned(consumer, reply->assigned[i], now);
     }
     for (size_t i = 0; i < reply->n_hand_over; i++) {
-        core_hand_over(&consumer->core, reply->hand_over[i]->counter, now);
+        core_hand_over(&consumer->core, reply->hand_over[i]->counter,
+                       reply->hand_over[i]->within_ms, now);
     }
     if (reply->n_missing > 0) {
         char text[WEIR_ERROR_TEXT_BYTES];
@@ -128,6 +137,9 @@ static void take_reply(struct weir_consumer *consumer, const Weir__LeaseSyncRepl
         consumer_end_trouble(consumer, NULL);
     }
     uint64_t next_ms = reply->next_sync_ms > 0 ? reply->next_sync_ms : 1;
+    if (consumer->opening.is_early) {
+        next_ms = min_u64(next_ms, reply->latest_in_ms);
+    }
     core_synced(&consumer->core, now, reply->term_ms, next_ms);
 }
 
@@ -155,11 +167,11 @@ static void on_sync(struct cluster_call *call, const struct cluster_reply *reply
 }
 
 /* The lists of what is held and released. */
-NODISCARD static enum status fill_lists(struct weir_consumer *consumer)
+NODISCARD static enum status fill_lists(struct weir_consumer *consumer, uint64_t now)
 {
     Weir__LeaseSync *body = &consumer->sync_body;
     size_t count = consumer->core.lease_count;
-    uint64_t *lists = realloc(consumer->lists, (4 * count + 1) * sizeof(*lists));
+    uint64_t *lists = realloc(consumer->lists, (5 * count + 1) * sizeof(*lists));
     if (lists == NULL) {
         return STATUS_NO_MEMORY;
     }
@@ -168,12 +180,16 @@ NODISCARD static enum status fill_lists(struct weir_consumer *consumer)
     body->counters = lists + count;
     body->bytes_per_s = lists + 2 * count;
     body->released = lists + 3 * count;
+    body->stalled = lists + 4 * count;
     LIST_FOR_EACH (node, &consumer->core.leases) {
-        const struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
+        struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
         if (core_holds(lease)) {
             body->shards[body->n_shards++] = lease->shard;
             body->counters[body->n_counters++] = lease->counter;
             body->bytes_per_s[body->n_bytes_per_s++] = (uint64_t)lease->bytes_per_s;
+            if (lease_check_progress(CONTAINER_OF(lease, struct weir_lease, core), now)) {
+                body->stalled[body->n_stalled++] = lease->shard;
+            }
         } else if (lease->phase == CORE_RELEASED) {
             body->released[body->n_released++] = lease->counter;
         }
@@ -190,12 +206,14 @@ void consumer_sync(struct weir_consumer *consumer)
     body->incarnation.data = consumer->incarnation;
     body->incarnation.len = sizeof(consumer->incarnation);
     body->join = !consumer->core.joined;
+    body->rejoin =
+        body->join && consumer->core.term_ms != 0 && !MUTANT_IS(CONSUMER_MUTANT_REJOINS_AS_NEW);
     body->streams = consumer->sync_stream_list;
     body->n_streams = consumer->stream_count;
     body->draining = consumer->core.stopping;
     body->leaving = consumer->core.leaving;
     uint64_t now = clock_steady_ms();
-    enum status status = fill_lists(consumer);
+    enum status status = fill_lists(consumer, now);
     core_sync_sent(&consumer->core, now);
     if (status == STATUS_OK) {
         status = cluster_call(consumer->client->cluster, &consumer->sync, RPC_LEASE_SYNC,
@@ -253,6 +271,9 @@ static void fill_item(struct core_lease *lease, Weir__LeaseCheckpointItem *out,
     out->shard = lease->shard;
     out->counter = lease->counter;
     position_of(lease->sent, &positions[0]);
+    if (lease->sent.kind == MARK_END) {
+        positions[0].sub_sequence = lease->gaps;
+    }
     if (!lease->sending_prepare) {
         out->checkpoint = &positions[0];
         return;

@@ -1,17 +1,22 @@
 /* What a consumer retries: each error is reported once, and can be looked up while it lasts. */
 #include <string.h>
 
+#include "base/minmax.h"
 #include "client/consumer/consumer.h"
+
+enum {
+    SLOW_JOB_MS = 60 * 1000,
+    STARVED_MS = 5 * 60 * 1000, /* as max.poll.interval.ms of Kafka */
+};
 
 static struct consumer_trouble *trouble_of(struct weir_consumer *consumer, struct weir_lease *lease)
 {
     return lease != NULL ? &lease->trouble : &consumer->sync_trouble;
 }
 
-void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
-                      const char *text)
+static void report(struct weir_consumer *consumer, const struct weir_lease *lease,
+                   struct consumer_trouble *trouble, enum status status, const char *text)
 {
-    struct consumer_trouble *trouble = trouble_of(consumer, lease);
     struct weir_error error;
     CHECK(status != STATUS_OK);
     (void)handle_error(&error, status, "%s", text);
@@ -29,15 +34,54 @@ void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, 
     }
 }
 
-void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lease)
+static void end(struct weir_consumer *consumer, struct consumer_trouble *trouble)
 {
-    struct consumer_trouble *trouble = trouble_of(consumer, lease);
     if (trouble->error.status != WEIR_OK) {
         (void)pthread_mutex_lock(&consumer->lock);
         list_remove(&trouble->node);
         trouble->error.status = WEIR_OK;
         (void)pthread_mutex_unlock(&consumer->lock);
     }
+}
+
+void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
+                      const char *text)
+{
+    report(consumer, lease, trouble_of(consumer, lease), status, text);
+}
+
+void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lease)
+{
+    end(consumer, trouble_of(consumer, lease));
+}
+
+/* A shard whose own callback runs stays here: another worker would process it at the same time. */
+bool lease_check_progress(struct weir_lease *lease, uint64_t now)
+{
+    struct weir_consumer *consumer = lease->consumer;
+    if (lease->core.job == JOB_NONE || now < lease->queued_ms + SLOW_JOB_MS) {
+        return lease->is_cut_off;
+    }
+    (void)pthread_mutex_lock(&consumer->lock);
+    bool has_begun = lease->begun_ms != 0;
+    uint64_t since_ms = has_begun ? lease->begun_ms : max_u64(consumer->begun_ms, lease->queued_ms);
+    /* A paused program need not poll. */
+    bool waits = !has_begun && core_may_begin(&consumer->core, &lease->core, lease->kind, now);
+    consumer->is_starved |= waits && now >= since_ms + STARVED_MS;
+    bool is_starved = consumer->is_starved;
+    (void)pthread_mutex_unlock(&consumer->lock);
+    if ((has_begun || waits) && now >= since_ms + SLOW_JOB_MS) {
+        report(consumer, lease, &lease->job_trouble, STATUS_BUSY,
+               has_begun ? "its callback has been running for more than a minute"
+                         : "no thread has been free for its callback for more than a minute");
+    }
+    return !has_begun &&
+           (lease->is_cut_off || (is_starved && !MUTANT_IS(CONSUMER_MUTANT_KEEPS_WITHOUT_THREADS)));
+}
+
+void lease_end_job_trouble(struct weir_lease *lease)
+{
+    end(lease->consumer, &lease->job_trouble);
 }
 
 void weir_consumer_trouble(struct weir_consumer *consumer, struct weir_error *out)

@@ -5,19 +5,28 @@
 #include "proto/net/keep.h"
 #include "proto/schema/data.pb-c.h"
 
+struct reply_memory {
+    _Atomic uint32_t blocks;
+    void *batches;
+};
+
 void weir_records_free(struct weir_records *records)
 {
-    if (records != NULL) {
+    while (records != NULL) {
         struct records_block *block = CONTAINER_OF(records, struct records_block, records);
+        records = block->rest != NULL ? &block->rest->records : NULL;
         decoded_release(&block->decoded);
-        free(block->batches);
+        if (block->memory != NULL && --block->memory->blocks == 0) {
+            free(block->memory->batches);
+            free(block->memory);
+        }
         free(block->children);
         free(block);
     }
 }
 
 enum status records_block_new(struct session *session, const struct session_reply *reply,
-                              const struct decode_source *source, struct records_block **out)
+                              struct records_block **out)
 {
     Weir__ReadReply *body = weir__read_reply__unpack(NULL, reply->body.size, reply->body.data);
     if (body == NULL) {
@@ -34,16 +43,47 @@ enum status records_block_new(struct session *session, const struct session_repl
                                         .ended = body->ended};
     }
     weir__read_reply__free_unpacked(body, NULL);
-    if (block == NULL) {
+    struct reply_memory *memory = block != NULL ? malloc(sizeof(*memory)) : NULL;
+    void *kept = memory != NULL ? session_keep(session, &batches) : NULL;
+    if (kept == NULL) {
+        free(memory);
+        free(block);
         return STATUS_NO_MEMORY;
     }
-    block->batches = session_keep(session, &batches);
-    enum status status = block->batches == NULL ? STATUS_NO_MEMORY
-                                                : decode_batches(batches, source, &block->decoded);
-    if (status != STATUS_OK) {
-        weir_records_free(&block->records);
-        return status;
-    }
+    *memory = (struct reply_memory){.blocks = 1, .batches = kept};
+    block->memory = memory;
+    block->batches = batches;
     *out = block;
     return STATUS_OK;
+}
+
+NODISCARD static enum status split(struct records_block *block, size_t rest_size)
+{
+    struct records_block *rest = malloc(sizeof(*rest));
+    if (rest == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    block->batches.size -= rest_size;
+    *rest = *block;
+    rest->decoded = (struct decoded){0};
+    rest->batches = bytes_of(block->batches.data + block->batches.size, rest_size);
+    block->memory->blocks++;
+    block->rest = rest;
+    block->size = 0;
+    block->behind_bytes += rest_size;
+    block->behind_ms += block->behind_ms == 0;
+    block->ended = false;
+    return STATUS_OK;
+}
+
+enum status records_block_decode(struct records_block *block, const struct decode_source *source)
+{
+    enum status status = decode_batches(block->batches, source, &block->decoded);
+    if (status == STATUS_OK && block->decoded.rest_size > 0) {
+        status = split(block, block->decoded.rest_size);
+    }
+    if (status != STATUS_OK) {
+        weir_records_free(&block->records);
+    }
+    return status;
 }

@@ -19,6 +19,12 @@ static bool is_wanted(const struct batch_header *h, const struct decode_source *
     return (h->flags & BATCH_CONTROL) == 0 && batch_end(h) > source->offset;
 }
 
+static bool exceeds(const struct decode_source *source, size_t plain, size_t records)
+{
+    return source->decoded_max != 0 &&
+           plain + records * sizeof(struct weir_read_record) > source->decoded_max;
+}
+
 /* What all batches will take. *bytes is cut behind the last one that may come. */
 struct survey {
     size_t records, plain;
@@ -47,6 +53,8 @@ NODISCARD static enum status look_over(struct bytes *bytes, const struct decode_
     struct bytes rest = *bytes;
     uint64_t next = source->offset;
     bool first = true;
+    out->data_key = 0;
+    out->lost = false;
     while (rest.size > 0) {
         struct batch_header h;
         if (batch_decode(rest, &h) != STATUS_OK || (!first && h.base_offset != next)) {
@@ -59,8 +67,8 @@ NODISCARD static enum status look_over(struct bytes *bytes, const struct decode_
         }
         if (is_wanted(&h, source)) {
             size_t plain = h.codec == CODEC_NONE ? 0 : codec_plain_bytes(&h, payload);
-            if (survey.plain > 0 && survey.plain + plain > source->plain_max) {
-                out->cut = true;
+            if (survey.records > 0 &&
+                exceeds(source, survey.plain + plain, survey.records + h.count)) {
                 break;
             }
             survey.plain += plain;
@@ -194,11 +202,12 @@ NODISCARD static enum status open_payload(const struct batch_header *h, struct b
     return status;
 }
 
-enum status decode_batches(struct bytes bytes, const struct decode_source *source,
+enum status decode_batches(struct bytes all, const struct decode_source *source,
                            struct decoded *out)
 {
     struct decoded decoded = {0};
     struct survey survey;
+    struct bytes bytes = all;
     enum status status = look_over(&bytes, source, &decoded, &survey);
     if (status != STATUS_OK) {
         return status;
@@ -210,7 +219,8 @@ enum status decode_batches(struct bytes bytes, const struct decode_source *sourc
         (survey.plain > 0 && decoded.plain == NULL)) {
         status = STATUS_NO_MEMORY;
     }
-    while (status == STATUS_OK && bytes.size > 0) {
+    while (status == STATUS_OK && bytes.size > 0 &&
+           !exceeds(source, decoded.plain_size, decoded.count)) {
         struct batch_header h;
         status = batch_header_decode(bytes, &h);
         CHECK(status == STATUS_OK); /* look_over() has seen it */
@@ -222,6 +232,11 @@ enum status decode_batches(struct bytes bytes, const struct decode_source *sourc
             }
         }
         bytes = bytes_of(bytes.data + batch_bytes(&h), bytes.size - batch_bytes(&h));
+    }
+    struct bytes taken = bytes_of(all.data, (size_t)(bytes.data - all.data));
+    decoded.rest_size = all.size - taken.size;
+    if (status == STATUS_OK && bytes.size > 0) { /* aggregated records held more than was counted */
+        status = look_over(&taken, source, &decoded, &survey);
     }
     if (status != STATUS_OK) {
         decoded_release(&decoded);

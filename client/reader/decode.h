@@ -18,7 +18,7 @@ struct decode_source {
     uint64_t created_s;
     uint64_t offset;
     struct coder *coder;     /* borrowed: opens compressed batches */
-    size_t plain_max;        /* bytes of compressed batches once they are open; at least one is */
+    size_t decoded_max;      /* limits decoded_bytes(), by whole batches; 0: no limit */
     bool deaggregate;        /* KPL's aggregated records are taken apart ... */
     struct hash_range range; /* ... and what does not belong into this range is left out */
 };
@@ -30,7 +30,7 @@ struct decoded {
     size_t count, capacity;
     uint8_t *plain; /* what was compressed */
     size_t plain_size;
-    bool cut;             /* batches are left over: read again from next_offset */
+    size_t rest_size;     /* of the batches at the end that exceeded the limit */
     uint64_t next_offset; /* behind the last batch; source->offset when there was none */
     uint32_t data_key;    /* the highest key_id of the batches */
     bool lost;    /* a forced recovery lost records between source->offset and next_offset */
@@ -44,7 +44,13 @@ struct decoded {
  * UNSUPPORTED  compressed or encrypted in a way that this version does not know (an encrypted batch
  *              is decrypted by the broker that serves it)
  * NO_MEMORY */
-NODISCARD enum status decode_batches(struct bytes bytes, const struct decode_source *source,
+NODISCARD enum status decode_batches(struct bytes all, const struct decode_source *source,
                                      struct decoded *out);
+
+/* Its memory, without the bytes that were decoded. */
+static inline size_t decoded_bytes(const struct decoded *decoded)
+{
+    return decoded->plain_size + decoded->count * sizeof(*decoded->records);
+}
 
 void decoded_release(struct decoded *decoded);

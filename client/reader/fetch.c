@@ -8,7 +8,7 @@
 #include "base/idmap.h"
 #include "base/minmax.h"
 
-enum { IDLE_MS = 10000 }; /* then a connection is closed; longer than any read */
+enum { IDLE_MS = 10000 }; /* then a connection is closed */
 enum { KEPT_FREE_BYTES = 8 * 1024 * 1024 };
 
 struct fetcher {
@@ -33,6 +33,7 @@ struct line {
     struct net_link *link; /* NULL while idle */
     struct net_timer idle;
     uint64_t heard_ms;
+    uint32_t calls; /* under way */
 };
 
 struct fetch {
@@ -74,10 +75,16 @@ static void on_reply(struct session_request *call, const struct session_reply *r
     } else if (now_ms - fetch->line->heard_ms >= fetch->request.timeout_ms) {
         session_close(call->session, status, "it does not answer"); /* the handle's own may work */
     }
+    struct records_block *block = NULL;
+    if (status == STATUS_OK) {
+        status = records_block_new(call->session, reply, &block);
+    }
     if (status == STATUS_OK) {
         fetch->request.source.coder = &fetch->fetcher->coder;
-        status = records_block_new(call->session, reply, &fetch->request.source, &fetch->block);
+        status = records_block_decode(block, &fetch->request.source);
     }
+    fetch->block = status == STATUS_OK ? block : NULL;
+    fetch->line->calls--;
     fetch->reply.error = reply->error;
     (void)snprintf(fetch->hint, sizeof(fetch->hint), "%s", reply->hint);
     send_back(fetch, status);
@@ -89,6 +96,16 @@ static void hang_up(struct net_timer *idle)
     net_timer_stop(line->fetcher->loop, idle);
     net_link_close(line->link);
     line->link = NULL;
+}
+
+static void on_idle(struct net_timer *idle)
+{
+    const struct line *line = CONTAINER_OF(idle, struct line, idle);
+    struct net_loop *loop = line->fetcher->loop;
+    if (line->calls == 0 ||
+        net_timer_start(loop, idle, net_now_ms(loop) + IDLE_MS, on_idle) != STATUS_OK) {
+        hang_up(idle);
+    }
 }
 
 /* NULL: out of memory. */
@@ -113,7 +130,7 @@ static struct session *session_of(struct line *line, const struct fetch_request 
     static const struct session_handlers handlers = {0};
     struct net_loop *loop = line->fetcher->loop;
     const struct endpoint *to = &request->endpoint;
-    if (net_timer_start(loop, &line->idle, net_now_ms(loop) + IDLE_MS, hang_up) != STATUS_OK) {
+    if (net_timer_start(loop, &line->idle, net_now_ms(loop) + IDLE_MS, on_idle) != STATUS_OK) {
         return NULL;
     }
     if (line->link == NULL) {
@@ -138,6 +155,8 @@ static void on_arrival(struct net_mail *mail)
         session_call(session, RPC_READ, (struct session_payload){.body = &request->read.base},
                      request->timeout_ms, &fetch->call, on_reply) != STATUS_OK) {
         send_back(fetch, STATUS_CANCELLED);
+    } else {
+        fetch->line->calls++;
     }
 }
 

@@ -1,26 +1,29 @@
 /* Records that a broker sends as they are committed: one SUBSCRIBE instead of many READs. What the
  * broker may send ahead is granted in bytes, and granted again as gets take it. */
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/random.h"
 #include "client/reader/reader.h"
 
 enum { SILENCE_MS = 6000 /* a broker says something every 1.5 s */ };
 
-void reader_push_init(struct weir_reader *reader, bool wanted)
-{
-    reader->push.wanted = wanted;
-    list_init(&reader->push.queue);
-}
-
 static void on_silence(struct net_timer *timer)
 {
     struct weir_reader *reader = CONTAINER_OF(timer, struct weir_reader, push.silence);
-    reader_push_end(reader, STATUS_TIMEOUT);
+    struct rpc_deadline *deadline = &reader->push.deadline;
+    rpc_deadline_extend(deadline, session_receiving_ms(reader->request.session));
+    if (deadline->at_ms > clock_steady_ms()) {
+        handle_timer(reader->client, timer, deadline->at_ms, on_silence);
+    } else {
+        reader_push_end(reader, STATUS_TIMEOUT);
+    }
 }
 
 static void expect_more(struct weir_reader *reader)
 {
-    handle_timer(reader->client, &reader->push.silence, clock_steady_ms() + SILENCE_MS, on_silence);
+    reader->push.deadline = rpc_deadline_after(clock_steady_ms(), SILENCE_MS,
+                                               session_receiving_ms(reader->request.session));
+    handle_timer(reader->client, &reader->push.silence, reader->push.deadline.at_ms, on_silence);
 }
 
 void reader_ask_push(struct weir_reader *reader)
@@ -32,14 +35,14 @@ void reader_ask_push(struct weir_reader *reader)
         return;
     }
     random_fill(&push->id, sizeof(push->id));
-    push->over = false;
+    push->over = push->moves_at_tip = false;
     push->fault = STATUS_OK;
     push->owed = 0;
     Weir__Subscribe body = WEIR__SUBSCRIBE__INIT;
     body.shard = (uint64_t)reader->stream << 32 | reader->shard;
     body.offset = reader->offset;
     body.id = push->id;
-    body.credit = reader->read_bytes;
+    body.credit = push->credit = reader->read_bytes;
     body.max_bytes = reader->read_bytes;
     enum status status =
         session_call(session, RPC_SUBSCRIBE, (struct session_payload){.body = &body.base}, 0,
@@ -98,7 +101,7 @@ static void grant(struct weir_reader *reader)
 {
     struct reader_push *push = &reader->push;
     if (push->granting || push->over || reader->closing || reader->asked != ASK_PUSH ||
-        push->owed < reader->read_bytes / 2 || reader->request.session == NULL) {
+        push->owed < push->credit / 2 || reader->request.session == NULL) {
         return;
     }
     Weir__SubscribeCredit body = WEIR__SUBSCRIBE_CREDIT__INIT;
@@ -118,7 +121,11 @@ static void grant(struct weir_reader *reader)
 void reader_push_taken(struct weir_reader *reader, size_t bytes)
 {
     if (reader->asked == ASK_PUSH) {
-        reader->push.owed += bytes;
+        struct reader_push *push = &reader->push;
+        uint64_t excess = push->credit - min_u64(push->credit, reader->read_bytes);
+        uint32_t withheld = (uint32_t)min_u64(excess, bytes); /* after reader_limit() */
+        push->credit -= withheld;
+        push->owed += bytes - withheld;
         grant(reader);
     }
 }

@@ -1,10 +1,12 @@
 /* A reader's questions to brokers, and what it makes of the answers. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "client/reader/reader.h"
+
+enum { LEADER_TRIES = 3 }; /* then a follower is asked once */
 
 static const struct route_shard *shard_row(const struct weir_reader *reader)
 {
@@ -29,7 +31,8 @@ struct session *reader_choose(struct weir_reader *reader)
     if (row == NULL) {
         return NULL;
     }
-    bool trust_leader = reader->failures % 4 != 3; /* one that never answers is not the only one */
+    bool trust_leader =
+        reader->failures % (LEADER_TRIES + 1) != LEADER_TRIES && !reader->avoids_leader;
     struct session *session = cluster_replica(cluster, row, row->leader_broker, &serial);
     if (session != NULL && trust_leader) {
         reader->target = row->leader_broker;
@@ -61,6 +64,10 @@ void reader_back_off(struct weir_reader *reader)
 {
     uint64_t ms = backoff_jittered_ms(cluster_rng(reader->client->cluster), READ_BACKOFF_MIN_MS,
                                       READ_BACKOFF_MAX_MS, reader->failures++);
+    reader->failed_ms = clock_steady_ms();
+    if (reader->failing_ms == 0) {
+        reader->failing_ms = reader->failed_ms;
+    }
     if (reader->failures > 1) {
         cluster_doubt(reader->client->cluster, reader->stream);
     }
@@ -73,8 +80,8 @@ static struct decode_source source_of(struct weir_reader *reader)
     return (struct decode_source){.shard = (uint64_t)reader->stream << 32 | reader->shard,
                                   .created_s = reader->created_s,
                                   .offset = reader->offset,
-                                  .coder = &reader->coder,
-                                  .plain_max = (size_t)reader->read_bytes * OPENED_TIMES,
+                                  .coder = reader->coder,
+                                  .decoded_max = reader->decoded_max,
                                   .deaggregate = reader->deaggregate,
                                   .range = row != NULL && row->shard != 0 ? row->range
                                                                           : hash_range_of(0, 1)};
@@ -172,16 +179,25 @@ static void ask_read(struct weir_reader *reader)
     read.shard = (uint64_t)reader->stream << 32 | reader->shard;
     read.offset = reader->offset;
     read.max_bytes = reader->read_bytes;
+    if (reader->fitting_bytes != 0) { /* fetchers decode only the first part of a reply */
+        read.max_bytes = (uint32_t)min_u64(
+            read.max_bytes, max_u64(reader->fitting_bytes, 2 * (uint64_t)BACKLOG_READ_BYTES));
+    }
     read.uncounted = reader->uncounted;
-    reader->is_long_poll = reader->caught_up && reader->polling;
+    reader->is_long_poll = reader->caught_up && reader->polling && reader->failing_ms == 0;
     read.wait_ms = reader->is_long_poll ? LONG_POLL_MS : reader->confirm_after_ms;
     if (reader->is_long_poll || !ask_fetcher(reader, &read)) {
         ask(reader, ASK_READ, RPC_READ, &read.base, ANSWER_MS + read.wait_ms);
     }
 }
 
+static void decode_next(struct weir_reader *reader);
+
 void reader_look(struct weir_reader *reader)
 {
+    while (reader->ready == NULL && !list_empty(&reader->undecoded) && !reader->closing) {
+        decode_next(reader);
+    }
     if (reader->closing || reader->asked != ASK_NOTHING || reader->fault.status != WEIR_OK ||
         reader->ready != NULL || net_timer_is_set(&reader->retry)) {
         return;
@@ -218,6 +234,15 @@ void reader_start(struct weir_reader *reader)
     reader_look(reader);
 }
 
+/* Any replica serves a backlog, and what is on its way would cross the link twice. */
+static bool is_worth_finishing(const struct weir_reader *reader)
+{
+    const struct route_broker *target =
+        route_broker(cluster_metadata(reader->client->cluster), reader->target);
+    return (reader->asked == ASK_READ || reader->asked == ASK_PUSH) && reader->bytes_behind > 0 &&
+           reader->failures == 0 && target != NULL && target->alive;
+}
+
 /* A new leader, a lost session, a deleted stream. */
 void reader_changed(struct cluster_watcher *watcher)
 {
@@ -235,8 +260,13 @@ void reader_changed(struct cluster_watcher *watcher)
     }
     uint32_t serial;
     bool better =
-        row != NULL && row->leader_broker != 0 && row->leader_broker != reader->target &&
+        !reader->avoids_leader && row != NULL && row->leader_broker != 0 &&
+        row->leader_broker != reader->target &&
         cluster_replica(reader->client->cluster, row, row->leader_broker, &serial) != NULL;
+    if (better && is_worth_finishing(reader)) {
+        reader->push.moves_at_tip = true;
+        better = false;
+    }
     if (reader->asked != ASK_NOTHING && (better || is_deleted(reader))) {
         withdraw(reader);
         reader_look(reader);
@@ -255,6 +285,14 @@ void reader_stop(struct weir_reader *reader)
     net_timer_stop(reader->client->loop, &reader->patience);
     reader_push_stop(reader);
     withdraw(reader);
+}
+
+void reader_drop_undecoded(struct weir_reader *reader)
+{
+    while (!list_empty(&reader->undecoded)) {
+        weir_records_free(
+            &CONTAINER_OF(list_pop(&reader->undecoded), struct records_block, node)->records);
+    }
 }
 
 /* ---- answers ---- */
@@ -310,6 +348,14 @@ static void nothing_there(struct weir_reader *reader, uint64_t behind_ms)
     }
 }
 
+static void drop_what_follows(struct weir_reader *reader, enum status why)
+{
+    reader_drop_undecoded(reader);
+    if (reader->asked == ASK_PUSH) {
+        reader_push_end(reader, why); /* its last reply says what became of it */
+    }
+}
+
 static void take_read(struct weir_reader *reader, struct records_block *block)
 {
     uint64_t behind_ms = block->behind_ms;
@@ -318,29 +364,37 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
     uint64_t commit = block->commit;
     uint64_t next = block->decoded.next_offset;
     size_t size = block->size;
-    bool ended = block->ended, cut = block->decoded.cut;
-    reader_keep(reader, block);
-    if ((cut || reader->until.reached) && reader->asked == ASK_PUSH) {
-        reader_push_end(reader, STATUS_OK); /* what it sends next does not follow */
+    bool ended = block->ended;
+    if (block->decoded.count > 0) {
+        reader->fitting_bytes =
+            (uint64_t)block->batches.size * reader->decoded_max / decoded_bytes(&block->decoded);
     }
-    ended = ended && !cut;
+    if (block->rest != NULL) {
+        list_push(reader->undecoded.next, &block->rest->node); /* to the front */
+        block->rest = NULL;
+    }
+    reader_keep(reader, block);
+    if (reader->until.reached) {
+        drop_what_follows(reader, STATUS_OK);
+    } else if (reader->asked == ASK_PUSH && reader->push.moves_at_tip && next >= commit) {
+        reader_push_end(reader, STATUS_OK);
+    }
     uint64_t offsets = commit > next ? commit - next : 0;
     reader->records_behind = offsets > behind_gaps ? offsets - behind_gaps : 0;
-    behind_ms += cut && behind_ms == 0;
-    reader->bytes_behind = behind_bytes + (cut ? size : 0);
+    reader->bytes_behind = behind_bytes;
     reader->is_behind = size >= BACKLOG_READ_BYTES && reader->bytes_behind >= size;
     reader->client->backlog_bytes += reader->is_behind ? size : 0;
     bool moved = next > reader->offset;
     reader->offset = next;
     reader->corrupt = 0;
-    if (reader->kept != NULL) {
+    if (reader->ready != NULL) {
         reader->caught_up = false;
-        reader->kept->millis_behind = behind_ms;
-        reader->kept->records_behind = reader->records_behind;
-        reader->kept->bytes_behind = reader->bytes_behind;
-        reader->kept->next_offset = next;
-        reader->kept->over = reader->until.reached;
-        reader->kept->at_tip = next >= commit && !reader->confirm_tip && !ended;
+        reader->ready->millis_behind = behind_ms;
+        reader->ready->records_behind = reader->records_behind;
+        reader->ready->bytes_behind = reader->bytes_behind;
+        reader->ready->next_offset = next;
+        reader->ready->over = reader->until.reached;
+        reader->ready->at_tip = next >= commit && !reader->confirm_tip && !ended;
         reader->at_end = ended; /* told with the next get */
         if (reader->get.waiting) {
             reader_answer(reader, false, behind_ms);
@@ -373,8 +427,11 @@ static void take_failure(struct weir_reader *reader, enum reader_question asked,
     if (status == STATUS_CANCELLED) {
         reader->failures = 0; /* by ourselves: there is somebody better to ask */
     } else if (status == STATUS_EXPIRED && (asked == ASK_READ || asked == ASK_PUSH)) {
+        if (!list_empty(&reader->undecoded)) {
+            return; /* the gap is behind those, and will be met again */
+        }
         /* Retention has overtaken us: go on at the oldest that is kept, and say so. */
-        reader->skipped = true;
+        reader->skipped = !MUTANT_IS(CONSUMER_MUTANT_HIDES_EXPIRY);
         reader->offset = 0;
         reader->caught_up = false;
         reader->opening.from = WEIR_TRIM_HORIZON;
@@ -391,6 +448,46 @@ static void take_failure(struct weir_reader *reader, enum reader_question asked,
     }
 }
 
+static void decode_next(struct weir_reader *reader)
+{
+    struct records_block *block =
+        CONTAINER_OF(list_pop(&reader->undecoded), struct records_block, node);
+    const struct decode_source source = source_of(reader);
+    enum status status = records_block_decode(block, &source);
+    if (status == STATUS_OK) {
+        take_read(reader, block);
+        return;
+    }
+    reader->avoids_leader = false;
+    drop_what_follows(reader, status);
+    if (reader->asked != ASK_PUSH) {
+        take_failure(reader, ASK_READ, status, status_text(status));
+    }
+}
+
+/* It is decoded when a get has room for it. */
+NODISCARD static enum status keep_reply(struct weir_reader *reader,
+                                        const struct session_reply *reply)
+{
+    if (reply->more && reply->attachment.size == 0 && reader->ready != NULL) {
+        return STATUS_OK; /* heartbeats would pile up */
+    }
+    struct records_block *block = NULL;
+    enum status status = records_block_new(reader->request.session, reply, &block);
+    if (status == STATUS_OK) {
+        list_push(&reader->undecoded, &block->node);
+    }
+    return status;
+}
+
+/* Otherwise each read of a backlog would wait for the silent leader first. */
+static bool stays_with_follower(const struct weir_reader *reader, size_t bytes)
+{
+    const struct route_shard *row = shard_row(reader);
+    return bytes > 0 && (reader->avoids_leader || reader->failures >= LEADER_TRIES) &&
+           row != NULL && row->leader_broker != 0 && row->leader_broker != reader->target;
+}
+
 /* `block` is what a fetcher has made of the reply, or NULL. */
 static void take_reply(struct weir_reader *reader, const struct session_reply *reply,
                        struct records_block *block)
@@ -402,23 +499,18 @@ static void take_reply(struct weir_reader *reader, const struct session_reply *r
     }
     reader->is_behind = false;
     reader->asked = reply->more ? asked : ASK_NOTHING;
-    if (status != STATUS_OK && reply->hint != NULL &&
-        strcmp(reply->hint, SESSION_HINT_ARCHIVE) == 0) {
-        (void)snprintf(reader->archive_error, sizeof(reader->archive_error), "%s",
-                       reply->error.text);
-    }
+    reader->avoids_leader =
+        status == STATUS_OK && asked == ASK_READ &&
+        stays_with_follower(reader, block != NULL ? block->batches.size : reply->attachment.size);
+    reader_note_reply(reader, status, reply);
     if (status == STATUS_OK && !reader->closing) {
-        reader->failures = 0;
-        reader->archive_error[0] = '\0';
         if (asked == ASK_START) {
             status = take_start(reader, reply->body);
         } else if (asked == ASK_TIP) {
             status = take_tip(reader, reply->body);
         } else if (block == NULL) {
-            const struct decode_source source = source_of(reader);
-            status = records_block_new(reader->request.session, reply, &source, &block);
-        }
-        if (block != NULL) {
+            status = keep_reply(reader, reply);
+        } else {
             take_read(reader, block);
         }
     }

@@ -26,27 +26,33 @@ static void cut_at_end(struct reader_until *until, struct decoded *decoded)
 void reader_keep(struct weir_reader *reader, struct records_block *block)
 {
     struct decoded *decoded = &block->decoded;
-    reader->kept = NULL;
+    CHECK(reader->ready == NULL);
     cut_at_end(&reader->until, decoded);
     reader->skipped |= decoded->skipped;
     reader->lost |= decoded->lost;
-    if (decoded->count == 0) {
+    size_t early = 0; /* a time in the future was resolved to the tip */
+    while (early < decoded->count &&
+           decoded->records[early].position.arrival_ms < reader->since_ms) {
+        early++;
+    }
+    if (decoded->count == early) {
         reader_push_taken(reader, block->size);
         weir_records_free(&block->records);
         return;
     }
-    block->records = (struct weir_records){.count = decoded->count,
-                                           .records = decoded->records,
+    block->records = (struct weir_records){.count = decoded->count - early,
+                                           .records = decoded->records + early,
                                            .skipped = reader->skipped,
                                            .lost = reader->lost,
                                            .data_key = decoded->data_key};
     reader->skipped = reader->lost = false;
-    reader->kept = &block->records;
-    if (reader->ready == NULL) {
-        reader->ready = &block->records;
-    } else {
-        list_push(&reader->push.queue, &block->node);
-    }
+    reader->ready = &block->records;
+}
+
+void reader_limit(struct weir_reader *reader, uint32_t bytes)
+{
+    reader->read_bytes = bytes;
+    reader->decoded_max = MUTANT_IS(CONSUMER_MUTANT_DECODES_ALL) ? UINT32_MAX : bytes;
 }
 
 /* ---- gets ---- */
@@ -67,12 +73,8 @@ static void give(struct weir_reader *reader, struct weir_records *records,
 static struct weir_records *take_ready(struct weir_reader *reader)
 {
     struct weir_records *records = reader->ready;
-    struct list *queue = &reader->push.queue;
     reader->ready = NULL;
     if (records != NULL) {
-        if (!list_empty(queue)) {
-            reader->ready = &CONTAINER_OF(list_pop(queue), struct records_block, node)->records;
-        }
         reader_push_taken(reader, CONTAINER_OF(records, struct records_block, records)->size);
     }
     return records;
@@ -95,6 +97,7 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->at_tip = at_tip;
         records->over = reader->until.reached;
         records->damaged = reader->corrupt > 0;
+        records->unreachable = reader_is_unreachable(reader);
         records->working = !at_tip && reader->asked == ASK_READ && !reader->is_long_poll;
         records->millis_behind = behind_ms;
         records->records_behind = reader->records_behind;
@@ -136,8 +139,13 @@ bool reader_answer_end(struct weir_reader *reader)
         }
     }
     block->children = children;
-    block->records = (struct weir_records){
-        .at_tip = true, .ended = true, .child_count = count, .children = children};
+    block->records = (struct weir_records){.at_tip = true,
+                                           .ended = true,
+                                           .child_count = count,
+                                           .children = children,
+                                           .skipped = reader->skipped,
+                                           .lost = reader->lost};
+    reader->skipped = reader->lost = false;
     give(reader, &block->records, &error);
     return true;
 }
@@ -156,10 +164,23 @@ void reader_fail(struct weir_reader *reader, enum status status, const char *tex
     }
 }
 
+/* Whether the opening, or a get without a wait, goes on waiting for a broker. */
+static bool expects_reply(const struct weir_reader *reader)
+{
+    if (reader->opening.opened != NULL) {
+        return reader->opening.awaits_reply && reader->asked != ASK_NOTHING &&
+               !reader_is_unreachable(reader);
+    }
+    return reader->get.waiting && reader->get.wait_ms == 0 && !reader->at_end &&
+           !reader_is_unreachable(reader);
+}
+
 static void on_patience(struct net_timer *timer)
 {
     struct weir_reader *reader = CONTAINER_OF(timer, struct weir_reader, patience);
-    if (reader->opening.opened != NULL && reader->archive_error[0] != '\0') {
+    if (expects_reply(reader)) {
+        handle_timer(reader->client, timer, clock_steady_ms() + NO_WAIT_CHECK_MS, on_patience);
+    } else if (reader->opening.opened != NULL && reader->archive_error[0] != '\0') {
         reader_fail(reader, STATUS_TIMEOUT, reader->archive_error);
     } else if (reader->opening.opened != NULL) {
         char text[WEIR_ERROR_TEXT_BYTES];
@@ -194,16 +215,15 @@ static void on_get(struct net_mail *mail)
         give(reader, NULL, &reader->fault);
     } else if (reader->ready != NULL) {
         reader_answer(reader, false, 0);
-    } else if (reader->asked == ASK_PUSH && reader->get.wait_ms == 0 && reader->caught_up) {
+    } else if (reader->asked == ASK_PUSH && reader->get.wait_ms == 0 && reader->caught_up &&
+               reader->failing_ms == 0) {
         reader_answer(reader, true, 0);
     } else {
         if (reader->asked == ASK_READ && reader->is_long_poll && !reader->polling) {
             session_cancel(&reader->request); /* this get wants to know what is there now */
         }
-        if (reader->get.wait_ms > 0) {
-            handle_timer(reader->client, &reader->patience, clock_steady_ms() + reader->get.wait_ms,
-                         on_patience);
-        }
+        uint32_t wait_ms = reader->get.wait_ms > 0 ? reader->get.wait_ms : NO_WAIT_CHECK_MS;
+        handle_timer(reader->client, &reader->patience, clock_steady_ms() + wait_ms, on_patience);
     }
     reader_look(reader);
     reader_end_if_over(reader);
@@ -274,11 +294,10 @@ void reader_end_if_over(struct weir_reader *reader)
     cluster_unwatch(&reader->watcher);
     net_timer_stop(reader->client->loop, &reader->retry);
     net_timer_stop(reader->client->loop, &reader->patience);
-    while (reader->ready != NULL) {
-        weir_records_free(take_ready(reader));
-    }
+    weir_records_free(reader->ready);
+    reader_drop_undecoded(reader);
     (void)pthread_mutex_destroy(&reader->lock);
-    coder_release(&reader->coder);
+    coder_release(&reader->own_coder);
     free(reader);
     if (closer != NULL) {
         waiter_wake(closer, NULL, NULL);
@@ -325,6 +344,16 @@ void reader_opened(struct weir_reader *reader)
         reader->opening.opened = NULL;
         net_timer_stop(reader->client->loop, &reader->patience);
         opened(reader, &(struct weir_error){.status = WEIR_OK}, reader->opening.context);
+    }
+}
+
+void reader_cancel_opening(struct weir_reader *reader)
+{
+    reader->opening.awaits_reply = false;
+    reader->opening.timeout_ms = 0;
+    reader->opening.find.deadline_ms = 0;
+    if (net_timer_is_set(&reader->patience)) {
+        handle_timer(reader->client, &reader->patience, 0, on_patience);
     }
 }
 
@@ -415,11 +444,13 @@ NODISCARD static enum status take_options(struct weir_reader *reader,
 {
     reader->opening.from = options->from;
     reader->opening.from_ms = options->timestamp_ms;
+    reader->since_ms = options->from == WEIR_AT_TIMESTAMP ? options->timestamp_ms : 0;
     reader->uncounted = options->uncounted;
     reader->read_bytes = options->read_bytes != 0 ? options->read_bytes : READ_BYTES;
+    reader->decoded_max = (size_t)reader->read_bytes * DECODED_TIMES;
     reader->confirm_tip = options->confirm_tip;
     reader->confirm_after_ms = options->confirm_tip ? options->confirm_after_ms : 0;
-    reader_push_init(reader, options->push);
+    reader->push.wanted = options->push;
     if (options->push && options->confirm_tip) {
         return error_set(error, STATUS_INVALID, "a reader that confirms the tip asks for records");
     }
@@ -447,10 +478,10 @@ NODISCARD static enum status take_options(struct weir_reader *reader,
     return STATUS_OK;
 }
 
-NODISCARD static enum status open_async(struct weir_client *client, const char *stream,
-                                        uint32_t shard, const struct weir_reader_options *options,
-                                        uint32_t timeout_ms, weir_reader_opened_fn *opened,
-                                        void *context, struct error *error)
+enum status reader_open(struct weir_client *client, const char *stream, uint32_t shard,
+                        const struct weir_reader_options *options, uint32_t timeout_ms,
+                        weir_reader_opened_fn *opened, void *context, struct weir_reader **out,
+                        struct error *error)
 {
     static const struct weir_reader_options defaults = {.from = WEIR_TRIM_HORIZON};
     enum status status = check_stream_name(stream, error);
@@ -469,12 +500,17 @@ NODISCARD static enum status open_async(struct weir_client *client, const char *
     }
     CHECK(pthread_mutex_init(&reader->lock, NULL) == 0);
     list_init(&reader->watcher.node);
+    list_init(&reader->undecoded);
+    reader->coder = &reader->own_coder;
     reader->client = client;
     reader->opening.mail.run = on_open;
     reader->opening.timeout_ms = handle_timeout(timeout_ms);
     reader->opening.opened = opened;
     reader->opening.context = context;
     (void)snprintf(reader->opening.name, sizeof(reader->opening.name), "%s", stream);
+    if (out != NULL) {
+        *out = reader;
+    }
     net_mailbox_send(client->mailbox, &reader->opening.mail);
     return STATUS_OK;
 }
@@ -485,7 +521,7 @@ enum weir_status weir_reader_open_async(struct weir_client *client, const char *
                                         void *context)
 {
     return public_status(
-        open_async(client, stream, shard, options, timeout_ms, opened, context, NULL));
+        reader_open(client, stream, shard, options, timeout_ms, opened, context, NULL, NULL));
 }
 
 static void opened_for_waiter(struct weir_reader *reader, const struct weir_error *error,
@@ -505,8 +541,8 @@ enum weir_status weir_reader_open(struct weir_client *client, const char *stream
     struct waiter waiter;
     struct error bad = {0};
     waiter_init(&waiter);
-    enum status begun =
-        open_async(client, stream, shard, options, timeout_ms, opened_for_waiter, &waiter, &bad);
+    enum status begun = reader_open(client, stream, shard, options, timeout_ms, opened_for_waiter,
+                                    &waiter, NULL, &bad);
     void *result = NULL;
     status = waiter_wait_begun(&waiter, begun, &bad, &result, error);
     if (status == WEIR_OK) {

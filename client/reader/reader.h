@@ -14,15 +14,17 @@
 #include <weir/reader.h>
 
 #include "client/reader/fetch.h"
+#include "client/reader/mutant.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
 
 enum {
     READ_BYTES = 1024 * 1024,
-    OPENED_TIMES =
-        8, /* what was compressed may become so much larger than a read, then it is cut */
+    DECODED_TIMES = 8,      /* a get may bring so much more than a read */
+    UNREACHABLE_MS = 5000,  /* longer than a failover */
+    NO_WAIT_CHECK_MS = 500, /* how often a get without a wait checks for that */
     LONG_POLL_MS = 5000,
-    ANSWER_MS = 2000, /* a broker that takes longer is asked again, or another is */
+    ANSWER_MS = 2000, /* a broker that is silent for longer is asked again, or another is */
     READ_BACKOFF_MIN_MS = 10,
     READ_BACKOFF_MAX_MS = 500,
     BACKLOG_READ_BYTES = 32 * 1024,  /* a smaller read is not worth a change of threads */
@@ -50,6 +52,7 @@ struct reader_opening {
     void *context;
     struct stream_find find;
     enum weir_from from;
+    bool awaits_reply; /* a question that is under way outlasts timeout_ms */
     uint64_t from_ms;
     bool has_position; /* of a sequence number: */
     uint64_t position_created_s, position_offset;
@@ -64,12 +67,14 @@ struct reader_until {
 
 /* A subscription (push.c). */
 struct reader_push {
-    bool wanted;       /* instead of reads */
-    bool over;         /* what comes until its last reply does not count */
-    enum status fault; /* why we ended it; OK: because there is a better broker */
-    uint64_t id, owed; /* credit that was used and is free again, not granted yet */
-    struct list queue; /* records_block.node */
-    bool granting;     /* `grant` is under way */
+    bool wanted;                  /* instead of reads */
+    bool over;                    /* what comes until its last reply does not count */
+    bool moves_at_tip;            /* to the shard's new leader */
+    enum status fault;            /* why we ended it; OK: because there is a better broker */
+    uint64_t id, owed;            /* credit that was used and is free again, not granted yet */
+    uint32_t credit;              /* granted and owed together */
+    struct rpc_deadline deadline; /* of `silence` */
+    bool granting;                /* `grant` is under way */
     struct session_request grant;
     struct net_timer silence;
 };
@@ -78,13 +83,16 @@ struct weir_reader {
     struct weir_client *client;
     struct reader_opening opening;
     uint32_t read_bytes;
-    bool uncounted; /* weir_reader_options.uncounted */
+    size_t decoded_max;     /* of one get */
+    uint64_t fitting_bytes; /* a read of this size would fill that; 0: not known */
+    bool uncounted;         /* weir_reader_options.uncounted */
     bool confirm_tip, deaggregate;
     uint32_t confirm_after_ms;
-    struct coder coder;
+    struct coder own_coder, *coder;
     uint32_t stream, shard;
     uint64_t created_s;
 
+    uint64_t since_ms; /* records that arrived earlier are left out */
     struct reader_until until;
     uint64_t offset;            /* the next record wanted */
     bool caught_up;             /* the last read from there found nothing */
@@ -93,8 +101,8 @@ struct weir_reader {
     bool skipped, lost;         /* to be told with the next records */
     bool at_end;                /* of a closed shard: nothing follows */
     bool resolve_again;         /* retention has overtaken `offset` */
-    struct weir_records *ready; /* for the next get; behind it those of `queue` */
-    struct weir_records *kept;  /* what the last reply brought; NULL: nothing */
+    struct weir_records *ready; /* for the next get */
+    struct list undecoded;      /* records_block.node: what follows `ready` */
     uint64_t records_behind, bytes_behind; /* by the last reply */
     uint64_t promised_ms;                  /* while the tip is told */
     struct reader_push push;
@@ -104,6 +112,9 @@ struct weir_reader {
     uint32_t target; /* the broker asked last */
     uint32_t turns;  /* which replica comes next when there is no leader */
     uint32_t failures, corrupt;
+    bool avoids_leader;             /* it did not answer, and a follower has records */
+    uint64_t failing_ms, failed_ms; /* the first and last failure since a success; 0: none */
+    struct error refusal;           /* the newest since then that a broker has sent; or OK */
     char archive_error[WEIR_ERROR_TEXT_BYTES]; /* the newest since the last success, or empty */
     struct session_request request;
     struct fetch *fetch; /* in place of `request`; or NULL */
@@ -130,9 +141,16 @@ void reader_look(struct weir_reader *reader);  /* asks what should be asked now 
 void reader_start(struct weir_reader *reader); /* RESOLVE; then reader_opened() */
 void reader_changed(struct cluster_watcher *watcher);
 void reader_stop(struct weir_reader *reader);
+void reader_drop_undecoded(struct weir_reader *reader);
+
+/* health.c */
+void reader_note_reply(struct weir_reader *reader, enum status status,
+                       const struct session_reply *reply);
+bool reader_is_unreachable(const struct weir_reader *reader); /* as in weir_records */
+bool reader_is_unanswered(const struct weir_reader *reader);  /* ... and no broker has said why */
+void reader_why_failing(const struct weir_reader *reader, struct weir_error *out);
 
 /* push.c */
-void reader_push_init(struct weir_reader *reader, bool wanted);
 void reader_ask_push(struct weir_reader *reader);
 /* Before a reply is read. *status: what to make of it. False: it does not count. */
 bool reader_push_reply(struct weir_reader *reader, bool more, enum status *status);
@@ -143,6 +161,15 @@ void reader_push_taken(struct weir_reader *reader, size_t bytes);
 void reader_push_stop(struct weir_reader *reader);
 
 /* reader.c */
+/* weir_reader_open_async(). On the loop's thread, *out is valid until `opened` returns from a failure. */
+NODISCARD enum status reader_open(struct weir_client *client, const char *stream, uint32_t shard,
+                                  const struct weir_reader_options *options, uint32_t timeout_ms,
+                                  weir_reader_opened_fn *opened, void *context,
+                                  struct weir_reader **out, struct error *error);
+/* `opened` comes soon, from the loop. */
+void reader_cancel_opening(struct weir_reader *reader);
+/* From now on it reads so much at once, and decodes into as much. */
+void reader_limit(struct weir_reader *reader, uint32_t bytes);
 /* Where it begins is known: tells whoever opens it. */
 void reader_opened(struct weir_reader *reader);
 /* Answers the waiting get with what is ready, or with nothing. */
@@ -155,5 +182,5 @@ void reader_fail(struct weir_reader *reader, enum status status, const char *tex
 /* Frees it when it was closed and no question is under way: the last thing that any callback of the
  * loop does. */
 void reader_end_if_over(struct weir_reader *reader);
-/* Takes the block, and keeps it for a get if it has records. */
+/* Takes the block, and makes it `ready` if it has records. */
 void reader_keep(struct weir_reader *reader, struct records_block *block);

@@ -84,7 +84,7 @@ static void read_all(struct bytes in, bool deaggregate)
     struct decode_source source = {.shard = get_u64(in.data + 16),
                                    .offset = get_u64(in.data + 32),
                                    .coder = &coder,
-                                   .plain_max = 1 << 20,
+                                   .decoded_max = 1 << 20,
                                    .deaggregate = deaggregate,
                                    .range = {.last = {UINT64_MAX, UINT64_MAX / 2}}};
     struct decoded decoded = {0};

@@ -1,4 +1,6 @@
 /* Consumers and their checkpoints. Callbacks run in weir_consumer_poll(), on the test's thread. */
+#include <string.h>
+
 #include "tests/library/fixture.h"
 
 static struct weir_consumer *consumer;
@@ -72,6 +74,115 @@ CASE(a_polled_consumer_checkpoints_in_every_way)
     weir_consumer_counters(consumer, &counters);
     assert_int_equal(counters.records, 3);
     weir_consumer_close(consumer);
+}
+
+/* What a polling program has been given. */
+struct given {
+    struct weir_lease *lease;
+    char data[8];
+    size_t count;
+};
+
+static enum weir_processed note_records(struct weir_lease *lease,
+                                        const struct weir_delivery *delivery, void *context)
+{
+    struct given *given = context;
+    given->data[given->count++] = (char)delivery->records[0].data[0];
+    given->lease = lease;
+    return WEIR_PROCESSED;
+}
+
+static enum weir_processed commit_pending(struct weir_lease *lease,
+                                          const struct weir_lease_start *start, void *context)
+{
+    (void)context;
+    if (start->pending) {
+        OK(weir_lease_commit(lease, &why));
+    }
+    return WEIR_PROCESSED;
+}
+
+static void open_polled(const char *name, enum weir_from from, struct given *given)
+{
+    const struct weir_consumer_options options = {.application = name,
+                                                  .streams = &name,
+                                                  .stream_count = 1,
+                                                  .from = from,
+                                                  .records_max = 1,
+                                                  .checkpoint_self = true,
+                                                  .poll = true};
+    const struct weir_processor processor = {
+        .context = given, .initialised = commit_pending, .records = note_records};
+    OK(weir_consumer_open(client, &options, &processor, 0, &consumer, &why));
+}
+
+static void poll_until(const struct given *given, const char *data)
+{
+    while (given->count < strlen(data)) {
+        OK(weir_consumer_poll(consumer, 60000));
+    }
+    assert_string_equal(given->data, data);
+}
+
+CASE(nothing_is_delivered_during_a_pause_or_after_a_stop)
+{
+    struct given given = {0};
+    create_filled("paused");
+    open_polled("paused", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "a");
+    weir_consumer_pause(consumer);
+    assert_int_equal(weir_consumer_poll(consumer, 100), WEIR_TIMEOUT);
+    weir_lease_pause(given.lease);
+    weir_consumer_resume(consumer);
+    assert_int_equal(weir_consumer_poll(consumer, 100), WEIR_TIMEOUT);
+    weir_lease_resume(given.lease);
+    poll_until(&given, "ab");
+    assert_int_equal(weir_lease_get_state(given.lease), WEIR_LEASE_HELD);
+    weir_consumer_stop(consumer, 0);
+    assert_int_equal(weir_lease_get_state(given.lease), WEIR_LEASE_LEAVING);
+    weir_consumer_close(consumer);
+    assert_string_equal(given.data, "ab");
+}
+
+CASE(the_next_owner_goes_on_behind_what_was_checkpointed_or_prepared_between_polls)
+{
+    struct given given = {0};
+    create_filled("resumed");
+    open_polled("resumed", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "a");
+    OK(weir_lease_checkpoint(given.lease, NULL, &why));
+    weir_consumer_close(consumer);
+    open_polled("resumed", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "ab");
+    OK(weir_lease_prepare(given.lease, NULL, &why));
+    weir_consumer_close(consumer);
+    open_polled("resumed", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "abc");
+    weir_consumer_close(consumer);
+}
+
+CASE(latest_begins_at_the_open_and_a_future_time_later)
+{
+    const struct weir_record record = {.key = "k", .key_size = 1, .data = "d", .data_size = 1};
+    const struct weir_reader_options future = {
+        .from = WEIR_AT_TIMESTAMP, .timestamp_ms = INT64_MAX, .confirm_tip = true};
+    struct given given = {0};
+    struct weir_producer *producer;
+    struct weir_reader *reader;
+    struct weir_records *records;
+    struct weir_position position;
+    create_filled("latest");
+    OK(weir_producer_open(client, "latest", NULL, 0, &producer, &why));
+    OK(weir_reader_open(client, "latest", 0, &future, 0, &reader, &why));
+    open_polled("latest", WEIR_LATEST, &given);
+    OK(weir_put_wait(producer, &record, &position, &why));
+    poll_until(&given, "d");
+    OK(weir_reader_get(reader, 60000, &records, &why));
+    assert_true(records->at_tip && records->count == 0);
+    weir_records_free(records);
+    weir_reader_close(reader);
+    weir_consumer_close(consumer);
+    weir_producer_close(producer);
 }
 
 CASE(without_consumers_of_aws_there_is_none_to_adopt_or_to_lag)

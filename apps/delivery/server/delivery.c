@@ -378,6 +378,9 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     if (delivery->consumer != NULL) {
         weir_consumer_trouble(delivery->consumer, &source);
     }
+    if (source.status == WEIR_BUSY) { /* the lanes know why they take no records */
+        source.text[0] = '\0';
+    }
     (void)pthread_mutex_lock(&delivery->lock);
     sum.behind_records = delivery->behind_records;
     sum.behind_bytes = delivery->behind_bytes;

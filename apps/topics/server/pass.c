@@ -412,6 +412,10 @@ void pass_execute(void (*run)(void *job), void *job, void *context)
     struct slice *slice = context;
     struct weir_lease *lease = job;
     struct pass *pass = weir_lease_data(lease);
+    if (!consumer_begin_job(lease)) {
+        run(job);
+        return;
+    }
     if (lease->kind == JOB_INITIALISED) {
         CHECK(pass == NULL);
         pass = new_pass(slice, lease);

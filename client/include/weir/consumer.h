@@ -20,7 +20,12 @@
  * (`ended` may be followed by `shutdown` or `lost` before its end was checkpointed. Both, and
  * `closed`, may also follow an `initialised` that failed.) Those of different shards run at the
  * same time, on threads of the library, of the caller, or in weir_consumer_poll(). They may block,
- * and use all functions of the library. */
+ * and use all functions of the library. `initialised`, `records` and `ended` begin only while the
+ * lease is WEIR_LEASE_HELD, and `shutdown` only while it is WEIR_LEASE_LEAVING.
+ *
+ * The library's threads take the signals of faults (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS,
+ * SIGABRT) and SIGPROF, and leave the others to the program's threads. A callback that starts a
+ * process should clear that process's signal mask. */
 #pragma once
 
 #include <stdbool.h>
@@ -75,7 +80,7 @@ struct weir_delivery {
      * read ahead, and of what was not read yet the bytes as they are stored: compressed, with the
      * headers of batches (exact, see weir/reader.h). */
     uint64_t behind_records, behind_bytes, behind_ms;
-    bool skipped; /* records before these had passed their retention, unread */
+    bool skipped; /* records before these expired unread, in this shard or in a parent */
     bool lost;    /* a forced recovery of the shard lost records, see weir/reader.h */
 };
 
@@ -95,8 +100,8 @@ struct weir_processor {
     /* Nothing of the lease follows; the place to free its data. */
     void (*closed)(struct weir_lease *lease, void *context);
     /* Something that is tried again and again, and why: a deleted stream, records that cannot be
-     * read. `lease` is NULL when it is not about one shard. On the handle's thread: must not block.
-     */
+     * read, or (BUSY) a callback that has run or waited for a minute. `lease` is NULL when it is not
+     * about one shard. On the handle's thread: must not block. */
     void (*trouble)(const struct weir_lease *lease, const struct weir_error *error, void *context);
     /* The worker has ended: error->status is OK when it was told to. On the handle's thread. */
     void (*stopped)(const struct weir_error *error, void *context);
@@ -110,14 +115,18 @@ struct weir_consumer_options {
     const char *const *streams;
     size_t stream_count; /* 1 to 64 */
     enum weir_from from; /* WEIR_TRIM_HORIZON, WEIR_LATEST or WEIR_AT_TIMESTAMP: where the
-                          * application begins in a stream that it has never read */
+                          * application begins in a stream that it has never read. WEIR_LATEST
+                          * includes all that is put after the open has returned. A time in the
+                          * future is waited for */
     uint64_t timestamp_ms;
 
     bool push; /* brokers send records as they are committed; else they are asked, and wait
                 * for records with the answer */
-    uint64_t prefetch_bytes; /* what all shards together read ahead; 64 MiB. At least 256 KiB for
-                              * each shard, and one batch */
-    uint32_t records_max;    /* of one callback; 0: as they come */
+    uint64_t
+        prefetch_bytes;   /* memory for the decompressed records of all shards; 64 MiB. Each shard
+                              * may use at least 256 KiB, and two batches of a producer */
+    uint32_t records_max; /* of one callback. 0: 16 at first, then as many as the callback
+                              * processes in about 5 s */
 
     bool checkpoint_self; /* the library checkpoints nothing by itself. Else what was processed is
                            * checkpointed ... */
@@ -159,9 +168,15 @@ WEIR_NODISCARD enum weir_status weir_consumer_open_async(
 WEIR_NODISCARD enum weir_status weir_consumer_poll(struct weir_consumer *consumer,
                                                    uint32_t wait_ms);
 
+/* No `records` or `ended` callback begins until weir_consumer_resume(); those that run go on. The
+ * worker keeps its leases, checkpoints, and reads ahead up to prefetch_bytes. Any thread, callbacks
+ * included. Calls do not nest. */
+void weir_consumer_pause(struct weir_consumer *consumer);
+void weir_consumer_resume(struct weir_consumer *consumer);
+
 /* Begins to stop: nothing more is delivered, `shutdown` is called for each shard, and all leases
- * are handed over; those whose callbacks take longer than `within_ms` (0: 30 s) are given up. Any
- * thread, callbacks included; harmless twice. */
+ * are handed over; those whose callbacks take longer than `within_ms` (0: 30 s) are given up, and
+ * get `lost`, as do those that cannot be renewed by then. Any thread, callbacks included; harmless twice. */
 void weir_consumer_stop(struct weir_consumer *consumer, uint32_t within_ms);
 
 /* Waits until it has stopped: OK when it was told to. FENCED: another process has taken the
@@ -201,9 +216,24 @@ struct weir_consumer *weir_lease_consumer(const struct weir_lease *lease);
 void weir_lease_set_data(struct weir_lease *lease, void *data);
 void *weir_lease_data(const struct weir_lease *lease);
 
-/* Everything up to and including `record` (NULL: up to what was delivered last, or the shard's end
- * once `ended` was called) is processed. `record` may be a user record of an aggregated one. Waits
- * until the controllers have it stored.
+enum weir_lease_state {
+    WEIR_LEASE_HELD = 0,
+    WEIR_LEASE_LEAVING = 1,     /* a hand-over or a stop has begun; checkpoints still succeed */
+    WEIR_LEASE_UNCONFIRMED = 2, /* not renewed in time: another worker may have the shard by now */
+    WEIR_LEASE_GONE = 3,        /* lost, released or finished */
+};
+
+/* Any thread; cheap enough to ask before each record. To leave a long callback early, checkpoint the
+ * last record that was processed and return WEIR_FAILED: the others are delivered again. */
+enum weir_lease_state weir_lease_get_state(const struct weir_lease *lease);
+
+/* As weir_consumer_pause(), for one shard and independently of it. The pause ends with the lease. */
+void weir_lease_pause(struct weir_lease *lease);
+void weir_lease_resume(struct weir_lease *lease);
+
+/* Everything up to and including `record` is processed. NULL: all records of the callbacks that have
+ * begun before this call, or the shard's end once `ended` was called. `record` may be a user record
+ * of an aggregated one. Waits until the controllers have it stored.
  *
  * FENCED     the shard is somebody else's: stop processing it
  * INVALID    beyond what was delivered, or before what is checkpointed
@@ -225,7 +255,8 @@ WEIR_NODISCARD enum weir_status weir_lease_checkpoint_async(struct weir_lease *l
  *     weir_lease_commit(lease)            "it is done"       the checkpoint is where was prepared
  *
  * If the worker dies between, the shard begins at its checkpoint, and `initialised` is told what
- * was prepared: look there whether it was done. Any checkpoint that is stored ends the preparation.
+ * was prepared: look there whether it was done. If so, weir_lease_commit() in `initialised` skips
+ * those records. Any checkpoint that is stored ends the preparation.
  *
  * Statuses as weir_lease_checkpoint(); INVALID also without .checkpoint_self, which would commit by
  * itself what is only prepared, and from weir_lease_commit() when nothing is prepared. Preparing is

@@ -23,7 +23,7 @@ enum weir_from {
     WEIR_LATEST = 1,                /* what comes after the moment of opening */
     WEIR_AT_SEQUENCE_NUMBER = 2,    /* that record, or the next that exists */
     WEIR_AFTER_SEQUENCE_NUMBER = 3, /* strictly after it */
-    WEIR_AT_TIMESTAMP = 4,          /* the first that arrived at or after it */
+    WEIR_AT_TIMESTAMP = 4,          /* the first that arrived at or after it, also in the future */
 };
 
 struct weir_reader_options {
@@ -83,7 +83,7 @@ struct weir_records {
     const struct weir_child *children;
     bool over;    /* all that the options' end allows was read, these included; later gets bring
                    * nothing */
-    bool skipped; /* records between the last read and this had passed retention */
+    bool skipped; /* records between the last read and this had expired; also with `ended` */
     bool lost;    /* records that were acknowledged are missing before these: a forced recovery or
                    * a restore lost them, or a damaged part of the archive was given up */
     uint64_t
@@ -92,6 +92,8 @@ struct weir_records {
     bool damaged;    /* count is 0: the next records are damaged on every replica that answers */
     bool working;    /* count is 0: a broker is reachable and has not answered yet. It may be
                       * repairing the next records, which takes up to 5 s */
+    bool
+        unreachable; /* count is 0: all reads have failed for 5 s or more. The reader keeps trying */
     /* The number of the newest data key with which any of them is encrypted at rest; 0: none is.
      * A stream gets a higher one when its KMS key is changed or rotated. */
     uint32_t data_key;
@@ -125,7 +127,8 @@ WEIR_NODISCARD enum weir_status weir_reader_open_async(struct weir_client *clien
                                                        void *context);
 
 /* The next records, waiting up to `wait_ms` for at least one (0: only what is there; it still
- * waits for the answer of a broker). One get at a time for each reader: BUSY otherwise.
+ * waits for the answer of a broker, until `unreachable`). One get at a time for each reader: BUSY
+ * otherwise.
  *
  * NOT_FOUND  the stream was deleted
  * CORRUPT    the brokers' bytes fail their check again and again

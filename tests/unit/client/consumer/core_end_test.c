@@ -11,7 +11,7 @@ TEST(a_hand_over_finishes_what_is_in_hand_and_checkpoints_it)
     bring(&s, lease, 10, 2, 1);
     bring(&s, lease, 12, 2, 1);
     forget(&s);
-    core_hand_over(&s.core, 7, s.now);
+    core_hand_over(&s.core, 7, 3 * TERM, s.now);
     settle(&s);
     core_fetched_nothing(&s.core, lease);
     settle(&s);
@@ -54,7 +54,7 @@ TEST(the_end_of_a_shard_is_told_after_its_last_record_and_must_be_checkpointed)
     assert_int_equal(lease->phase, CORE_RUNNING); /* the program has not checkpointed yet */
     assert_true(core_holds(lease));
     struct core_request request = {.last = true};
-    core_checkpoint(&s.core, lease, &request, s.now);
+    ask(&s, lease, &request);
     settle(&s);
     assert_int_equal(lease->sent.kind, MARK_END);
     forget(&s);
@@ -101,13 +101,13 @@ TEST(what_fails_while_its_shard_is_handed_over_comes_again_elsewhere)
     begin(&s, false);
     struct core_lease *lease = running(&s, 0, 7, 10);
     bring(&s, lease, 10, 2, 1);
-    core_hand_over(&s.core, 7, s.now);
+    core_hand_over(&s.core, 7, 3 * TERM, s.now);
     core_fetched_nothing(&s.core, lease);
     settle(&s);
     done(&s, lease, false);
     assert_int_equal(lease->job, JOB_SHUTDOWN);
     struct core_request request = {.last = true};
-    core_checkpoint(&s.core, lease, &request, s.now);
+    ask(&s, lease, &request);
     settle(&s);
     assert_false(lease->sending);
     assert_int_equal(request.status, STATUS_CANCELLED);
@@ -191,6 +191,21 @@ TEST(stopping_gives_up_what_takes_too_long)
     assert_true(s.stopped);
 }
 
+TEST(a_lease_that_is_released_during_the_last_sync_does_not_hold_up_the_stop)
+{
+    struct scene s;
+    begin(&s, false);
+    struct core_lease *lease = running(&s, 0, 7, 10);
+    core_stop(&s.core, s.now, s.now);
+    core_fetched_nothing(&s.core, lease);
+    settle(&s);
+    assert_true(s.core.leave_sent);
+    done(&s, lease, true); /* shutdown */
+    done(&s, lease, true); /* closed */
+    synced(&s);
+    assert_true(s.stopped);
+}
+
 TEST(a_refused_join_ends_the_worker)
 {
     struct scene s;
@@ -231,7 +246,7 @@ static void prepare(struct scene *s, struct core_lease *lease, struct core_reque
                     bool commit)
 {
     *request = (struct core_request){.last = !commit, .prepare = !commit, .commit = commit};
-    core_checkpoint(&s->core, lease, request, s->now);
+    ask(s, lease, request);
     settle(s);
 }
 
@@ -279,12 +294,12 @@ TEST(one_step_checkpoints_what_is_done_and_prepares_what_follows)
     bring(&s, lease, 15, 5, 100);
     both.done = mark_at(15, 0);
     both.mark = mark_at(14, 0);
-    core_checkpoint(&s.core, lease, &both, s.now);
+    ask(&s, lease, &both);
     settle(&s);
     assert_int_equal(both.status, STATUS_INVALID); /* the wrong way round */
     both.mark = mark_at(20, 0);
     both.status = STATUS_BUSY;
-    core_checkpoint(&s.core, lease, &both, s.now);
+    ask(&s, lease, &both);
     settle(&s);
     assert_true(lease->sending && lease->sending_prepare && lease->sending_advance);
     assert_int_equal(mark_compare(lease->sent, mark_at(20, 0)), 0);
@@ -353,7 +368,7 @@ TEST(behind_the_end_of_a_shard_nothing_can_be_prepared)
     core_ended(&s.core, lease);
     settle(&s);
     done(&s, lease, true);
-    core_checkpoint(&s.core, lease, &end, s.now);
+    ask(&s, lease, &end);
     settle(&s);
     prepare(&s, lease, &early, false); /* while the end is on its way */
     stored(&s, lease);

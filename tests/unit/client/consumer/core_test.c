@@ -119,9 +119,7 @@ TEST(reading_ahead_keeps_within_its_budget)
     assert_true(one->queued_bytes <= s.core.options.prefetch_bytes / 2);
     assert_true(one->queued_bytes >= s.core.options.prefetch_bytes / 8);
     assert_int_equal(two->reader, READER_FETCHING); /* one that stands still starves nobody */
-    for (int i = 0; i < 4; i++) {
-        done(&s, one, true);
-    }
+    done(&s, one, true);
     assert_int_equal(one->reader, READER_FETCHING);
 }
 
@@ -133,21 +131,21 @@ TEST(a_checkpoint_must_be_of_what_was_delivered_and_cannot_go_back)
     struct core_lease *lease = running(&s, 0, 7, 10);
     bring(&s, lease, 10, 4, 1);
     struct core_request beyond = {.mark = mark_at(15, 0)};
-    core_checkpoint(&s.core, lease, &beyond, s.now);
+    ask(&s, lease, &beyond);
     settle(&s);
     assert_int_equal(beyond.status, STATUS_INVALID);
     struct core_request end = {.mark = {.kind = MARK_END}};
-    core_checkpoint(&s.core, lease, &end, s.now);
+    ask(&s, lease, &end);
     settle(&s);
     assert_int_equal(end.status, STATUS_INVALID);
     struct core_request good = {.mark = mark_at(12, 0), .status = STATUS_INTERNAL};
-    core_checkpoint(&s.core, lease, &good, s.now);
+    ask(&s, lease, &good);
     settle(&s);
     assert_int_equal(good.status, STATUS_INTERNAL); /* not yet */
     stored(&s, lease);
     assert_int_equal(good.status, STATUS_OK);
     struct core_request back = {.mark = mark_at(11, 0)};
-    core_checkpoint(&s.core, lease, &back, s.now);
+    ask(&s, lease, &back);
     settle(&s);
     assert_int_equal(back.status, STATUS_INVALID);
 }
@@ -162,7 +160,7 @@ TEST(checkpoints_wait_for_the_one_under_way_and_go_together)
     struct core_request requests[3];
     for (uint32_t i = 0; i < 3; i++) {
         requests[i] = (struct core_request){.mark = mark_at(11 + i, 0), .status = STATUS_INTERNAL};
-        core_checkpoint(&s.core, lease, &requests[i], s.now);
+        ask(&s, lease, &requests[i]);
         settle(&s);
     }
     assert_int_equal(lease->sent.offset, 11);
@@ -187,7 +185,7 @@ TEST(a_lost_lease_gets_no_records_and_no_checkpoint)
     core_lost(&s.core, 7);
     settle(&s);
     struct core_request late = {.last = true};
-    core_checkpoint(&s.core, lease, &late, s.now);
+    ask(&s, lease, &late);
     settle(&s);
     assert_int_equal(late.status, STATUS_FENCED);
     core_fetched_nothing(&s.core, lease); /* the closed reader's last word */
@@ -213,7 +211,7 @@ TEST(an_old_counter_is_lost_when_the_checkpoint_is_fenced)
     struct core_lease *lease = running(&s, 0, 7, 10);
     bring(&s, lease, 10, 2, 1);
     struct core_request request = {.last = true};
-    core_checkpoint(&s.core, lease, &request, s.now);
+    ask(&s, lease, &request);
     settle(&s);
     core_checkpointed(&s.core, lease, STATUS_FENCED, s.now);
     settle(&s);

@@ -130,6 +130,13 @@ static inline void done(struct scene *s, struct core_lease *lease, bool good)
     settle(s);
 }
 
+/* A checkpoint by a program whose callbacks have all begun. */
+static inline void ask(struct scene *s, struct core_lease *lease, struct core_request *request)
+{
+    request->seen = lease->delivered;
+    core_checkpoint(&s->core, lease, request, s->now);
+}
+
 /* Opened at `offset`, and told so. */
 static inline struct core_lease *running(struct scene *s, uint32_t i, uint64_t counter,
                                          uint64_t offset)

@@ -1,0 +1,211 @@
+/* The core's side of the program: which callback of a lease is next, whether it may begin, and what
+ * follows from its result. */
+#include "base/backoff.h"
+#include "base/minmax.h"
+#include "client/consumer/core_internal.h"
+
+enum {
+    FEW_RECORDS = 16,
+    CALLBACK_MS = 5000, /* well within the 30 s of a hand-over or a stop */
+};
+
+enum weir_lease_state core_state(const struct core *core, const struct core_lease *lease,
+                                 uint64_t now)
+{
+    /* In this order: a reply changes the phases before it renews. */
+    bool is_renewed = lease->is_confirmed &&
+                      (now < core->sure_until_ms || MUTANT_IS(CONSUMER_MUTANT_IGNORES_TERM));
+    enum core_phase phase = lease->phase;
+    if (phase > CORE_DRAINING) {
+        return WEIR_LEASE_GONE;
+    }
+    uint64_t revoked_ms = lease->revoked_ms;
+    if (!is_renewed || (revoked_ms != 0 && now >= revoked_ms)) {
+        return WEIR_LEASE_UNCONFIRMED;
+    }
+    bool stops = core->is_stop_asked && !MUTANT_IS(CONSUMER_MUTANT_BEGINS_AFTER_STOP);
+    return phase == CORE_DRAINING || stops ? WEIR_LEASE_LEAVING : WEIR_LEASE_HELD;
+}
+
+bool core_may_begin(const struct core *core, const struct core_lease *lease, enum core_job job,
+                    uint64_t now)
+{
+    enum weir_lease_state state = core_state(core, lease, now);
+    if (job == JOB_LOST || job == JOB_CLOSED) {
+        return true;
+    }
+    if (job == JOB_SHUTDOWN) {
+        return state == WEIR_LEASE_LEAVING;
+    }
+    bool is_paused =
+        (core->is_paused || lease->is_paused) && !MUTANT_IS(CONSUMER_MUTANT_IGNORES_PAUSE);
+    return state == WEIR_LEASE_HELD && (job == JOB_INITIALISED || !is_paused);
+}
+
+static enum core_job running_job(const struct core_lease *lease)
+{
+    if (lease->stored.kind < MARK_AT && lease->stored.kind != MARK_OLDEST) {
+        return JOB_NONE; /* where it begins is checkpointed first */
+    }
+    if (lease->restart || lease->told_end) {
+        return JOB_NONE;
+    }
+    if (!lease->begun) { /* it may have read to the end while it waited for that checkpoint */
+        return lease->reader >= READER_OPEN || lease->over ? JOB_INITIALISED : JOB_NONE;
+    }
+    if (!list_empty(&lease->batches)) {
+        return JOB_RECORDS;
+    }
+    return lease->over ? JOB_ENDED : JOB_NONE;
+}
+
+static enum core_job choose_job(const struct core_lease *lease)
+{
+    if (lease->phase == CORE_RUNNING) {
+        return running_job(lease);
+    }
+    if (!lease->owed || lease->closed) {
+        return JOB_NONE;
+    }
+    if (lease->phase == CORE_DRAINING) {
+        return lease->told_last ? JOB_NONE : JOB_SHUTDOWN;
+    }
+    if (lease->phase == CORE_LOST && !lease->told_last) {
+        return JOB_LOST;
+    }
+    return JOB_CLOSED;
+}
+
+static void hand_over_records(struct core *core, struct core_lease *lease, struct core_effect *out)
+{
+    struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
+    uint32_t left = batch->count - batch->taken;
+    uint32_t most = core->options.records_max != 0
+                        ? core->options.records_max
+                        : (uint32_t)max_u64(lease->records_limit, FEW_RECORDS);
+    out->batch = batch;
+    out->first = batch->taken;
+    out->count = lease->undo.count = most < left ? most : left;
+    batch->taken += out->count;
+    lease->queued_records -= out->count;
+    core->queued_records -= out->count;
+    const struct weir_read_record *last = &batch->records[batch->taken - 1];
+    bool cut = batch->taken < batch->count && last[1].position.offset == last->position.offset;
+    lease->delivered = cut ? mark_at(last->position.offset, last->sub_sequence + 1)
+                           : mark_at(last->position.offset + 1, 0);
+}
+
+bool core_next_job(struct core *core, struct core_lease *lease, uint64_t now,
+                   struct core_effect *out)
+{
+    enum core_job job = lease->job == JOB_NONE ? choose_job(lease) : JOB_NONE;
+    if (job == JOB_NONE || !core_may_begin(core, lease, job, now)) {
+        return false;
+    }
+    lease->undo.delivered = lease->delivered;
+    lease->undo.owed = lease->owed;
+    out->kind = EFFECT_RUN;
+    out->job = lease->job = job;
+    if (job == JOB_INITIALISED) {
+        lease->begun = lease->owed = true;
+    } else if (job == JOB_RECORDS) {
+        hand_over_records(core, lease, out);
+    } else if (job == JOB_ENDED) {
+        lease->told_end = true;
+        lease->delivered = mark_end();
+    } else if (job == JOB_SHUTDOWN || job == JOB_LOST) {
+        lease->told_last = true;
+        out->hand_over = !core->stopping;
+    } else {
+        lease->closed = true;
+    }
+    return true;
+}
+
+void core_declined(struct core *core, struct core_lease *lease)
+{
+    if (lease->job == JOB_INITIALISED) {
+        lease->begun = false;
+    } else if (lease->job == JOB_RECORDS) {
+        CONTAINER_OF(lease->batches.next, struct core_batch, node)->taken -= lease->undo.count;
+        lease->queued_records += lease->undo.count;
+        core->queued_records += lease->undo.count;
+    } else if (lease->job == JOB_ENDED) {
+        lease->told_end = false;
+    } else {
+        CHECK(lease->job == JOB_SHUTDOWN);
+        lease->told_last = false;
+    }
+    lease->delivered = lease->undo.delivered;
+    lease->owed = lease->undo.owed;
+    lease->job = JOB_NONE;
+    core_touch(core, lease);
+}
+
+/* Fewer records would not help a callback that is slow whatever it gets, so its overhead is added to
+ * the time that it may take. */
+void core_timed(struct core_lease *lease, uint64_t took_ms)
+{
+    uint64_t count = lease->undo.count;
+    if (count <= FEW_RECORDS || took_ms < lease->overhead_ms) {
+        lease->overhead_ms = took_ms;
+    }
+    uint64_t limit = count * (CALLBACK_MS + lease->overhead_ms) / (took_ms + 1) + 1;
+    lease->records_limit = (uint32_t)min_u64(limit, UINT32_MAX);
+}
+
+static void restart_later(struct core_lease *lease, uint64_t now)
+{
+    lease->restart = true;
+    lease->failed_at = mark_max(lease->failed_at, lease->delivered);
+    lease->due_ms = now;
+    lease->opened_due_ms = now + backoff_ms(RETRY_MIN_MS, RETRY_MAX_MS, lease->failures++);
+}
+
+void core_measure(struct core_lease *lease, uint64_t now)
+{
+    uint64_t span = now - lease->rate_ms;
+    if (span >= RATE_MS) {
+        double rate = (double)(lease->bytes_processed - lease->rate_bytes) * 1000.0 / (double)span;
+        lease->bytes_per_s = lease->bytes_per_s * 0.7 + rate * 0.3;
+        lease->rate_ms = now;
+        lease->rate_bytes = lease->bytes_processed;
+    }
+}
+
+static void records_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now)
+{
+    CHECK(!list_empty(&lease->batches));
+    struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
+    batch->gaps = 0;
+    lease->bytes_processed += batch->bytes * lease->undo.count / batch->count;
+    if (batch->taken == batch->count) {
+        core_drop_batch(core, lease, batch);
+    }
+    core_measure(lease, now);
+    if (good && mark_compare(lease->delivered, lease->failed_at) >= 0) {
+        lease->failures = 0;
+    }
+    if ((good || MUTANT_IS(CONSUMER_MUTANT_CHECKPOINTS_FAILED)) && core->options.automatic &&
+        lease->phase <= CORE_DRAINING) {
+        uint64_t due = lease->checkpointed_ms + core->options.automatic_ms;
+        core_want(lease, lease->delivered, lease->phase == CORE_DRAINING || due < now ? now : due);
+    }
+}
+
+void core_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now)
+{
+    enum core_job job = lease->job;
+    CHECK(job != JOB_NONE);
+    lease->job = JOB_NONE;
+    core_touch(core, lease);
+    if (job == JOB_RECORDS) {
+        records_processed(core, lease, good, now);
+    }
+    if (job == JOB_ENDED && good && core->options.automatic && lease->phase <= CORE_DRAINING) {
+        core_want(lease, mark_end(), now);
+    }
+    if (!good && lease->phase <= CORE_DRAINING && job <= JOB_ENDED) {
+        restart_later(lease, now); /* at the next owner, when it is handed over */
+    }
+}

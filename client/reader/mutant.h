@@ -1,0 +1,20 @@
+/* Rules of readers and consumers that weir-consumer-sim removes one at a time (base/mutant.h). The
+ * numbers follow those of controller/core/lease/mutant.h. */
+#pragma once
+
+#include "base/mutant.h"
+
+enum {
+    CONSUMER_MUTANT_BEGINS_WHAT_IS_QUEUED = 31,
+    CONSUMER_MUTANT_IGNORES_TERM = 32,
+    CONSUMER_MUTANT_BEGINS_AFTER_STOP = 33,
+    CONSUMER_MUTANT_IGNORES_PAUSE = 34,
+    CONSUMER_MUTANT_CHECKPOINTS_QUEUED = 35,
+    CONSUMER_MUTANT_CHECKPOINTS_FAILED = 36,
+    CONSUMER_MUTANT_SILENT_WITHOUT_BROKERS = 37,
+    CONSUMER_MUTANT_REJOINS_AS_NEW = 38,
+    CONSUMER_MUTANT_HIDES_EXPIRY = 39,
+    CONSUMER_MUTANT_DECODES_ALL = 40,
+    CONSUMER_MUTANT_READS_WITHOUT_ROOM = 41,
+    CONSUMER_MUTANT_KEEPS_WITHOUT_THREADS = 42,
+};

@@ -1,0 +1,87 @@
+"""Consumers whose surroundings change: starting points, deleted streams, expiry and outages."""
+import signal
+import time
+
+import pytest
+from harness import unique, wait_for
+from harness.base import FAKETIME
+from harness.consumers import consume, leases, put
+
+pytestmark = pytest.mark.cluster(controllers=1, controller_settings=("lease-term=3s",))
+
+
+def stream_of(cluster, shards=1):
+    name = unique("s")
+    cluster.create(name, shards)
+    return name
+
+
+def test_a_start_in_the_future_is_waited_for_over_a_split(cluster):
+    stream, start = stream_of(cluster), int(time.time()) + 8
+    with consume(cluster, stream, stream, "--from", "at-timestamp", str(start)) as worker:
+        wait_for("it has a lease", 30, lambda: leases(cluster, stream))
+        put(cluster, stream, ["parent"])
+        cluster.run("weirctl", "stream", "reshard", stream, "2")
+        put(cluster, stream, ["child"])
+        wait_for("the start", 30, lambda: time.time() > start)
+        put(cluster, stream, ["late"])
+        expected = cluster.run("weir", "get", stream, "--from", "at-timestamp", str(start)).stdout.split()
+        wait_for("the records since the start", 30, lambda: set(expected) <= set(worker.records()))
+        assert sorted(worker.records()) == sorted(expected) and "late" in expected
+
+
+def test_latest_gets_all_of_a_stream_that_is_created_again(cluster):
+    stream = stream_of(cluster)
+    with consume(cluster, stream, stream, "--from", "latest") as worker:
+        wait_for("it has a lease", 30, lambda: leases(cluster, stream))
+        worker.process.send_signal(signal.SIGSTOP)
+        cluster.run("weirctl", "stream", "delete", stream)
+        cluster.create(stream, 1)
+        put(cluster, stream, ["first"])
+        worker.process.send_signal(signal.SIGCONT)
+        wait_for("the record", 30, lambda: worker.records() == ["first"])
+
+
+def test_a_worker_rejoins_although_one_stream_is_deleted(cluster):
+    kept, deleted = stream_of(cluster), stream_of(cluster)
+    with consume(cluster, kept, f"{kept},{deleted}") as worker:
+        wait_for("it has both leases", 30, lambda: len(leases(cluster, kept)) == 2)
+        cluster.run("weirctl", "stream", "delete", deleted)
+        worker.process.send_signal(signal.SIGSTOP)
+        wait_for("it has expired", 30, lambda: not leases(cluster, kept))
+        put(cluster, kept, ["later"])
+        worker.process.send_signal(signal.SIGCONT)
+        wait_for("the record", 30, lambda: worker.records() == ["later"])
+
+
+def test_an_outage_of_all_brokers_is_reported(own_cluster):
+    stream = stream_of(own_cluster)
+    put(own_cluster, stream, ["before"])
+    with consume(own_cluster, "polls", stream) as polls, consume(own_cluster, "pushed", stream, "--push") as pushed:
+        wait_for("the first record", 30, lambda: polls.records() and pushed.records())
+        for number in 1, 2, 3:
+            own_cluster.local("kill", f"broker-{number}")
+        wait_for("the reports", 60, lambda: all("no broker answers" in worker.errors() for worker in (polls, pushed)))
+        own_cluster.local("up")
+        put(own_cluster, stream, ["after"])
+        wait_for("the second record", 60, lambda: "after" in polls.records() and "after" in pushed.records())
+
+
+def test_records_that_expire_around_a_split_are_reported(own_cluster, monkeypatch):
+    for stream in "none", "parent", "child":
+        own_cluster.run("weirctl", "stream", "create", stream, "--shards", "1", "--retention", "1h")
+        put(own_cluster, stream, ["read"])
+        own_cluster.run("weir", "consume", stream, stream, "--count", "1")
+        put(own_cluster, stream, ["unread"] * 40 * (stream == "parent"))
+        own_cluster.run("weirctl", "stream", "reshard", stream, "2")
+        put(own_cluster, stream, ["unread"] * 40 * (stream == "child"))
+    own_cluster.local("down")
+    with monkeypatch.context() as later:
+        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+            later.setenv(name, value)
+        own_cluster.local("up")
+    for stream in "none", "parent", "child":
+        put(own_cluster, stream, ["new"] * 40)
+        done = own_cluster.run("weir", "consume", stream, stream, "--count", "40")
+        assert done.stdout.split() == ["new"] * 40
+        assert ("retention" in done.stderr or "expired" in done.stderr) == (stream != "none"), done.stderr
