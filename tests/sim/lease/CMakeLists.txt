@@ -1,7 +1,7 @@
 # weir-lease-sim runs the real core of consumer leases, with the real commands and database, in a
 # simulated world. weir-lease-sim-mutants is the same program with every rule that can be taken out
 # (controller/core/lease/mutant.h): --mutant N takes rule N out.
-set(LEASE_SIM_SOURCES main.c world.c workers.c checks.c ${LEASE_SOURCES}
+set(LEASE_SIM_SOURCES main.c run.c world.c workers.c checks.c ${LEASE_SOURCES}
     ${CMAKE_SOURCE_DIR}/controller/state/command/leases.c
     ${CMAKE_SOURCE_DIR}/controller/state/command/lease_checkpoint.c)
 
@@ -22,3 +22,5 @@ set_target_properties(weir_lease_sim_mutants PROPERTIES
 if(NOT SANITIZE STREQUAL thread) # it has one
     add_test(NAME sim/leases COMMAND weir_lease_sim --from 1 --count 20)
 endif()
+
+add_subdirectory(consumer)

@@ -1,5 +1,6 @@
 /* weir-lease-sim [--from SEED] [--count N] [--trace] [--stop-after FAILURES]; and of
- * weir-lease-sim-mutants [--mutant N] */
+ * weir-lease-sim-mutants and weir-consumer-sim [--mutant N] */
+#include <errno.h>
 #include <getopt.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -63,65 +64,6 @@ static void on_abort(int number)
     longjmp(world.on_violation, 1);
 }
 
-/* Everything begins again where the operator says. */
-static void reset(struct world *w)
-{
-    Weir__LeasePosition position = WEIR__LEASE_POSITION__INIT;
-    Weir__AppControl control = WEIR__APP_CONTROL__INIT;
-    Weir__CmdAppControl cmd = WEIR__CMD_APP_CONTROL__INIT;
-    Weir__Command command = WEIR__COMMAND__INIT;
-    char app[] = "app";
-    position.type = rng_once_in(&w->rng, 2) ? WEIR__LEASE_POSITION_TYPE__LEASE_LATEST
-                                            : WEIR__LEASE_POSITION_TYPE__LEASE_TRIM_HORIZON;
-    control.action = WEIR__APP_CONTROL__ACTION__RESET;
-    control.application = app;
-    control.position = &position;
-    cmd.control = &control;
-    command.kind_case = WEIR__COMMAND__KIND_APP_CONTROL;
-    command.app_control = &cmd;
-    command_later(w, &command, NULL);
-    w->resets++;
-    note(w, "a reset");
-}
-
-static void faults(struct world *w)
-{
-    workers_faults(w);
-    if (w->now_ms >= w->reshard_ms) {
-        w->reshard_ms = w->now_ms + rng_between(&w->rng, 1000, 15000);
-        world_split_or_merge(w);
-        world_expire_shard(w);
-    }
-    if (w->active && w->now_ms >= w->reset_ms) {
-        w->reset_ms = UINT64_MAX;
-        reset(w);
-    }
-}
-
-static void run(struct world *w)
-{
-    world_open(w);
-    workers_open(w);
-    while (w->now_ms < FAULTS_MS + QUIET_MS) {
-        w->now_ms += STEP_MS;
-        w->quiet = w->now_ms > FAULTS_MS;
-        if (!w->quiet) {
-            faults(w);
-        }
-        if (w->now_ms >= w->change_ms && (!w->quiet || !w->active)) {
-            controller_change(w);
-        }
-        mail_run(w);
-        commands_run(w, false);
-        workers_run(w);
-        controller_tick(w);
-        if (w->now_ms % 100 == 0) {
-            check_time(w);
-        }
-    }
-    check_end(w);
-}
-
 static bool run_seed(uint64_t seed, bool trace)
 {
     memset(&world, 0, sizeof(world));
@@ -129,11 +71,12 @@ static bool run_seed(uint64_t seed, bool trace)
     world.trace = trace;
     rng_init(&world.rng, seed);
     if (setjmp(world.on_violation) == 0) {
-        run(&world);
+        world_run(&world);
     }
     if (world.violation[0] != '\0') {
-        printf("seed %llu FAILED: %s\n  again: weir-lease-sim --from %llu --count 1 --trace\n",
-               (unsigned long long)seed, world.violation, (unsigned long long)seed);
+        printf("seed %llu FAILED: %s\n  again: %s --from %llu --count 1 --trace\n",
+               (unsigned long long)seed, world.violation, program_invocation_short_name,
+               (unsigned long long)seed);
         (void)fflush(stdout);
         return false; /* the world is left as it is: a violation may have come from anywhere */
     }

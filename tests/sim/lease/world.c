@@ -79,8 +79,10 @@ static bool feed_lease(const struct db_lease *lease, void *context)
 
 static void feed_stream(const struct db_stream *stream, void *context)
 {
-    feed(context, (struct lease_input){
-                      .type = LEASE_STREAM, .stream = stream->id, .shards = stream->shard_count});
+    feed(context, (struct lease_input){.type = LEASE_STREAM,
+                                       .stream = stream->id,
+                                       .shards = stream->shard_count,
+                                       .gone = stream->state == DB_STREAM_DELETING});
 }
 
 static void load_application(const struct db_application *application, void *context)
@@ -301,6 +303,7 @@ static void add_shard(struct world *w, struct db_stream *stream, const struct db
 {
     struct db_shard shard = {.id = db_shard_id(stream->id, stream->shard_count++),
                              .phase = DB_SHARD_ACTIVE,
+                             .created_s = w->now_ms / 1000,
                              .granted = true,
                              .lineage = *lineage};
     db_shard_put(w->db, &shard);
@@ -332,7 +335,7 @@ static void close_shard(struct world *w, size_t at)
     struct db_shard shard;
     CHECK(db_shard_get(w->db, w->shard[at], &shard));
     shard.lineage.state = DB_SHARD_CLOSED;
-    shard.lineage.final_offset = 1000;
+    shard.lineage.final_offset = w->track[at].end + 1;
     shard.lineage.closed_ms = w->now_ms;
     db_shard_lineage_put(w->db, &shard);
     w->track[at].closed_ms = w->now_ms;
@@ -344,7 +347,8 @@ void world_split_or_merge(struct world *w)
     uint32_t stream_id = (uint32_t)rng_between(&w->rng, 1, STREAMS);
     struct db_stream stream;
     for (size_t i = 0; i < w->shard_count; i++) {
-        if (w->track[i].closed_ms == 0 && w->shard[i] >> 32 == stream_id) {
+        if (w->track[i].closed_ms == 0 && w->track[i].gone_ms == 0 &&
+            w->shard[i] >> 32 == stream_id) {
             open[count++] = i;
         }
     }
@@ -387,6 +391,20 @@ void world_expire_shard(struct world *w)
         commit_rows(w);
         return;
     }
+}
+
+void world_delete_stream(struct world *w, uint32_t id)
+{
+    struct db_stream stream;
+    CHECK(db_stream_get(w->db, id, &stream));
+    stream.state = DB_STREAM_DELETING;
+    for (size_t i = 0; i < w->shard_count; i++) {
+        w->track[i].gone_ms = w->shard[i] >> 32 == id ? w->now_ms : w->track[i].gone_ms;
+    }
+    db_begin(w->db);
+    db_stream_put(w->db, &stream);
+    commit_rows(w);
+    note(w, "stream %u is deleted", id);
 }
 
 void world_open(struct world *w)

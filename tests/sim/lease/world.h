@@ -84,6 +84,7 @@ struct track { /* of a shard, what the checks remember */
     uint64_t owned_ms, listed_ms;
     uint64_t late_ms; /* it was listed after a term or more: its end may be under way */
     uint64_t bytes_per_s;
+    uint64_t end;                /* the offset behind its records */
     uint64_t closed_ms, gone_ms; /* 0: open; kept */
     uint32_t parent_count;
     uint64_t parent[DB_PARENTS_MAX];
@@ -120,11 +121,15 @@ void violate(struct world *w, const char *rule, const char *format, ...)
     __attribute__((format(printf, 3, 4), noreturn));
 void note(struct world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* run.c, or consumer/run.c. */
+void world_run(struct world *w);
+
 /* world.c: streams, shards, the log. */
 void world_open(struct world *w);
 void world_close(struct world *w);
 void world_split_or_merge(struct world *w);
 void world_expire_shard(struct world *w);
+void world_delete_stream(struct world *w, uint32_t id);
 size_t world_shard(const struct world *w, uint64_t id);
 void command_later(struct world *w, const Weir__Command *command, struct mail *answer);
 void commands_run(struct world *w, bool all);
