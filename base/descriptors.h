@@ -1,4 +1,4 @@
-/* Standard input, output and error. */
+/* The file descriptors of a process. */
 #pragma once
 
 /* To be called before anything is opened. Who was started without one of them (`weirctl ... >&-`)
@@ -6,3 +6,7 @@
  * ends a process that closes it. In its place comes one that can be neither read nor written as
  * meant, so that whoever needs it says so. */
 void descriptors_keep_standard(void);
+
+/* As many descriptors as the administrator allows. By tradition a process begins with 1,024, for
+ * the sake of select(), and connections alone may be more. */
+void descriptors_raise_limit(void);

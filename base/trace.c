@@ -17,7 +17,7 @@ static void print_to_stderr(enum trace_level level, const char *part, const char
     (void)fprintf(stderr, "%s %s: %s\n", trace_level_name(level), part, text);
 }
 
-static trace_sink_fn *current_sink = print_to_stderr;
+static trace_sink_fn *_Atomic current_sink = print_to_stderr;
 static atomic_int current_level = TRACE_INFO;
 
 void trace_set_sink(trace_sink_fn *sink)
@@ -37,8 +37,8 @@ enum trace_level trace_get_level(void)
 
 void trace(enum trace_level level, const char *part, const char *format, ...)
 {
-    if (current_sink == NULL ||
-        (int)level > atomic_load_explicit(&current_level, memory_order_relaxed)) {
+    trace_sink_fn *sink = current_sink;
+    if (sink == NULL || (int)level > atomic_load_explicit(&current_level, memory_order_relaxed)) {
         return;
     }
     char text[TRACE_TEXT_BYTES];
@@ -46,5 +46,5 @@ void trace(enum trace_level level, const char *part, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    current_sink(level, part, text);
+    sink(level, part, text);
 }

@@ -8,8 +8,7 @@ enum trace_level { TRACE_ERROR, TRACE_WARNING, TRACE_INFO, TRACE_DEBUG };
 
 typedef void trace_sink_fn(enum trace_level level, const char *part, const char *text);
 
-/* Replaces the default sink, which prints "LEVEL part: text" to standard error. Not while other
- * threads trace. */
+/* Replaces the default sink, which prints "LEVEL part: text" to standard error. */
 void trace_set_sink(trace_sink_fn *sink); /* NULL: nothing is logged */
 
 /* Events above `level` are dropped before they are formatted. The default is TRACE_INFO. */

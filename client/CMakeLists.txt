@@ -8,8 +8,8 @@ add_subdirectory(consumer)
 add_subdirectory(cluster)
 
 weir_library(weir_client
-    SOURCES handle/handle.c handle/find.c handle/names.c
-            producer/producer.c producer/gather.c producer/giveup.c producer/future.c producer/stats.c
+    SOURCES handle/handle.c handle/host.c handle/find.c handle/names.c
+            producer/producer.c producer/gather.c producer/giveup.c producer/flush.c producer/future.c producer/stats.c
             producer/lane.c producer/marks.c producer/move.c producer/open.c
             reader/reader.c reader/read.c reader/push.c reader/health.c reader/block.c reader/fetch.c
             consumer/open.c consumer/shell.c consumer/sync.c consumer/lease.c consumer/pool.c consumer/pause.c consumer/trouble.c
@@ -19,6 +19,7 @@ weir_library(weir_client
             queue/settle.c queue/worker.c
     LINK weir_headers client_producer_core client_reader_core client_consumer_core client_cluster)
 set_target_properties(weir_client PROPERTIES OUTPUT_NAME weir)
+set_source_files_properties(handle/host.c PROPERTIES COMPILE_DEFINITIONS WEIR_VERSION="${PROJECT_VERSION}")
 
 add_subdirectory(examples)
 

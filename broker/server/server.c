@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
 
@@ -123,7 +124,7 @@ enum status server_open(const struct server_config *config, struct server **out,
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     s->config = config;
-    process_allow_descriptors();
+    descriptors_raise_limit();
     enum status status = open_all(s, error);
     if (status != STATUS_OK) {
         server_close(s);

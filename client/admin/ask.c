@@ -168,7 +168,9 @@ NODISCARD static enum status job_new(struct weir_client *client,
 enum weir_status admin_ask(struct weir_client *client, const struct admin_question *question,
                            const struct admin_way *way)
 {
-    enum weir_status may = way->waits ? handle_check_blocking(client, way->error) : WEIR_OK;
+    enum weir_status may = way->waits || handle_is_inherited(client)
+                               ? handle_check_blocking(client, way->error)
+                               : WEIR_OK;
     if (may != WEIR_OK) {
         return may;
     }

@@ -8,6 +8,7 @@
 static void opened(struct session *session)
 {
     struct broker_link *link = session_data(session);
+    client_log_opened(session, &link->is_failing);
     link->open = true;
     link->trouble[0] = '\0';
     link->serial = ++link->cluster->next_serial;
@@ -19,6 +20,7 @@ static void closed(struct session *session, const struct error *why)
     struct broker_link *link = session_data(session);
     (void)snprintf(link->trouble, sizeof(link->trouble), "%.159s",
                    why->text[0] != '\0' ? why->text : status_text(why->status));
+    client_log_closed(session, "a broker", why, &link->is_failing);
     link->open = false;
     cluster_changed(link->cluster);
 }

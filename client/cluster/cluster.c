@@ -104,6 +104,7 @@ void cluster_note_error(struct cluster *cluster, const struct error *error)
 {
     if (error->status == STATUS_DENIED && net_tls_has_credentials(cluster->tls)) {
         cluster->rejection = *error;
+        cluster->rejected_renewals = net_tls_renewals(cluster->tls);
         cluster_changed(cluster);
     }
 }
@@ -111,8 +112,9 @@ void cluster_note_error(struct cluster *cluster, const struct error *error)
 /* One controller may not have a new key yet, so each has had its turn. */
 const char *cluster_rejection(const struct cluster *cluster)
 {
-    bool is_rejected =
-        cluster->rejection.status != STATUS_OK && cluster->watch.failures >= cluster->peer_count;
+    bool is_rejected = cluster->rejection.status != STATUS_OK &&
+                       cluster->watch.failures >= cluster->peer_count &&
+                       cluster->rejected_renewals == net_tls_renewals(cluster->tls);
     return is_rejected ? cluster->rejection.text : NULL;
 }
 

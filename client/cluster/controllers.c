@@ -103,6 +103,7 @@ static void wake_waiters(struct controller_peer *peer, bool open)
 static void opened(struct session *session)
 {
     struct controller_peer *peer = session_data(session);
+    client_log_opened(session, &peer->is_failing);
     peer->open = true;
     peer->refused = STATUS_OK;
     uint32_t id = session_peer(session)->id;
@@ -131,6 +132,7 @@ static void closed(struct session *session, const struct error *why)
         cluster->trouble = *why; /* kept for whoever fails because of it */
         cluster_note_error(cluster, why);
     }
+    client_log_closed(session, "a controller", why, &peer->is_failing);
     peer->session = NULL;
     peer->open = false;
     wake_waiters(peer, false);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "client/cluster/cluster.h"
+#include "client/cluster/log.h"
 
 enum {
     PEERS_MAX = BOOTSTRAP_MAX + 16,
@@ -24,7 +25,7 @@ struct controller_peer {
     struct endpoint endpoint;
     uint32_t id; /* 0: not known yet */
     struct session *session;
-    bool open;
+    bool open, is_failing;
     enum status refused; /* why it would never have us; OK when it would */
     struct list waiters;
 };
@@ -35,7 +36,7 @@ struct broker_link {
     uint32_t id, serial;
     uint32_t disk_gen; /* of the group; 0: any */
     struct net_link *link;
-    bool open;
+    bool open, is_failing;
     struct endpoint endpoint;
     uint64_t boot;     /* of the broker, when we last looked; 0 while it is down */
     char trouble[160]; /* why there is no session; "" while there is one */
@@ -63,7 +64,8 @@ struct cluster {
     size_t peer_count;
     uint32_t active_hint; /* id of the controller that should be active; 0: unknown */
     struct error trouble;
-    struct error rejection; /* of our access key, since the last metadata */
+    struct error rejection;     /* of our access key, since the last metadata */
+    uint32_t rejected_renewals; /* net_tls_renewals() at that time */
     struct list calls;
     struct fallback *fallback; /* or NULL */
 

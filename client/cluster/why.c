@@ -65,7 +65,7 @@ bool cluster_why_no_controller(const struct cluster *cluster, char out[ERROR_TEX
     }
     (void)snprintf(out, ERROR_TEXT_BYTES,
                    "no controller answered at %s (%.70s): start them. Brokers serve Kinesis and "
-                   "running clients without them",
+                   "open producers, but consumers pause",
                    addresses, cluster->trouble.text);
     return true;
 }

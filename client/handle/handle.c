@@ -1,8 +1,6 @@
 #include "client/handle/handle.h"
 
-#include <signal.h>
 #include <stdarg.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "base/trace.h"
+#include "base/thread.h"
 #include "proto/net/act_as.h"
 
 void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t at_ms,
@@ -55,8 +53,20 @@ bool handle_is_own_thread(const struct weir_client *client)
     return r != NULL;
 }
 
+static enum weir_status refuse_inherited(const struct weir_client *client, struct weir_error *error)
+{
+    return handle_error(
+        error, STATUS_INVALID, "%s",
+        client->forks != host_forks()
+            ? "the handle belongs to the parent process: open a new one after fork()"
+            : "the process is exiting, and OpenSSL has shut down");
+}
+
 enum weir_status handle_check_blocking(const struct weir_client *client, struct weir_error *error)
 {
+    if (handle_is_inherited(client)) {
+        return refuse_inherited(client, error);
+    }
     if (!client->own_thread) {
         return handle_error(error, STATUS_INVALID,
                             "a handle on the caller's loop has no blocking functions: use the one "
@@ -183,21 +193,6 @@ static void *thread_main(void *data)
     return NULL;
 }
 
-/* The thread takes no signals: they are for the program's own threads, whose waits they are to
- * interrupt. */
-static bool start_thread(struct weir_client *client)
-{
-    sigset_t all, before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    client->own_thread = true;
-    if (pthread_create(&client->thread, NULL, thread_main, client) != 0) {
-        client->own_thread = false;
-    }
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return client->own_thread;
-}
-
 /* Accepts a half-opened client. */
 static void release(struct weir_client *client)
 {
@@ -254,12 +249,6 @@ NODISCARD static enum weir_status start(struct weir_client *client,
         return handle_error(error, status, "%s",
                             why.text[0] != '\0' ? why.text : status_text(status));
     }
-    /* A library says what happened by its statuses. A server sets its own level after it has opened
-     * its first client, and further ones must leave that. */
-    static atomic_flag is_quiet = ATOMIC_FLAG_INIT;
-    if (!atomic_flag_test_and_set(&is_quiet)) {
-        trace_set_level(TRACE_ERROR);
-    }
     uint64_t seed = random_u64();
     client->loop = net_loop_new(options->loop);
     client->mailbox = client->loop != NULL ? net_mailbox_open(client->loop) : NULL;
@@ -276,7 +265,8 @@ NODISCARD static enum weir_status start(struct weir_client *client,
     if (client->cluster == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
-    if (options->loop == NULL && !start_thread(client)) {
+    client->own_thread = options->loop == NULL;
+    if (client->own_thread && thread_start(&client->thread, thread_main, client) != 0) {
         return handle_error(error, STATUS_NO_MEMORY, "no thread can be started");
     }
     return WEIR_OK;
@@ -299,7 +289,11 @@ NODISCARD static enum weir_status open_client(const struct weir_options *options
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
     list_init(&client->idle_lines);
-    enum weir_status status = start(client, options, credentials, error);
+    client->forks = host_forks();
+    enum weir_status status = host_prepare(error);
+    if (status == WEIR_OK) {
+        status = start(client, options, credentials, error);
+    }
     if (status != WEIR_OK) {
         release(client);
         return status;
@@ -328,9 +322,38 @@ enum weir_status weir_client_open_as(const struct weir_options *options,
     return open_client(options, credentials, out, error);
 }
 
+enum weir_status weir_client_set_credentials(struct weir_client *client,
+                                             const struct weir_credentials *credentials,
+                                             struct weir_error *error)
+{
+    if (handle_is_inherited(client)) {
+        return refuse_inherited(client, error);
+    }
+    if (!net_tls_has_credentials(client->tls)) {
+        return handle_error(error, STATUS_INVALID, "the handle was opened without an access key");
+    }
+    const struct net_credentials next = {
+        credentials->access_key_id, credentials->secret_access_key,
+        credentials->session_token != NULL ? credentials->session_token : "", ""};
+    if (next.access_key == NULL || next.access_key[0] == '\0' || next.secret == NULL ||
+        next.secret[0] == '\0') {
+        return handle_error(error, STATUS_INVALID,
+                            "an access key needs both its id and its secret");
+    }
+    struct error why;
+    uint32_t before = net_tls_renewals(client->tls);
+    if (net_tls_renew(client->tls, &next, &why) != STATUS_OK) {
+        return handle_error(error, why.status, "%s", why.text);
+    }
+    if (net_tls_renewals(client->tls) != before) {
+        client_log(TRACE_INFO, "credentials", "now using access key %s", next.access_key);
+    }
+    return WEIR_OK;
+}
+
 void weir_client_close(struct weir_client *client)
 {
-    if (client == NULL) {
+    if (client == NULL || handle_is_inherited(client)) {
         return;
     }
     if (!client->own_thread) {

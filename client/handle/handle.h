@@ -9,6 +9,7 @@
 #include <weir/client.h>
 
 #include "client/cluster/cluster.h"
+#include "client/cluster/log.h"
 #include "proto/net/net.h"
 
 enum { HANDLE_TIMEOUT_MS = 30000, REQUEST_ID_BYTES = 16, QUEUE_FRONTS = 256 };
@@ -20,6 +21,7 @@ struct weir_client {
     struct cluster *cluster;
     bool own_thread;
     pthread_t thread;
+    uint32_t forks;                         /* host_forks() when it was opened */
     uint64_t next_producer, producers_left; /* of the block that the controllers gave us */
     uint32_t queue_fronts[QUEUE_FRONTS];    /* the broker to call, by the hash of a queue's name */
     struct list idle_lines;                 /* connections kept by admin/process.c */
@@ -39,6 +41,14 @@ void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t 
 void process_lines_close(struct weir_client *client);
 /* reader/fetch.c: ends the threads. Their last replies are in the handle's mailbox afterwards. */
 void fetchers_close(struct weir_client *client);
+
+/* host.c: before each handle opens. IO: too many open files. */
+NODISCARD enum weir_status host_prepare(struct weir_error *error);
+/* Differs between a process and each of its descendants. */
+uint32_t host_forks(void);
+/* Whether the handle's thread is gone: in a forked child, or in an exit handler after OpenSSL's. A
+ * public function must then return before it takes a lock or sends mail. */
+bool handle_is_inherited(const struct weir_client *client);
 
 /* Whether this thread may wait for the loop. INVALID with a sentence when not. */
 NODISCARD enum weir_status handle_check_blocking(const struct weir_client *client,

@@ -9,6 +9,7 @@
 /* Of two owners, the caller and the acknowledgement: the last one frees it. */
 struct weir_future {
     const struct weir_client *client; /* whose thread must not wait; it may be closed */
+    uint32_t forks;                   /* host_forks() */
     pthread_mutex_t lock;
     pthread_cond_t over;
     unsigned owners;
@@ -62,6 +63,7 @@ enum weir_status weir_put_future(struct weir_producer *producer, const struct we
     CHECK(pthread_mutex_init(&future->lock, NULL) == 0);
     CHECK(pthread_cond_init(&future->over, NULL) == 0);
     future->client = producer->client;
+    future->forks = host_forks();
     future->owners = 2;
     struct weir_record waited = *record;
     waited.context = future;
@@ -78,7 +80,7 @@ enum weir_status weir_put_future(struct weir_producer *producer, const struct we
 enum weir_status weir_future_wait(struct weir_future *future, uint32_t timeout_ms,
                                   struct weir_ack *out)
 {
-    if (timeout_ms > 0 && handle_is_own_thread(future->client)) {
+    if (future->forks != host_forks() || (timeout_ms > 0 && handle_is_own_thread(future->client))) {
         return WEIR_INVALID;
     }
     const struct timespec until = clock_after_ms(timeout_ms);
@@ -95,7 +97,7 @@ enum weir_status weir_future_wait(struct weir_future *future, uint32_t timeout_m
 
 void weir_future_free(struct weir_future *future)
 {
-    if (future != NULL) {
+    if (future != NULL && future->forks == host_forks()) {
         disown(future);
     }
 }

@@ -236,7 +236,7 @@ enum weir_status weir_producer_open_async(struct weir_client *client, const char
     }
     set_defaults(&chosen);
     enum status status = check_stream_name(stream, &error);
-    if (status != STATUS_OK || !options_are_good(&chosen)) {
+    if (status != STATUS_OK || !options_are_good(&chosen) || handle_is_inherited(client)) {
         return WEIR_INVALID;
     }
     struct hash_key named = {0};
@@ -313,7 +313,7 @@ static void on_close(struct net_mail *mail)
 
 void weir_producer_close(struct weir_producer *producer)
 {
-    if (producer == NULL) {
+    if (producer == NULL || handle_is_inherited(producer->client)) {
         return;
     }
     struct weir_client *client = producer->client;

@@ -68,26 +68,6 @@ static void settle_account(struct weir_producer *producer, struct producer_batch
     }
 }
 
-/* The oldest flush, if it is over. */
-static struct flush *take_flush(struct weir_producer *producer)
-{
-    struct flush *flush = NULL;
-    (void)pthread_mutex_lock(&producer->lock);
-    if (!list_empty(&producer->flushes)) {
-        struct flush *oldest = CONTAINER_OF(producer->flushes.next, struct flush, node);
-        bool over =
-            list_empty(&producer->outstanding) ||
-            CONTAINER_OF(producer->outstanding.next, struct producer_batch, outstanding)->number >
-                oldest->number;
-        if (over) {
-            list_remove(&oldest->node);
-            flush = oldest;
-        }
-    }
-    (void)pthread_mutex_unlock(&producer->lock);
-    return flush;
-}
-
 void producer_free(struct weir_producer *producer)
 {
     for (uint32_t i = 0; i < producer->lane_count; i++) {
@@ -131,16 +111,15 @@ void producer_tell(struct weir_producer *producer)
         struct producer_batch *batch =
             CONTAINER_OF(list_pop(&producer->done), struct producer_batch, done);
         tell_records(batch);
+        if (batch->status != STATUS_OK) {
+            flushes_note_failure(producer, batch);
+        }
         (void)pthread_mutex_lock(&producer->lock);
         settle_account(producer, batch);
         (void)pthread_mutex_unlock(&producer->lock);
         producer_batch_free(batch);
     }
-    struct flush *flush;
-    while ((flush = take_flush(producer)) != NULL) {
-        flush->done(&(struct weir_error){.status = WEIR_OK}, flush->context);
-        free(flush);
-    }
+    flushes_finish(producer);
     producer->telling = false;
     if (is_over(producer)) {
         struct waiter *closer = producer->closer;
@@ -403,7 +382,7 @@ enum weir_status weir_put_many(struct weir_producer *producer, const struct weir
 {
     enum { AT_ONCE = 64 };
     struct ready ready[AT_ONCE];
-    enum status status = STATUS_OK;
+    enum status status = handle_is_inherited(producer->client) ? STATUS_INVALID : STATUS_OK;
     size_t taken = 0;
     while (taken < count && status == STATUS_OK) {
         enum status next = STATUS_OK; /* of the record behind those that are ready */
@@ -460,48 +439,4 @@ enum weir_status weir_put_wait(struct weir_producer *producer, const struct weir
         *out = put.position;
     }
     return status;
-}
-
-/* ---- flush ---- */
-
-static void on_flush(struct net_mail *mail)
-{
-    struct flush *flush = CONTAINER_OF(mail, struct flush, mail);
-    struct weir_producer *producer = flush->producer;
-    (void)pthread_mutex_lock(&producer->lock);
-    flush->number = producer->next_number;
-    list_push(&producer->flushes, &flush->node);
-    (void)pthread_mutex_unlock(&producer->lock);
-    for (uint32_t i = 0; i < producer->lane_count; i++) {
-        lane_pump(producer->lanes[i]);
-    }
-    producer_tell(producer);
-}
-
-enum weir_status weir_producer_flush_async(struct weir_producer *producer, weir_done_fn *done,
-                                           void *context)
-{
-    struct flush *flush = calloc(1, sizeof(*flush));
-    if (flush == NULL) {
-        return WEIR_NO_MEMORY;
-    }
-    *flush = (struct flush){
-        .mail = {.run = on_flush}, .producer = producer, .done = done, .context = context};
-    net_mailbox_send(producer->client->mailbox, &flush->mail);
-    return WEIR_OK;
-}
-
-enum weir_status weir_producer_flush(struct weir_producer *producer, struct weir_error *error)
-{
-    enum weir_status status = handle_check_blocking(producer->client, error);
-    if (status != WEIR_OK) {
-        return status;
-    }
-    struct waiter waiter;
-    waiter_init(&waiter);
-    status = weir_producer_flush_async(producer, waiter_done, &waiter);
-    if (status != WEIR_OK) {
-        waiter_wake(&waiter, NULL, &(struct weir_error){.status = status, .text = "out of memory"});
-    }
-    return waiter_wait(&waiter, NULL, error);
 }

@@ -88,13 +88,10 @@ struct mark_row {
     struct weir_mark mark;
 };
 
-struct flush {
-    struct net_mail mail;
-    struct list node;
-    struct weir_producer *producer;
-    uint64_t number; /* over when no batch up to this one is outstanding */
-    weir_done_fn *done;
-    void *context;
+/* Records that have failed, for a flush to report. */
+struct failures {
+    uint64_t count;
+    struct weir_error first;
 };
 
 struct weir_producer {
@@ -115,7 +112,7 @@ struct weir_producer {
     struct lane_route *routes; /* by range; they cover all hash keys */
     pthread_cond_t room;
     uint32_t blocked; /* threads that wait for room */
-    struct list dirty, outstanding, flushes;
+    struct list dirty, outstanding;
     bool wake_sent, closing, gone;
     bool drop_wanted;  /* the loop should drop what is too much ... */
     uint64_t drop_for; /* ... and leave room for so many bytes, which a put waits with */
@@ -130,6 +127,8 @@ struct weir_producer {
     struct idmap windows; /* of put_window */
     struct encoding encoding;
     struct encoder encoder;
+    struct list flushes; /* oldest first */
+    struct failures unreported;
     struct list done;      /* batches whose records are to be told, in order */
     bool telling;          /* producer_tell() is at work below us */
     bool ending;           /* everything was abandoned: free it when it is quiet */
@@ -160,6 +159,10 @@ struct lane *producer_lane_add(struct weir_producer *producer, uint32_t shard,
  * known: hands some of its records to them, in order; once it has none left, its keys are routed
  * there. Returns when to go on; UINT64_MAX: when something changes. */
 uint64_t producer_move(struct lane *lane, uint64_t now_ms);
+
+/* flush.c: loop thread only. */
+void flushes_note_failure(struct weir_producer *producer, const struct producer_batch *batch);
+void flushes_finish(struct weir_producer *producer); /* those that wait for nothing more */
 
 /* marks.c */
 enum { PRODUCER_NAMED_BIT = 63 }; /* ids with it are made of identities */

@@ -50,6 +50,10 @@ void weir_latency_count(struct weir_producer_stats *stats, double ms)
 
 void weir_producer_stats(struct weir_producer *producer, struct weir_producer_stats *out)
 {
+    if (handle_is_inherited(producer->client)) {
+        *out = (struct weir_producer_stats){0};
+        return;
+    }
     (void)pthread_mutex_lock(&producer->lock);
     *out = producer->stats;
     (void)pthread_mutex_unlock(&producer->lock);

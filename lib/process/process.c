@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/trace.h"
 #include "lib/process/config.h"
 #include "lib/process/log_sink.h"
@@ -354,23 +355,12 @@ bool process_called(struct process *p, struct session_call *call)
 
 /* ---- life ---- */
 
-/* As many descriptors as the administrator allows. By tradition a process begins with 1,024, for
- * the sake of select(), and connections alone may be more. */
-void process_allow_descriptors(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit); /* or as it was */
-    }
-}
-
 enum status process_open(struct process *p, const struct process_options *options,
                          const char *address, struct error *error)
 {
     p->options = *options;
     p->started_ms = net_wall_ms();
-    process_allow_descriptors();
+    descriptors_raise_limit();
     if (options->directory != NULL &&
         audit_open(options->directory, options->loop, &p->audit, error) != STATUS_OK) {
         return error->status;

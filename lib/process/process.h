@@ -51,9 +51,6 @@ struct process {
     uint64_t started_ms;            /* Unix */
 };
 
-/* Raises the limit on open files as far as allowed. process_open() does it too. */
-void process_allow_descriptors(void);
-
 /* `address`: as pages_open(); "" for none. Errors as there. */
 NODISCARD enum status process_open(struct process *process, const struct process_options *options,
                                    const char *address, struct error *error);

@@ -21,6 +21,7 @@ const char session_revoked_text[] =
 NODISCARD static bool sign(const struct session *session, const uint8_t key[SIGNING_KEY_BYTES],
                            uint8_t out[SHA256_BYTES])
 {
+    TLS_GUARD;
     static const char label[] = "EXPORTER-weir-act-as";
     uint8_t value[SHA256_BYTES];
     if (SSL_export_keying_material(session->conn.ssl, value, sizeof(value), label,
@@ -47,9 +48,9 @@ static void on_reply(struct session_request *request, const struct session_reply
     }
 }
 
-void act_as_send(struct session *session, const char *region, const char *date)
+static void send_signed(struct session *session, struct tls_credentials *own, const char *region,
+                        const char *date)
 {
-    struct tls_credentials *own = session->options.tls->credentials;
     uint8_t key[SIGNING_KEY_BYTES], signature[SHA256_BYTES];
     const char *service =
         session->peer.role == RPC_ROLE_CONTROLLER ? ACT_AS_CONTROLLER_SERVICE : "kinesis";
@@ -73,6 +74,32 @@ void act_as_send(struct session *session, const char *region, const char *date)
                          &session->hello, on_reply) != STATUS_OK) {
         session_close(session, STATUS_NO_MEMORY, "out of memory for the ACT_AS");
     }
+}
+
+void act_as_send(struct session *session, const char *region, const char *date)
+{
+    struct net_tls *tls = session->options.tls;
+    lock_acquire(&tls->lock);
+    struct tls_credentials own = *tls->credentials;
+    session->renewals = tls->renewals;
+    lock_release(&tls->lock);
+    session->has_signed = true;
+    send_signed(session, &own, region, date);
+    OPENSSL_cleanse(&own, sizeof(own));
+}
+
+bool session_is_outdated(const struct session *session)
+{
+    return session->has_signed && session->renewals != session->options.tls->renewals;
+}
+
+bool act_as_close_outdated(struct session *session)
+{
+    if (!session_is_outdated(session)) {
+        return false;
+    }
+    session_close(session, STATUS_UNAVAILABLE, "reconnecting with renewed credentials");
+    return true;
 }
 
 /* ---- the listener's side ---- */

@@ -29,6 +29,14 @@ NODISCARD enum status net_tls_open_as(const char *ca_file, const char *cert_file
                                       struct net_tls **out, struct error *error);
 bool net_tls_has_credentials(const struct net_tls *tls);
 
+/* Replaces them, but for `source`; any thread. A session that was opened with the old ones closes with
+ * UNAVAILABLE when it is next used or denied something, so its owner dials again. INVALID. */
+NODISCARD enum status net_tls_renew(struct net_tls *tls, const struct net_credentials *credentials,
+                                    struct error *error);
+bool session_is_outdated(const struct session *session);
+/* How often they have changed. */
+uint32_t net_tls_renewals(const struct net_tls *tls);
+
 /* ---- listeners ---- */
 
 /* Immutable, and without pointers: a copy has sizeof() + token_size bytes. */

@@ -86,6 +86,7 @@ int conn_bio_write(BIO *bio, const char *data, int size)
 
 static bool make_ssl(struct conn *conn)
 {
+    TLS_GUARD;
     conn->ssl = tls_new_ssl(conn->tls);
     BIO *bio = BIO_new(conn->tls->bio);
     if (conn->ssl == NULL || bio == NULL) {
@@ -103,6 +104,37 @@ static bool make_ssl(struct conn *conn)
     return true;
 }
 
+/* These three return an SSL_ERROR_ code. */
+static int tls_write(struct conn *conn, const uint8_t *data, size_t size)
+{
+    TLS_GUARD;
+    conn->key_bytes += size;
+    if (conn->key_bytes > key_bytes_max && SSL_version(conn->ssl) >= TLS1_3_VERSION) {
+        conn->key_bytes = 0;
+        (void)SSL_key_update(conn->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
+    }
+    size_t written = 0;
+    return SSL_write_ex(conn->ssl, data, size, &written) == 1 && written == size ? SSL_ERROR_NONE
+                                                                                 : SSL_ERROR_SSL;
+}
+
+static int tls_read(struct conn *conn, struct chunk *into)
+{
+    TLS_GUARD;
+    size_t size = 0;
+    forget_errors();
+    int rc = SSL_read_ex(conn->ssl, into->data + into->end, into->capacity - into->end, &size);
+    into->end += rc == 1 ? size : 0;
+    return SSL_get_error(conn->ssl, rc);
+}
+
+static int tls_handshake(struct conn *conn)
+{
+    TLS_GUARD;
+    forget_errors();
+    return SSL_get_error(conn->ssl, SSL_do_handshake(conn->ssl));
+}
+
 /* ---- outwards ---- */
 
 static void encrypt(struct conn *conn, const uint8_t *data, size_t size)
@@ -116,13 +148,7 @@ static void encrypt(struct conn *conn, const uint8_t *data, size_t size)
         }
         return;
     }
-    conn->key_bytes += size;
-    if (conn->key_bytes > key_bytes_max && SSL_version(conn->ssl) >= TLS1_3_VERSION) {
-        conn->key_bytes = 0;
-        (void)SSL_key_update(conn->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
-    }
-    size_t written = 0;
-    if (SSL_write_ex(conn->ssl, data, size, &written) != 1 || written != size) {
+    if (tls_write(conn, data, size) != SSL_ERROR_NONE) {
         char reason[TLS_REASON_BYTES];
         tls_reason(reason);
         conn_fail(conn, STATUS_IO, "%s: cannot encrypt: %s", conn->address, reason);
@@ -355,25 +381,21 @@ static void read_plaintext(struct conn *conn)
                       conn->address, conn->rx_wanted);
             return;
         }
-        forget_errors();
-        size_t size = 0, queued = conn->out_bytes;
-        struct chunk *rx = conn->rx;
-        int rc = SSL_read_ex(conn->ssl, rx->data + rx->end, rx->capacity - rx->end, &size);
+        size_t queued = conn->out_bytes;
+        int ssl_error = tls_read(conn, conn->rx);
         conn->unasked_bytes += conn->out_bytes - queued;
         if (conn->unasked_bytes > UNASKED_BYTES_MAX) {
             conn_fail(conn, STATUS_CORRUPT, "%s sends TLS messages without end", conn->address);
             return;
         }
-        conn->is_in_record = rc != 1;
-        if (rc != 1) {
-            int ssl_error = SSL_get_error(conn->ssl, rc);
+        conn->is_in_record = ssl_error != SSL_ERROR_NONE;
+        if (ssl_error != SSL_ERROR_NONE) {
             rx_give_back(conn);
             if (ssl_error != SSL_ERROR_WANT_READ) {
                 conn_tls_failed(conn, ssl_error);
             }
             return;
         }
-        rx->end += size;
         conn->events->received(conn);
         rx_give_back(conn);
     }
@@ -401,13 +423,11 @@ static void read_cleartext(struct conn *conn)
 /* False: more has to come, or it has failed. */
 static bool shake_hands(struct conn *conn)
 {
-    forget_errors();
     uint64_t began_us = net_clock_us();
-    int rc = SSL_do_handshake(conn->ssl);
+    int ssl_error = tls_handshake(conn);
     handshakes_spend(conn->loop, net_clock_us() - began_us);
     net_turn_schedule(conn->loop, &conn->flush);
-    if (rc != 1) {
-        int ssl_error = SSL_get_error(conn->ssl, rc);
+    if (ssl_error != SSL_ERROR_NONE) {
         if (ssl_error != SSL_ERROR_WANT_READ) {
             conn_tls_failed(conn, ssl_error);
         }
@@ -477,20 +497,12 @@ void conn_start(struct conn *conn)
     }
 }
 
-static void closed_if_done(struct conn *conn)
-{
-    if (conn->is_tcp_closed && !conn->is_resolving) {
-        conn->loop->objects--;
-        pool_count_connection(conn->loop, conn->is_counted ? -1 : 0);
-        conn->events->closed(conn);
-    }
-}
-
 static void on_tcp_closed(uv_handle_t *handle)
 {
     struct conn *conn = CONTAINER_OF(handle, struct conn, tcp);
-    conn->is_tcp_closed = true;
-    closed_if_done(conn);
+    conn->loop->objects--;
+    pool_count_connection(conn->loop, conn->is_counted ? -1 : 0);
+    conn->events->closed(conn);
 }
 
 void conn_close(struct conn *conn)
@@ -502,9 +514,8 @@ void conn_close(struct conn *conn)
     handshakes_forget(conn);
     net_turn_cancel(&conn->turn);
     net_turn_cancel(&conn->flush);
-    if (conn->is_resolving) {
-        (void)uv_cancel((uv_req_t *)&conn->resolve); /* its callback comes in any case */
-    }
+    connector_cancel(conn->connector);
+    conn->connector = NULL;
     if (!uv_is_closing((uv_handle_t *)&conn->tcp)) {
         uv_close((uv_handle_t *)&conn->tcp, on_tcp_closed);
     }
@@ -518,6 +529,7 @@ void conn_linger(struct conn *conn)
     }
     encrypt_tx(conn);
     if (conn->ssl != NULL) {
+        TLS_GUARD;
         forget_errors();
         (void)SSL_shutdown(conn->ssl);
     }
@@ -532,6 +544,7 @@ void conn_linger(struct conn *conn)
 
 void conn_release(struct conn *conn)
 {
+    TLS_GUARD;
     net_turn_cancel(&conn->flush); /* whoever sent after the close may have scheduled it again */
     SSL_free(conn->ssl);
     buf_release(&conn->held);

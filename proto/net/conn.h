@@ -14,12 +14,12 @@
 
 #include <uv.h>
 
+#include "proto/net/connector.h"
 #include "proto/net/loop.h"
 #include "proto/net/relayed.h"
 #include "proto/net/tls.h"
 
 enum {
-    CONN_ADDRESSES_MAX = 4,
     CONN_ADDRESS_BYTES = HOST_BYTES + 8,
     CONN_SOURCE_BYTES = 46,
     CONN_BULK_BYTES = 16 * 1024, /* less takes no time worth mentioning on any link */
@@ -53,11 +53,8 @@ struct conn {
     enum net_failure failure;
 
     uv_tcp_t tcp;
-    uv_connect_t connect;
-    uv_getaddrinfo_t resolve;
-    bool is_resolving, is_tcp_closed;
-    struct sockaddr_storage addresses[CONN_ADDRESSES_MAX];
-    unsigned address_count, address_next;
+    struct connector *connector; /* of a dialler, until it has a socket */
+    struct connector_choice choice;
     char address[CONN_ADDRESS_BYTES]; /* of the other side, for people */
     char source[CONN_SOURCE_BYTES];   /* accepted: the same without its port */
 

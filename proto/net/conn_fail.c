@@ -16,6 +16,12 @@ void conn_fail(struct conn *conn, enum status status, const char *format, ...)
     conn->events->failed(conn, status, why);
 }
 
+static unsigned long last_error(void)
+{
+    TLS_GUARD;
+    return ERR_peek_last_error();
+}
+
 void conn_tls_failed(struct conn *conn, int ssl_error)
 {
     char reason[TLS_REASON_BYTES];
@@ -24,7 +30,7 @@ void conn_tls_failed(struct conn *conn, int ssl_error)
         return;
     }
     long verified = SSL_get_verify_result(conn->ssl);
-    unsigned long last = ERR_peek_last_error();
+    unsigned long last = last_error();
     int code = ERR_GET_REASON(last);
     tls_reason(reason);
     if (last == 0) {

@@ -1,4 +1,4 @@
-/* How a connection begins: names to addresses, one address after another; or accepted. */
+/* How a connection begins: dialled or accepted. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,8 +13,6 @@
 #include <unistd.h>
 
 enum { KEEPALIVE_S = 15 };
-
-static void connect_next(struct conn *conn);
 
 static void start(struct conn *conn)
 {
@@ -53,40 +51,21 @@ static void name_socket(const struct sockaddr *address, char out[CONN_ADDRESS_BY
     }
 }
 
-/* A failed socket cannot be used again. */
-static void on_failed_socket_closed(uv_handle_t *handle)
+static void on_connected(void *context, const struct connector_result *result)
 {
-    struct conn *conn = CONTAINER_OF(handle, struct conn, tcp);
-    CHECK(uv_tcp_init(conn->loop->uv, &conn->tcp) == 0);
-    if (conn->is_closing) {
-        conn->is_closing = false; /* closed while there was no socket: begin again, to end */
-        conn_close(conn);
+    struct conn *conn = context;
+    conn->connector = NULL;
+    conn->choice = result->choice;
+    conn->failure = result->failure;
+    if (result->fd < 0) {
+        conn_fail(conn, STATUS_UNAVAILABLE, "%s: %s: %s", conn->address, result->what, result->why);
         return;
     }
-    connect_next(conn);
-}
-
-static void connect_failed(struct conn *conn, int rc)
-{
-    if (conn->is_closing) {
-        return;
-    }
-    if (conn->address_next < conn->address_count) {
-        uv_close((uv_handle_t *)&conn->tcp, on_failed_socket_closed);
-        return;
-    }
-    conn->failure = rc == UV_ECONNREFUSED ? NET_FAILURE_REFUSED : NET_FAILURE_OTHER;
-    conn_fail(conn, STATUS_UNAVAILABLE, "%s: cannot connect: %s", conn->address, uv_strerror(rc));
-}
-
-static void on_connected(uv_connect_t *connect, int rc)
-{
-    struct conn *conn = CONTAINER_OF(connect, struct conn, connect);
-    if (rc == UV_ECANCELED || conn->is_closing) {
-        return;
-    }
-    if (rc < 0) {
-        connect_failed(conn, rc);
+    int rc = uv_tcp_open(&conn->tcp, result->fd);
+    if (rc != 0) {
+        (void)close(result->fd);
+        conn_fail(conn, STATUS_UNAVAILABLE, "%s: cannot connect: %s", conn->address,
+                  uv_strerror(rc));
         return;
     }
     start(conn);
@@ -95,74 +74,17 @@ static void on_connected(uv_connect_t *connect, int rc)
     }
 }
 
-static void connect_next(struct conn *conn)
-{
-    CHECK(conn->address_next < conn->address_count);
-    const struct sockaddr *address =
-        (const struct sockaddr *)&conn->addresses[conn->address_next++];
-    int rc = uv_tcp_connect(&conn->connect, &conn->tcp, address, on_connected);
-    if (rc != 0) {
-        connect_failed(conn, rc);
-    }
-}
-
-static void on_resolved(uv_getaddrinfo_t *resolve, int rc, struct addrinfo *found)
-{
-    struct conn *conn = CONTAINER_OF(resolve, struct conn, resolve);
-    conn->is_resolving = false;
-    for (const struct addrinfo *at = found; at != NULL && conn->address_count < CONN_ADDRESSES_MAX;
-         at = at->ai_next) {
-        if (at->ai_addrlen <= sizeof(conn->addresses[0])) {
-            memcpy(&conn->addresses[conn->address_count++], at->ai_addr, at->ai_addrlen);
-        }
-    }
-    uv_freeaddrinfo(found);
-    if (conn->is_closing) {
-        if (conn->is_tcp_closed) {
-            conn->loop->objects--;
-            conn->events->closed(conn);
-        }
-        return;
-    }
-    if (rc != 0 || conn->address_count == 0) {
-        conn_fail(conn, STATUS_UNAVAILABLE, "%s: the name cannot be resolved: %s", conn->address,
-                  rc == 0 ? "no address" : uv_strerror(rc));
-        return;
-    }
-    connect_next(conn);
-}
-
-static bool parse_numeric(struct conn *conn, const char *host, uint16_t port)
-{
-    struct sockaddr_storage *address = &conn->addresses[0];
-    if (uv_ip4_addr(host, port, (struct sockaddr_in *)(void *)address) != 0 &&
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *)(void *)address) != 0) {
-        return false;
-    }
-    conn->address_count = 1;
-    return true;
-}
-
 void conn_dial(struct conn *conn, struct net_loop *loop, struct net_tls *tls,
                const struct conn_events *events, const char *host, uint16_t port)
 {
     conn_init(conn, loop, tls, events, true);
     CHECK(uv_tcp_init(loop->uv, &conn->tcp) == 0);
     (void)snprintf(conn->address, sizeof(conn->address), "%.255s:%u", host, (unsigned)port);
-    if (parse_numeric(conn, host, port)) {
-        connect_next(conn);
-        return;
+    conn->connector = connector_start(loop, host, port, on_connected, conn);
+    if (conn->connector == NULL) {
+        conn_fail(conn, STATUS_UNAVAILABLE, "%s: cannot connect: out of memory or threads",
+                  conn->address);
     }
-    char service[8];
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    (void)snprintf(service, sizeof(service), "%u", (unsigned)port);
-    int rc = uv_getaddrinfo(loop->uv, &conn->resolve, on_resolved, host, service, &hints);
-    if (rc != 0) {
-        conn_fail(conn, STATUS_UNAVAILABLE, "%s: the name cannot be resolved: %s", conn->address,
-                  uv_strerror(rc));
-        return;
-    }
-    conn->is_resolving = true;
 }
 
 static void name_both(struct conn *conn, const struct sockaddr *address)

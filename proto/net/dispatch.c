@@ -70,7 +70,8 @@ static void incoming_free(struct incoming *incoming)
 
 static bool is_wanted(const struct session_call *call)
 {
-    return !call->gone && call->session != NULL && call->session->state == SESSION_OPEN;
+    return (!call->gone || call->replies_if_gone) && call->session != NULL &&
+           call->session->state == SESSION_OPEN;
 }
 
 void session_reply(struct session_call *call, struct session_payload payload)
@@ -166,6 +167,7 @@ void session_deny_readers(struct session *session, const char *why)
     /* From the start each time: the end of one call may end others. */
     for (struct incoming *reader; (reader = find_reader(session)) != NULL;) {
         session_put_error(session, reader->id, reader->call.method, STATUS_DENIED, NULL, why);
+        reader->call.replies_if_gone = false;
         abandon(&reader->call);
     }
 }
@@ -254,6 +256,9 @@ static void on_error_reply(struct session *session, struct session_request *requ
 /* A reply to nobody is one to a call that was cancelled or timed out. */
 static void on_reply(struct session *session, const struct frame *frame)
 {
+    if (frame->h.status == STATUS_DENIED && act_as_close_outdated(session)) {
+        return; /* the call ends with the session, and can be retried */
+    }
     bool more = (frame->h.flags & RPC_MORE) != 0;
     struct session_request *request = more ? rpc_calls_find(&session->calls, frame->h.call)
                                            : rpc_calls_take(&session->calls, frame->h.call);

@@ -22,6 +22,7 @@ static bool same_cluster(const struct session *session, const uint8_t *cluster)
 /* The certificate of the other side, whose chain OpenSSL has verified. */
 static enum status check_certificate(struct session *session, struct error *error)
 {
+    TLS_GUARD;
     X509 *certificate = SSL_get1_peer_certificate(session->conn.ssl);
     if (certificate == NULL) {
         return error_set(error, STATUS_DENIED, "it showed no certificate");

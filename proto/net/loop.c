@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/random.h"
 #include "base/trace.h"
 #include "proto/net/pool_member.h"
@@ -134,8 +135,18 @@ static bool open_handles(struct net_loop *loop)
     return true;
 }
 
+/* libuv writes to sockets without MSG_NOSIGNAL. A handler of the program stays. */
+static void ignore_broken_pipes(void)
+{
+    struct sigaction current;
+    if (sigaction(SIGPIPE, NULL, &current) == 0 && current.sa_handler == SIG_DFL) {
+        (void)signal(SIGPIPE, SIG_IGN);
+    }
+}
+
 struct net_loop *net_loop_new(struct uv_loop_s *borrowed)
 {
+    descriptors_keep_standard();
     struct net_loop *loop = calloc(1, sizeof(*loop));
     uint8_t *read_buffer = malloc(READ_BYTES);
     if (loop == NULL || read_buffer == NULL) {
@@ -158,7 +169,7 @@ struct net_loop *net_loop_new(struct uv_loop_s *borrowed)
         }
         goto fail;
     }
-    (void)signal(SIGPIPE, SIG_IGN);
+    ignore_broken_pipes();
     return loop;
 fail:
     free(read_buffer);

@@ -64,6 +64,8 @@ struct net_loop {
     struct net_stats stats;
     struct handshakes *handshakes; /* NULL: nobody is served on this loop */
 
+    uint8_t first_address[UINT8_MAX + 1]; /* connector.c: by the hash of a name and port */
+
     uint64_t trace_second;
     uint32_t traced, untraced; /* in that second */
 };

@@ -26,7 +26,7 @@ struct uv_loop_s;
 struct net_loop;
 
 /* `borrowed` is a caller's loop to live on, or NULL for one of our own. NULL when out of memory.
- * SIGPIPE is ignored from then on. */
+ * SIGPIPE is ignored from then on, unless it has a handler. */
 struct net_loop *net_loop_new(struct uv_loop_s *borrowed);
 struct uv_loop_s *net_loop_uv(struct net_loop *loop);
 /* Around a request to libuv: the loop is not freed before it has ended. */
@@ -152,7 +152,8 @@ struct session_call {
     /* Set by the handler, may be NULL: the caller gave up or the session ended. A last reply is
      * still due. */
     void (*cancelled)(struct session_call *call);
-    bool gone; /* nobody waits for the reply any more */
+    bool gone;            /* nobody waits for the reply any more */
+    bool replies_if_gone; /* set by the handler: the last reply is sent after a cancellation too */
     /* NULL for calls from sessions. A process that asks itself fills in method, caller, body,
      * attachment and this, and hands the call to whoever serves such calls: the reply comes here,
      * from inside session_reply(), and the call is its maker's again. `error` is set and `payload`
@@ -279,6 +280,9 @@ const struct door *session_door(const struct session *session, const struct door
 
 /* Gives up: the other side is told, `done` comes with CANCELLED. */
 void session_cancel(struct session_request *request);
+
+/* Only tells the other side. `done` comes as usual, if its handler has set `replies_if_gone`. */
+void session_interrupt(struct session_request *request);
 
 /* Replies; the call is gone afterwards. */
 void session_reply(struct session_call *call, struct session_payload payload);

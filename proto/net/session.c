@@ -135,7 +135,7 @@ enum status session_put_frame(struct session *session, struct frame_header *h,
 static enum status check_sendable(struct session *session, enum rpc_method method,
                                   enum rpc_kind kind)
 {
-    if (session->state != SESSION_OPEN) {
+    if (session->state != SESSION_OPEN || act_as_close_outdated(session)) {
         return STATUS_UNAVAILABLE;
     }
     if (session_queued(session) > SESSION_QUEUE_MAX) {
@@ -293,6 +293,11 @@ static void on_tell_cancelled(struct net_turn *turn)
     tell_cancelled(CONTAINER_OF(turn, struct session, tell_cancelled));
 }
 
+void session_interrupt(struct session_request *request)
+{
+    put_cancel(request->session, request->id);
+}
+
 void session_cancel(struct session_request *request)
 {
     struct session *session = request->session;
@@ -328,6 +333,9 @@ static void begin_closing(struct session *session, enum status status, const cha
         net_trace(session->options.loop, "connection refused (%s): %s", status_name(status), why);
     } else if (status == STATUS_CORRUPT || status == STATUS_TOO_LARGE || status == STATUS_DENIED) {
         net_trace(session->options.loop, "connection closed (%s): %s", status_name(status), why);
+    }
+    if (session->state != SESSION_OPEN && session->conn.is_dialer && session->conn.is_connected) {
+        connector_avoid(session->options.loop, session->conn.choice);
     }
     session->state = SESSION_CLOSING;
     (void)error_set(&session->why, status, "%s", why);

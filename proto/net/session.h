@@ -47,6 +47,8 @@ struct session {
     uint32_t commands;             /* of a controller's HELLO */
     enum rpc_role want_role;       /* of a dialler */
     uint32_t want_id;
+    bool has_signed;           /* a dialler has sent ACT_AS ... */
+    uint32_t renewals;         /* ... when net_tls_renewals() was this */
     struct net_timer deadline; /* of the opening, of checking its key, of lingering */
     struct error why;
 
@@ -139,6 +141,8 @@ void session_deny_readers(struct session *session, const char *why);
 /* act_as.c */
 extern const char session_revoked_text[];
 void act_as_send(struct session *session, const char *region, const char *date);
+/* True: its credentials were renewed, and it is closing. */
+bool act_as_close_outdated(struct session *session);
 NODISCARD enum status act_as_expect(struct session *session, struct error *error);
 void session_on_act_as(struct session *session, const struct frame_header *h, struct bytes body);
 /* Starts `deadline`, if the session is open and has a user. */

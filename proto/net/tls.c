@@ -19,6 +19,7 @@ static const char cipher_suites[] =
 
 void tls_reason(char out[TLS_REASON_BYTES])
 {
+    TLS_GUARD;
     unsigned long code = ERR_peek_last_error();
     const char *reason = code == 0 ? NULL : ERR_reason_error_string(code);
     size_t size = reason == NULL ? 0 : strnlen(reason, TLS_REASON_BYTES - 1);
@@ -168,6 +169,7 @@ static enum status load_files(struct net_tls *tls, const char *ca_file, const ch
 enum status net_tls_open(const char *ca_file, const char *cert_file, const char *key_file,
                          struct net_tls **out, struct error *error)
 {
+    TLS_GUARD;
     ERR_clear_error();
     struct net_tls *tls = calloc(1, sizeof(*tls));
     if (tls == NULL) {
@@ -218,6 +220,30 @@ enum status net_tls_open_as(const char *ca_file, const char *cert_file, const ch
     return status;
 }
 
+enum status net_tls_renew(struct net_tls *tls, const struct net_credentials *credentials,
+                          struct error *error)
+{
+    struct tls_credentials next = {0};
+    bool fits = COPY(next.access_key, credentials->access_key) &&
+                COPY(next.secret, credentials->secret) && COPY(next.token, credentials->token);
+    lock_acquire(&tls->lock);
+    memcpy(next.source, tls->credentials->source, sizeof(next.source));
+    if (fits && CRYPTO_memcmp(&next, tls->credentials, sizeof(next)) != 0) {
+        *tls->credentials = next;
+        tls->renewals++;
+    }
+    lock_release(&tls->lock);
+    explicit_bzero(&next, sizeof(next));
+    return fits ? STATUS_OK
+                : error_set(error, STATUS_INVALID,
+                            "the access key, secret or session token is too long");
+}
+
+uint32_t net_tls_renewals(const struct net_tls *tls)
+{
+    return tls->renewals;
+}
+
 bool net_tls_has_credentials(const struct net_tls *tls)
 {
     return tls->credentials != NULL;
@@ -225,6 +251,7 @@ bool net_tls_has_credentials(const struct net_tls *tls)
 
 void net_tls_close(struct net_tls *tls)
 {
+    TLS_GUARD;
     if (tls != NULL) {
         if (tls->credentials != NULL) {
             explicit_bzero(tls->credentials, sizeof(*tls->credentials));

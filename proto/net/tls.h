@@ -6,6 +6,7 @@
 
 #include "base/lock.h"
 #include "proto/net/act_as.h"
+#include "proto/net/tls_guard.h"
 
 /* What a file was when it was read: another one is read again. */
 struct tls_stamp {
@@ -26,6 +27,7 @@ struct net_tls {
     BIO_METHOD *bio;              /* of conn_bio_new() in conn.c */
     struct rpc_identity identity; /* a user without a name if there is no certificate */
     struct tls_credentials *credentials; /* NULL: sessions send no ACT_AS */
+    _Atomic uint32_t renewals;           /* of the credentials, which change under the lock */
     bool is_public;                      /* of net_tls_open_public(): no authority, no identity */
     char *file[TLS_FILES];
     struct tls_stamp stamp[TLS_FILES];

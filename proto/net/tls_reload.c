@@ -130,6 +130,7 @@ enum status tls_open_again(const struct net_tls *tls, struct net_tls **out, stru
 
 enum status net_tls_reload(struct net_tls *tls, struct error *error)
 {
+    TLS_GUARD;
     struct net_tls *new = NULL;
     struct tls_stamp seen[TLS_FILES]; /* before: one may be replaced while they are read */
     stamp_all(tls->file, seen);

@@ -104,3 +104,27 @@ CASE(a_description_shows_shards_key_and_archive)
                                                 &recovered, &why),
                      WEIR_INVALID);
 }
+
+static void on_flushed(const struct weir_flush_result *result, const struct weir_error *error,
+                       void *context)
+{
+    *(struct weir_flush_result *)context = *result;
+    on_done(error, NULL);
+}
+
+CASE(a_flush_reports_a_failed_record_once)
+{
+    const struct weir_record late = {.key = "k", .key_size = 1, .timeout_ms = 1};
+    const struct weir_producer_options options = {.gather_ms = 60000};
+    struct weir_producer *producer;
+    struct weir_flush_result result;
+    create_filled("flushed");
+    OK(weir_producer_open(client, "flushed", &options, 0, &producer, &why));
+    RETURNS(WEIR_TIMEOUT, weir_put_wait(producer, &late, NULL, &why));
+    OK(weir_producer_flush(producer, &why));
+    RETURNS(WEIR_TIMEOUT,
+            awaited(weir_producer_flush_within_async(producer, 0, on_flushed, &result)));
+    assert_true(result.failed == 1 && result.pending == 0);
+    OK(weir_producer_flush_within(producer, 0, NULL, &why));
+    weir_producer_close(producer);
+}

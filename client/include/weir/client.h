@@ -10,7 +10,11 @@
  *   that runs the loop, and only that thread may call. There are no blocking functions: they return
  *   WEIR_INVALID.
  *
- * A callback never comes from inside the function that was given it. */
+ * A callback never comes from inside the function that was given it.
+ *
+ * A program may exit with open handles. After fork(), a handle with its own thread still belongs to
+ * the parent, with all that was opened on it: in the child, calls return WEIR_INVALID and closing
+ * does nothing. The child may open new handles. */
 #pragma once
 
 #include <stdbool.h>
@@ -24,6 +28,26 @@ extern "C" {
 
 struct uv_loop_s;
 struct weir_client;
+
+/* The version of the library that is running, such as "1.0.0". Static; any thread. */
+const char *weir_version(void);
+
+enum weir_log_level {
+    WEIR_LOG_ERROR = 0,   /* records have failed; a renewed certificate cannot be used */
+    WEIR_LOG_WARNING = 1, /* a connection was lost or cannot be made */
+    WEIR_LOG_INFO = 2,    /* a connection was made; credentials were renewed */
+    WEIR_LOG_DEBUG = 3,   /* every repeated attempt to connect */
+};
+
+/* `part` is a word such as "net" or "producer", and `text` one line; both are borrowed for the call.
+ * Calls come on any thread, one at a time, and must not block or call the library. */
+typedef void weir_log_fn(enum weir_log_level level, const char *part, const char *text,
+                         void *context);
+
+/* Sends the messages of all handles, up to `level`, to `log`; NULL discards them. Until it is called,
+ * only errors about certificates are logged, to standard error. Any thread, at any time. When it
+ * returns, the previous callback has finished. */
+void weir_set_log(enum weir_log_level level, weir_log_fn *log, void *context);
 
 /* All strings are borrowed until weir_client_open() returns. */
 struct weir_options {
@@ -48,6 +72,7 @@ WEIR_NODISCARD enum weir_status weir_options_from_env(struct weir_options *out,
  * without a certificate, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN are used.
  *
  * INVALID    a malformed bootstrap list; a file that cannot be read; a key that does not fit
+ * IO         the process has too many open files
  * NO_MEMORY */
 WEIR_NODISCARD enum weir_status weir_client_open(const struct weir_options *options,
                                                  struct weir_client **out,

@@ -194,6 +194,7 @@ struct weir_consumer_counters {
     uint32_t leases_lost;
     uint64_t queued_records, queued_bytes; /* read ahead */
 };
+typedef struct weir_consumer_counters weir_consumer_counters_t; /* for C++ */
 void weir_consumer_counters(struct weir_consumer *consumer, struct weir_consumer_counters *out);
 
 /* The oldest error that `trouble` was called with and that still lasts; out->status is OK when

@@ -30,6 +30,17 @@ WEIR_NODISCARD enum weir_status weir_client_open_as(const struct weir_options *o
                                                     struct weir_client **out,
                                                     struct weir_error *error);
 
+/* Replaces the access key, secret and session token of a handle; the other fields are not read. Call
+ * it before temporary credentials expire, or an old key is disabled. Every later request uses the new
+ * ones: the handle reconnects, while producers, readers and consumers continue and keep their leases.
+ * Passing the current credentials does nothing. It does not block or contact the cluster, so wrong
+ * credentials show later, as DENIED. Any thread; the strings are copied.
+ *
+ * INVALID  a part is missing or too long, or the handle was opened without an access key */
+WEIR_NODISCARD enum weir_status weir_client_set_credentials(
+    struct weir_client *client, const struct weir_credentials *credentials,
+    struct weir_error *error);
+
 enum { WEIR_PERMISSIONS_MAX = 256 };
 
 struct weir_permission {

@@ -181,8 +181,33 @@ WEIR_NODISCARD enum weir_status weir_future_wait(struct weir_future *future, uin
 /* The record is put all the same. NULL is fine. */
 void weir_future_free(struct weir_future *future);
 
-/* Returns once every record put before has its acknowledgement, which the delivery timeout bounds.
- */
+struct weir_flush_result {
+    uint64_t failed;  /* records that have failed since the previous call */
+    uint64_t pending; /* records put before the flush that have no outcome yet */
+};
+
+/* Sends what is buffered, and waits up to `timeout_ms` until every record put before has had its
+ * acknowledgement. 0: no limit but the delivery timeout. `out` may be NULL, and is always written.
+ *
+ * OK       all records since the previous call are stored
+ * TIMEOUT  out->pending records are still on their way; they are not given up
+ * others   the status of the first of out->failed records (see weir_ack), which may be TIMEOUT too
+ *
+ * A failure is reported by the calls that are waiting when it happens, or else by the next one. */
+WEIR_NODISCARD enum weir_status weir_producer_flush_within(struct weir_producer *producer,
+                                                           uint32_t timeout_ms,
+                                                           struct weir_flush_result *out,
+                                                           struct weir_error *error);
+/* Both arguments are borrowed for the call. */
+typedef void weir_flushed_fn(const struct weir_flush_result *result, const struct weir_error *error,
+                             void *context);
+WEIR_NODISCARD enum weir_status weir_producer_flush_within_async(struct weir_producer *producer,
+                                                                 uint32_t timeout_ms,
+                                                                 weir_flushed_fn *done,
+                                                                 void *context);
+
+/* Only waits, as above without a limit: it returns OK even if records have failed. For programs that
+ * look at every acknowledgement. */
 WEIR_NODISCARD enum weir_status weir_producer_flush(struct weir_producer *producer,
                                                     struct weir_error *error);
 WEIR_NODISCARD enum weir_status weir_producer_flush_async(struct weir_producer *producer,
@@ -205,7 +230,8 @@ struct weir_producer_stats {
     /* From put to acknowledgement, of acknowledged records: see weir_latency_ms(). */
     uint64_t latency[WEIR_LATENCY_BUCKETS];
 };
-void weir_producer_stats(struct weir_producer *producer, struct weir_producer_stats *out);
+typedef struct weir_producer_stats weir_producer_stats_t; /* in C++, the function hides the name */
+void weir_producer_stats(struct weir_producer *producer, weir_producer_stats_t *out);
 
 /* The latency that `quantile` (0 to 1) of the records stayed below, in milliseconds, at most an
  * quarter too high; 0 without records. */

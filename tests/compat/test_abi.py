@@ -1,0 +1,67 @@
+"""Programs that were built for libweir 1.0 run with today's libweir.so.0."""
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+from harness.base import TREE
+from old_programs import commit_of, extract
+
+RELEASE = "2ec14c71"  # 1.0.0
+
+
+def output(*command, **options):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    commit, why = commit_of(RELEASE)
+    if commit is None:
+        pytest.skip(why)
+    source = tmp_path_factory.mktemp("release") / "source"
+    extract(commit, source)
+    return source
+
+
+def interface(tree):
+    """The declarations of the public headers, without comments."""
+    text = "".join(path.read_text() for path in sorted(tree.glob("client/include/weir/*.h")))
+    return re.sub(r"/\*.*?\*/|^#.*?$", "", text, flags=re.S | re.M)
+
+
+def layout_of(text):
+    """Expressions for the value of every enumerator, and the size and place of every struct and member."""
+    for body in re.findall(r"\benum\s*\w*\s*{(.*?)}", text, re.S):
+        yield from re.findall(r"\bWEIR_\w+", body)
+    for name, body in re.findall(r"^(struct \w+) {(.*?)^};", text, re.S | re.M):
+        yield f"sizeof({name})"
+        body = re.sub(r"\(\*(\w+)\)[^;]*", r" \1", re.sub(r"\[.*?\]|{.*?}", "", body, flags=re.S))
+        for member in re.findall(r"(\w+)\s*[,;]", body):
+            yield from (f"offsetof({name}, {member})", f"sizeof((({name} *)0)->{member})")
+
+
+def test_layouts_and_signatures_are_unchanged(released, bin_dir, tmp_path):
+    text = interface(released)
+    functions = re.findall(r"^(?!typedef|static)(\w[^;{}()]*\b(weir_\w+)\([^;{]*;)", text, re.M)
+    facts = list(layout_of(text))
+    assert len(functions) > 150 and len(facts) > 1000
+    source = "\n".join(["#include <stdio.h>", "#include <weir/weir.h>", *(declaration for declaration, _ in functions), "int main(void) {",
+                        *(f'printf("{fact} %ld\\n", (long){fact});' for fact in facts), "}"])
+    printed = []
+    for tree in released, TREE:
+        output("cc", f"-I{tree}/client/include", "-o", tmp_path / "facts", "-xc", "-", input=source)
+        printed.append(output(tmp_path / "facts").splitlines())
+    assert printed[0] == printed[1]
+    assert {name for _, name in functions} <= set(output("nm", "--dynamic", "--defined-only", f"{bin_dir}/../lib/libweir.so.0").split())
+
+
+def test_the_tests_of_the_release_pass(released, cluster, admin, bin_dir, tmp_path):
+    """They call every public function, and are compiled with the release's headers only."""
+    library, program = pathlib.Path(bin_dir).parent / "lib", tmp_path / "tests"
+    output("cc", "-w", "-D_GNU_SOURCE", "-I.", "-Iclient/include", "-o", program, *released.glob("tests/library/*.c"), "tests/support/test.c",
+           "base/check.c", "base/status.c", library / "libweir.so.0", f"-Wl,-rpath,{library}", "-lcmocka", cwd=released)
+    admin.sns.create_topic(Name="news")
+    cluster.run("weirctl", "delivery", "target", "create", "store", "--folder", str(tmp_path))
+    cluster.run(os.fspath(program))
