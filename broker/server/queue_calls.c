@@ -145,6 +145,7 @@ bool queue_calls_called(const struct queue_calls *calls, struct session_call *ca
     }
     call->data = c;
     call->cancelled = on_cancelled;
+    call->replies_if_gone = call->method == RPC_QUEUE_RECEIVE; /* a stopping worker releases them */
     const Weir__QueueRow *row = find_row(c);
     if (row != NULL) {
         start(c, row);

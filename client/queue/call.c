@@ -9,8 +9,10 @@
 #include "base/random.h"
 
 enum {
-    ATTEMPT_MS = 9000, /* a broker that works replies within 8 s after the wait */
-    CONNECT_MS = 100,  /* until one more broker is dialled */
+    ATTEMPT_MS = 9000,   /* a broker that works replies within 8 s after the wait */
+    CONNECT_MS = 100,    /* until one more broker is dialled */
+    INTERRUPT_MS = 1000, /* for the reply to an interrupted receive; brokers of 1.0 send none */
+    END_WAIT_MS = 5000,  /* for that and its retries */
     BACKOFF_MIN_MS = 5,
     BACKOFF_MAX_MS = 500,
 };
@@ -169,8 +171,8 @@ static void on_failure(struct queue_call *call, enum status status, const char *
 {
     struct cluster *cluster = call->client->cluster;
     call->state = CALL_BACKING_OFF;
-    if (call->cancelled || cluster_is_closing(cluster)) {
-        finish(call, NULL, call->cancelled ? STATUS_CANCELLED : STATUS_CLOSING, "");
+    if (cluster_is_closing(cluster)) {
+        finish(call, NULL, STATUS_CLOSING, "");
     } else if (!queue_is_transient(status)) {
         finish(call, NULL, status, text);
     } else {
@@ -185,6 +187,7 @@ static void on_reply(struct session_request *request, const struct session_reply
     struct queue_call *call = CONTAINER_OF(request, struct queue_call, attempt);
     const struct queue_method *method = call->method;
     CHECK(call->state == CALL_SENT);
+    net_timer_stop(call->client->loop, &call->timer);
     call->state = CALL_BACKING_OFF;
     call->may_have_happened |= method->changes && reply->status != STATUS_THROTTLED;
     if (reply->status != STATUS_OK) {
@@ -234,6 +237,7 @@ static void attempt(struct queue_call *call)
     }
     net_timer_stop(call->client->loop, &call->timer);
     call->state = CALL_SENT;
+    call->sent_ms = now_ms;
     enum status status = session_call(
         session, call->method->rpc, (struct session_payload){.body = &call->request.base},
         (uint32_t)min_u64(left_ms, wait_ms + ATTEMPT_MS), &call->attempt, on_reply);
@@ -278,12 +282,21 @@ void queue_call_prefer(struct queue_call *call, uint32_t broker)
     }
 }
 
-void queue_call_cancel(struct queue_call *call)
+static void on_interrupt_late(struct net_timer *timer)
 {
-    call->cancelled = true;
+    session_cancel(&CONTAINER_OF(timer, struct queue_call, timer)->attempt);
+}
+
+/* An attempt that fails is retried as usual, but without a wait: that finds what a lost reply had. */
+void queue_call_end_wait(struct queue_call *call)
+{
+    uint64_t now_ms = clock_steady_ms();
+    call->wait_end_ms = now_ms;
+    call->deadline_ms = min_u64(call->deadline_ms, now_ms + END_WAIT_MS);
     if (call->state == CALL_SENT) {
-        session_cancel(&call->attempt);
-    } else {
+        session_interrupt(&call->attempt);
+        handle_timer(call->client, &call->timer, now_ms + INTERRUPT_MS, on_interrupt_late);
+    } else if (call->sent_ms == 0) {
         finish(call, NULL, STATUS_CANCELLED, "");
     }
 }
@@ -294,9 +307,10 @@ NODISCARD static enum status start(struct queue_call *call, uint32_t timeout_ms,
                                    struct error *error)
 {
     *error = call->error;
-    enum status status = call->arena.failed      ? STATUS_NO_MEMORY
-                         : call->client->closing ? STATUS_CLOSING
-                                                 : error->status;
+    enum status status = call->arena.failed                  ? STATUS_NO_MEMORY
+                         : handle_is_inherited(call->client) ? STATUS_INVALID
+                         : call->client->closing             ? STATUS_CLOSING
+                                                             : error->status;
     if (status != STATUS_OK) {
         queue_call_free(call);
         return status;

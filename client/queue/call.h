@@ -53,7 +53,8 @@ struct queue_call {
     uint32_t *front; /* the client's preferred broker for this queue */
     uint32_t broker, tries;
     enum { CALL_CONNECTING, CALL_SENT, CALL_BACKING_OFF } state;
-    bool broker_was_alive, may_have_happened, cancelled;
+    bool broker_was_alive, may_have_happened;
+    uint64_t sent_ms; /* of the last attempt; 0: there was none */
 };
 
 /* NULL if memory ran out; queue_call_start() and queue_call_wait() accept that. */
@@ -74,8 +75,9 @@ enum weir_status queue_call_start(struct queue_call *call, uint32_t timeout_ms,
 enum weir_status queue_call_wait(struct queue_call *call, uint32_t timeout_ms, void *out,
                                  struct weir_error *error);
 
-/* On the loop's thread, before the callback, which may come from inside: with CANCELLED. */
-void queue_call_cancel(struct queue_call *call);
+/* Makes a receive end soon, with the messages that the queue has already given it. On the loop's
+ * thread, before the callback, which comes from inside, with CANCELLED, if nothing was sent. */
+void queue_call_end_wait(struct queue_call *call);
 
 /* For `decode`: later calls for this queue go to this broker. 0: any. */
 void queue_call_prefer(struct queue_call *call, uint32_t broker);
@@ -91,6 +93,13 @@ NODISCARD enum status queue_entry_size(const struct weir_queue_entry *entry, siz
                                        struct error *error);
 /* The entry has passed queue_entry_size(). False: out of memory, and the call is as it was. */
 bool queue_send_add(struct queue_call *call, const struct weir_queue_entry *entry);
+
+/* ---- settle.c ---- */
+
+/* Gives each message its own visibility timeout. `is_untried`: these are 0, and the receives do not count. */
+struct queue_call *queue_visibility_new(struct weir_client *client,
+                                        const struct weir_queue_receipts *receipts,
+                                        const uint32_t *visibility_ms, bool is_untried);
 
 /* ---- results.c ---- */
 

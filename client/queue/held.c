@@ -3,16 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct held_batch {
-    struct weir_queue_messages *messages;
-    size_t left;
-    struct held_message items[];
-};
+#include "base/hash.h"
+#include "client/queue/mutant.h"
 
 void held_init(struct held *held, bool is_fifo)
 {
     *held = (struct held){.is_fifo = is_fifo};
-    for (size_t i = 0; i < HELD_STATES; i++) {
+    list_init(&held->batches);
+    for (size_t i = 0; i < HELD_REMOVED; i++) {
         list_init(&held->lists[i]);
     }
 }
@@ -36,7 +34,6 @@ static void move(struct held *held, struct held_message *message, enum held_stat
     enter(held, message, state);
 }
 
-/* A queue hands out a group only while none of it is in flight, so groups do not span batches. */
 static struct held_message *predecessor(struct held_batch *batch, size_t index)
 {
     for (size_t i = index; i > 0; i--) {
@@ -56,11 +53,12 @@ bool held_add(struct held *held, struct weir_queue_messages *messages, uint64_t 
         return false;
     }
     batch->messages = messages;
+    batch->hidden_until_ms = hidden_until_ms;
     batch->left = count;
+    list_push(&held->batches, &batch->node);
     for (size_t i = 0; i < count; i++) {
         struct held_message *item = &batch->items[i];
-        *item = (struct held_message){
-            .message = &messages->messages[i], .hidden_until_ms = hidden_until_ms, .batch = batch};
+        *item = (struct held_message){.message = &messages->messages[i], .batch = batch};
         struct held_message *before = held->is_fifo ? predecessor(batch, i) : NULL;
         if (before != NULL) {
             before->successor = item;
@@ -70,39 +68,74 @@ bool held_add(struct held *held, struct weir_queue_messages *messages, uint64_t 
     return true;
 }
 
-static void skip_from(struct held *held, struct held_message *message)
+void held_skip_from(struct held *held, struct held_message *message)
 {
-    for (; message != NULL; message = message->successor) {
-        move(held, message, HELD_SKIPPED);
-    }
-}
-
-struct held_message *held_start(struct held *held, uint64_t now_ms)
-{
-    while (held->counts[HELD_READY] > 0) {
-        struct held_message *message =
-            CONTAINER_OF(held->lists[HELD_READY].next, struct held_message, node);
-        if (now_ms < message->hidden_until_ms) {
-            move(held, message, HELD_RUNNING);
-            return message;
+    for (; message != NULL && message->state != HELD_SKIPPED; message = message->successor) {
+        if (message->state <= HELD_READY) {
+            move(held, message, HELD_SKIPPED);
         }
-        skip_from(held, message);
     }
-    return NULL;
 }
 
 void held_skip_ready(struct held *held)
 {
-    (void)held_start(held, UINT64_MAX);
+    while (held->counts[HELD_READY] > 0) {
+        held_skip_from(held, CONTAINER_OF(held->lists[HELD_READY].next, struct held_message, node));
+    }
+}
+
+void held_keep_successors(struct held *held, const struct held_message *message)
+{
+    for (struct held_message *next = message->successor; next != NULL && !next->must_stay;
+         next = next->successor) {
+        next->must_stay = true;
+        if (next->state <= HELD_READY || next->state == HELD_SUCCEEDED) {
+            move(held, next, HELD_SKIPPED);
+        }
+    }
+}
+
+/* After a visibility timeout, a group can arrive again while a handler still has its first copy. */
+static bool claim_group(struct held *held, struct held_message *message)
+{
+    const char *group = message->message->group;
+    message->group.key = hash_name(bytes_of_string(group));
+    IDMAP_FOR_KEY (node, &held->running, message->group.key) {
+        if (strcmp(CONTAINER_OF(node, struct held_message, group)->message->group, group) == 0 &&
+            !MUTANT(GROUP_OVERLAPS)) {
+            return false;
+        }
+    }
+    idmap_insert(&held->running, &message->group);
+    return true;
+}
+
+struct held_message *held_start(struct held *held, uint64_t now_ms)
+{
+    LIST_FOR_EACH (node, &held->lists[HELD_READY]) {
+        struct held_message *message = CONTAINER_OF(node, struct held_message, node);
+        if ((now_ms < message->batch->hidden_until_ms || MUTANT(START_EXPIRED)) &&
+            (!held->is_fifo || claim_group(held, message))) {
+            move(held, message, HELD_RUNNING);
+            return message;
+        }
+    }
+    return NULL;
 }
 
 void held_finish(struct held *held, struct held_message *message, bool succeeded)
 {
     CHECK(message->state == HELD_RUNNING);
-    move(held, message, succeeded ? HELD_SUCCEEDED : HELD_FAILED);
-    if (!succeeded) {
-        skip_from(held, message->successor);
-    } else if (message->successor != NULL) {
+    if (held->is_fifo) {
+        idmap_remove(&held->running, &message->group);
+    }
+    move(held, message,
+         !succeeded           ? HELD_FAILED
+         : message->must_stay ? HELD_SKIPPED
+                              : HELD_SUCCEEDED);
+    if (!succeeded && !MUTANT(GROUP_PASSES_FAILURE)) {
+        held_skip_from(held, message->successor);
+    } else if (message->successor != NULL && message->successor->state == HELD_BLOCKED) {
         move(held, message->successor, HELD_READY);
     }
 }
@@ -116,30 +149,17 @@ size_t held_count(const struct held *held, enum held_state first, enum held_stat
     return count;
 }
 
-size_t held_collect(struct held *held, enum held_state first, enum held_state last,
-                    struct held_message *out[WEIR_QUEUE_BATCH_MAX])
-{
-    size_t count = 0;
-    for (size_t state = first; state <= last; state++) {
-        LIST_FOR_EACH (node, &held->lists[state]) {
-            if (count == WEIR_QUEUE_BATCH_MAX) {
-                return count;
-            }
-            out[count++] = CONTAINER_OF(node, struct held_message, node);
-        }
-    }
-    return count;
-}
-
 struct weir_queue_messages *held_remove(struct held *held, struct held_message *message)
 {
     CHECK(message->state >= HELD_SUCCEEDED);
     struct held_batch *batch = message->batch;
     struct weir_queue_messages *messages = batch->messages;
     leave(held, message);
+    message->state = HELD_REMOVED;
     if (--batch->left > 0) {
         return NULL;
     }
+    list_remove(&batch->node);
     free(batch);
     return messages;
 }

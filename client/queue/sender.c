@@ -185,7 +185,7 @@ enum weir_status weir_queue_sender_flush(struct weir_queue_sender *sender, struc
 
 void weir_queue_sender_close(struct weir_queue_sender *sender)
 {
-    if (sender == NULL) {
+    if (sender == NULL || handle_is_inherited(sender->client)) {
         return;
     }
     CHECK(!handle_is_own_thread(sender->client));

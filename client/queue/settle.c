@@ -73,6 +73,20 @@ static struct queue_call *build(struct weir_client *client,
     return call;
 }
 
+struct queue_call *queue_visibility_new(struct weir_client *client,
+                                        const struct weir_queue_receipts *receipts,
+                                        const uint32_t *visibility_ms, bool is_untried)
+{
+    struct queue_call *call = build(client, receipts, ACTION(CHANGE_VISIBILITY), 0);
+    if (call != NULL && !call->arena.failed) {
+        call->request.settle.untried = is_untried;
+        for (size_t i = 0; i < call->request.settle.n_entries; i++) {
+            call->request.settle.entries[i]->visibility_ms = visibility_ms[i];
+        }
+    }
+    return call;
+}
+
 enum weir_status weir_queue_delete(struct weir_client *client,
                                    const struct weir_queue_receipts *receipts, uint32_t timeout_ms,
                                    struct weir_queue_results **out, struct weir_error *error)

@@ -73,7 +73,10 @@ static struct part_call *add_call(struct settle *s, const Weir__QueueRow *row,
     if (call != NULL) {
         weir__queue_settle__init(&call->request.settle);
         call->request.settle.target = &call->target;
-        call->request.settle.action = s->request->action;
+        bool undoes = s->request->untried &&
+                      s->request->action == WEIR__QUEUE_SETTLE__ACTION__CHANGE_VISIBILITY;
+        call->request.settle.action =
+            undoes ? WEIR__QUEUE_SETTLE__ACTION__UNDO_RECEIVE : s->request->action;
         call->request.settle.dead = s->request->dead;
         call->request.settle.entries = entries;
         call->entries = places;

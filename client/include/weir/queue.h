@@ -304,7 +304,8 @@ void weir_queue_sender_close(struct weir_queue_sender *sender);
  *
  * It receives messages, runs a handler for each on a pool of threads, renews their visibility
  * meanwhile, and batches the deletes. Messages of one FIFO group are handled one at a time, in order.
- * The client must have its own thread. */
+ * A handler starts only while its message is hidden from other consumers. The receive of a message that
+ * no handler got does not count towards the dead-letter queue. The client must have its own thread. */
 
 struct weir_queue_worker;
 
@@ -314,12 +315,14 @@ struct weir_queue_worker_options {
     /* Optional: errors after which the worker continues. On the thread of weir_queue_worker_run(). */
     void (*on_error)(const struct weir_error *error, void *context);
     void *context;
-    uint32_t threads;        /* up to 1,000; 0: one */
-    uint32_t max_held;       /* messages received and not yet handled, up to 1,000; 0: `threads` */
-    uint32_t visibility_ms;  /* renewed after a third of it; 1 s to 12 hours; 0: 30 s */
-    uint32_t retry_delay_ms; /* until a failed message is visible again */
-    uint32_t timeout_ms;     /* of each call */
-    uint64_t limit;          /* stop after receiving this many; 0: no limit */
+    uint32_t threads;       /* up to 1,000; 0: one */
+    uint32_t max_held;      /* messages received and not yet handled, up to 1,000; 0: `threads` */
+    uint32_t visibility_ms; /* renewed after a third of it; 1 s to 12 hours; 0: 30 s */
+    uint32_t
+        retry_delay_ms; /* until a failed message is visible again. 0: at once, but without until_empty
+ * from its third failure on 0.2 s, doubling up to 30 s */
+    uint32_t timeout_ms; /* of each call */
+    uint64_t limit;      /* stop after receiving this many; 0: no limit */
     bool
         until_empty; /* stop when nothing is held or ready; a receive that times out is then fatal */
 };

@@ -27,15 +27,14 @@ static struct held_message *start(size_t index)
 /* Also removes them: the batch comes back with the last one. */
 static void expect_finished(size_t succeeded, size_t failed, size_t skipped)
 {
-    struct held_message *all[WEIR_QUEUE_BATCH_MAX];
+    struct held_message *all = CONTAINER_OF(held.batches.next, struct held_batch, node)->items;
     assert_int_equal(held.counts[HELD_SUCCEEDED], succeeded);
     assert_int_equal(held.counts[HELD_FAILED], failed);
     assert_int_equal(held.counts[HELD_SKIPPED], skipped);
-    size_t count = held_collect(&held, HELD_SUCCEEDED, HELD_SKIPPED, all);
-    for (size_t i = 0; i < count; i++) {
-        assert_ptr_equal(held_remove(&held, all[i]), i == 3 ? &batch : NULL);
+    for (size_t i = 0; i < 4; i++) {
+        assert_ptr_equal(held_remove(&held, &all[i]), i == 3 ? &batch : NULL);
     }
-    assert_int_equal(held_count(&held, HELD_BLOCKED, HELD_SKIPPED), 0);
+    assert_int_equal(held_count(&held, HELD_BLOCKED, HELD_FAILED), 0);
 }
 
 TEST(messages_of_a_standard_queue_are_independent)
@@ -63,6 +62,7 @@ TEST(a_message_that_others_may_have_is_not_started)
 {
     receive(true);
     assert_null(held_start(&held, HIDDEN_UNTIL));
+    held_skip_ready(&held);
     expect_finished(0, 0, 4);
 }
 
