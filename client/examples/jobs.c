@@ -4,6 +4,8 @@
  *     weir-jobs work QUEUE           handles jobs on four threads until the queue is empty
  *
  * The cluster is named by WEIR_BOOTSTRAP, WEIR_CA, WEIR_CERT and WEIR_KEY. */
+#include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -29,26 +31,48 @@ static enum weir_status add(struct weir_client *client, const char *queue, char 
     return status;
 }
 
+static struct weir_queue_worker *worker;
+static atomic_int output_error; /* an errno */
+
 /* A job comes again if this returns false or the process dies, so it must be safe to repeat. */
 static bool on_job(const struct weir_queue_message *job, void *context)
 {
     (void)context;
-    return printf("%.*s (attempt %u)\n", (int)job->body_size, (const char *)job->body,
-                  job->receive_count) > 0 &&
-           fflush(stdout) == 0;
+    if (printf("%.*s (attempt %u)\n", (int)job->body_size, (const char *)job->body,
+               job->receive_count) < 0 ||
+        fflush(stdout) != 0 || ferror(stdout)) {
+        output_error = errno != 0 ? errno : EIO;
+        weir_queue_worker_stop(worker); /* every other job would fail too */
+        return false;
+    }
+    return true;
+}
+
+/* Such as a delete that failed: the job will come again. */
+static void on_error(const struct weir_error *error, void *context)
+{
+    (void)context;
+    (void)fprintf(stderr, "weir-jobs: %s\n", error->text);
 }
 
 static enum weir_status work(struct weir_client *client, const char *queue,
                              struct weir_error *error)
 {
-    const struct weir_queue_worker_options options = {
-        .on_message = on_job, .threads = 4, .retry_delay_ms = 5000, .until_empty = true};
-    struct weir_queue_worker *worker = NULL;
+    const struct weir_queue_worker_options options = {.on_message = on_job,
+                                                      .on_error = on_error,
+                                                      .threads = 4,
+                                                      .retry_delay_ms = 5000,
+                                                      .until_empty = true};
     enum weir_status status = weir_queue_worker_open(client, queue, &options, &worker, error);
     if (status == WEIR_OK) {
         status = weir_queue_worker_run(worker, error);
     }
     weir_queue_worker_close(worker);
+    if (status == WEIR_OK && output_error != 0) {
+        (void)snprintf(error->text, sizeof(error->text), "cannot print: %s",
+                       strerror(output_error));
+        return WEIR_IO;
+    }
     return status;
 }
 

@@ -5,8 +5,10 @@
  * Lines are followed with inotify, over rotation (rename and create) and truncation. How far each
  * file is stored is kept in the file CHECKPOINTS, by inode, so that a restart goes on where the
  * last one ended: what was acknowledged after the last write of it is shipped again, never less.
- * SIGTERM and SIGINT end it cleanly. A file that is rotated away while nothing runs is not found
- * again. */
+ * SIGTERM and SIGINT end it cleanly, and any failure with exit code 1.
+ *
+ * A program writes to its renamed log until it is told to reopen it. So a rotated file is followed
+ * until it has been quiet for five minutes. A restart finds it only under the name FILE.1. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,22 +19,32 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <weir/weir.h>
 
-enum { FILES_MAX = 64, LINE_MAX_BYTES = 256 * 1024, LOOK_MS = 1000 };
-
-struct tail {
-    const char *path;
-    FILE *file; /* NULL: it is not there */
-    ino_t inode;
-    long shipped; /* offset behind the last line that was put */
-    long stored;  /* at the last flush: behind it nothing may be missing */
+enum {
+    FILES_MAX = 64,
+    TAILS_MAX = 512,
+    LINE_MAX_BYTES = 256 * 1024,
+    LOOK_MS = 1000,
+    QUIET_S = 300
 };
 
+/* An open file, which has the name `path` or had it before a rotation. */
+struct tail {
+    const char *path;
+    int fd;
+    dev_t device;
+    ino_t inode;
+    off_t shipped;   /* offset behind the last line that was put */
+    time_t active_s; /* when it last grew or had its name */
+};
+
+static struct tail tails[TAILS_MAX]; /* oldest first */
+static int tail_count;
 static volatile sig_atomic_t stopped;
-static volatile sig_atomic_t failed; /* set on the handle's thread */
 
 static void on_signal(int number)
 {
@@ -40,162 +52,194 @@ static void on_signal(int number)
     stopped = 1;
 }
 
-static void acked(const struct weir_ack *ack, void *context)
+static time_t seconds(void)
 {
-    const char *path = context;
-    if (ack->status != WEIR_OK) {
-        (void)fprintf(stderr, "logship: a line of %s is not stored: %s\n", path, ack->text);
-        failed = 1;
-    }
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec;
+}
+
+static bool fail(const char *what, const char *why)
+{
+    (void)fprintf(stderr, "logship: %s: %s\n", what, why);
+    return false;
 }
 
 /* ---- checkpoints: "INODE OFFSET" a line, replaced as a whole ---- */
 
-static long checkpoint_of(const char *path, ino_t inode)
+/* -1: there is none. */
+static off_t checkpoint_of(const char *path, ino_t inode)
 {
     FILE *file = fopen(path, "re");
     uintmax_t number = 0;
-    long offset = 0, found = 0;
+    intmax_t offset = 0, found = -1;
     /* What does not fit is none of the files that there are. NOLINTNEXTLINE(cert-err34-c) */
-    while (file != NULL && fscanf(file, "%" SCNuMAX " %ld", &number, &offset) == 2) {
+    while (file != NULL && fscanf(file, "%ju %jd", &number, &offset) == 2) {
         found = number == inode ? offset : found;
     }
     if (file != NULL) {
         (void)fclose(file);
     }
-    return found;
+    return (off_t)found;
 }
 
-static bool write_checkpoints(const char *path, const struct tail *tails, int count)
+static bool write_checkpoints(const char *path)
 {
     char fresh[4096];
     (void)snprintf(fresh, sizeof(fresh), "%s.new", path);
     FILE *file = fopen(fresh, "we");
     if (file == NULL) {
-        return false;
+        return fail(fresh, strerror(errno));
     }
-    for (int i = 0; i < count; i++) {
-        if (tails[i].file != NULL) {
-            (void)fprintf(file, "%ju %ld\n", (uintmax_t)tails[i].inode, tails[i].stored);
-        }
+    for (int i = 0; i < tail_count; i++) {
+        (void)fprintf(file, "%ju %jd\n", (uintmax_t)tails[i].inode, (intmax_t)tails[i].shipped);
     }
     bool ok = fflush(file) == 0 && fsync(fileno(file)) == 0;
-    return fclose(file) == 0 && ok && rename(fresh, path) == 0;
+    return (fclose(file) == 0 && ok && rename(fresh, path) == 0) || fail(path, strerror(errno));
 }
 
 /* ---- files ---- */
 
-static void open_tail(struct tail *tail, const char *checkpoints)
+/* Follows the file that is called `name` now, if there is one, under the key `path`. */
+static bool follow(const char *name, const char *path, const char *checkpoints)
 {
-    struct stat stat;
-    tail->file = fopen(tail->path, "re");
-    if (tail->file == NULL || fstat(fileno(tail->file), &stat) != 0) {
-        return;
+    struct stat file;
+    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &file) != 0) {
+        return errno == ENOENT || fail(name, strerror(errno));
     }
-    tail->inode = stat.st_ino;
-    tail->shipped = checkpoint_of(checkpoints, stat.st_ino);
-    tail->shipped = tail->shipped <= stat.st_size ? tail->shipped : 0;
-    tail->stored = tail->shipped;
+    for (int i = 0; i < tail_count; i++) {
+        if (tails[i].inode == file.st_ino && tails[i].device == file.st_dev) {
+            tails[i].active_s = seconds();
+            (void)close(fd);
+            return true;
+        }
+    }
+    if (tail_count == TAILS_MAX) {
+        (void)close(fd);
+        return fail(name, "too many rotated files");
+    }
+    off_t offset = checkpoint_of(checkpoints, file.st_ino);
+    tails[tail_count++] =
+        (struct tail){path, fd, file.st_dev, file.st_ino, offset < 0 ? 0 : offset, seconds()};
+    return true;
 }
 
-/* Puts all whole lines that are there. False: nothing can be put any more. */
-static bool ship(struct tail *tail, struct weir_producer *producer)
+static bool resume_rotated(const char *path, const char *checkpoints)
 {
-    static char line[LINE_MAX_BYTES];
-    struct stat stat;
-    if (fstat(fileno(tail->file), &stat) == 0 && stat.st_size < tail->shipped) {
-        tail->shipped = tail->stored = 0; /* truncated: it begins anew */
-    }
-    clearerr(tail->file);
-    if (fseek(tail->file, tail->shipped, SEEK_SET) != 0) {
-        return true;
-    }
-    while (fgets(line, sizeof(line), tail->file) != NULL) {
-        size_t size = strlen(line);
-        bool whole = line[size - 1] == '\n';
-        if (!whole && size < sizeof(line) - 1) {
-            break; /* the rest of it is still to come */
+    char name[4096];
+    struct stat file;
+    (void)snprintf(name, sizeof(name), "%s.1", path);
+    return stat(name, &file) != 0 || checkpoint_of(checkpoints, file.st_ino) < 0 ||
+           follow(name, path, checkpoints);
+}
+
+/* Puts the whole lines of `text`. With `is_complete`, a text without any newline is a line too. */
+static bool put_lines(struct tail *tail, struct weir_producer *producer, const char *text,
+                      size_t size, bool is_complete)
+{
+    for (size_t at = 0; at < size;) {
+        const char *end = memchr(text + at, '\n', size - at);
+        if (end == NULL && (at > 0 || !is_complete)) {
+            break;
         }
         const struct weir_record record = {.key = tail->path,
                                            .key_size = strlen(tail->path),
-                                           .data = line,
-                                           .data_size = size - whole,
-                                           .context = (void *)(uintptr_t)tail->path};
-        enum weir_status status = weir_put(producer, &record, acked);
+                                           .data = text + at,
+                                           .data_size =
+                                               end != NULL ? (size_t)(end - text) - at : size};
+        enum weir_status status = weir_put(producer, &record, NULL);
         if (status != WEIR_OK) {
-            (void)fprintf(stderr, "logship: %s: %s\n", tail->path, weir_status_text(status));
-            return false;
+            return fail(tail->path, weir_status_text(status));
         }
-        tail->shipped += (long)size;
+        size_t taken = record.data_size + (end != NULL);
+        at += taken;
+        tail->shipped += (off_t)taken;
+        tail->active_s = seconds();
     }
     return true;
 }
 
-/* All of a file that was rotated away is shipped before the one that has its name now. */
-static bool look(struct tail *tail, struct weir_producer *producer, const char *checkpoints)
+static bool is_finished(const struct tail *tail, time_t now_s)
 {
-    struct stat stat_now;
-    if (tail->file == NULL) {
-        open_tail(tail, checkpoints);
+    return now_s > tail->active_s + QUIET_S;
+}
+
+/* Puts what the file has now. */
+static bool ship(struct tail *tail, struct weir_producer *producer, time_t now_s)
+{
+    static char text[LINE_MAX_BYTES];
+    struct stat file;
+    if (fstat(tail->fd, &file) != 0) {
+        return fail(tail->path, strerror(errno));
     }
-    if (tail->file == NULL) {
-        return true;
+    if (file.st_size < tail->shipped) {
+        tail->shipped = 0; /* truncated: it begins anew */
     }
-    if (!ship(tail, producer)) {
-        return false;
-    }
-    if (stat(tail->path, &stat_now) == 0 && stat_now.st_ino != tail->inode) {
-        struct weir_error error; /* nobody looks there again: it must be stored first */
-        if (weir_producer_flush(producer, &error) != WEIR_OK || failed) {
+    for (off_t before = -1; before < tail->shipped && tail->shipped < file.st_size;) {
+        before = tail->shipped;
+        ssize_t size = pread(tail->fd, text, sizeof(text), tail->shipped);
+        if (size < 0) {
+            return fail(tail->path, strerror(errno));
+        }
+        if (!put_lines(tail, producer, text, (size_t)size,
+                       size == LINE_MAX_BYTES || is_finished(tail, now_s))) {
             return false;
         }
-        (void)fclose(tail->file);
-        open_tail(tail, checkpoints);
-        return tail->file == NULL || ship(tail, producer);
     }
     return true;
 }
 
-static int run(struct weir_producer *producer, const char *checkpoints, struct tail *tails,
-               int count)
+/* Only what is stored is checkpointed. `began_s` is from before the files were looked up. */
+static bool ship_all(struct weir_producer *producer, const char *checkpoints, time_t began_s)
 {
     struct weir_error error;
+    int kept = 0;
+    for (int i = 0; i < tail_count; i++) {
+        if (!ship(&tails[i], producer, began_s)) {
+            return false;
+        }
+        if (is_finished(&tails[i], began_s)) {
+            (void)close(tails[i].fd);
+        } else {
+            tails[kept++] = tails[i];
+        }
+    }
+    tail_count = kept;
+    if (weir_producer_flush_within(producer, 0, NULL, &error) != WEIR_OK) {
+        return fail("lines are not stored", error.text);
+    }
+    return write_checkpoints(checkpoints);
+}
+
+static bool run(struct weir_producer *producer, const char *checkpoints, char **paths)
+{
     char events[4096];
     int notify = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-    while (!failed) {
-        bool last = stopped != 0;
-        for (int i = 0; i < count; i++) {
-            if (!look(&tails[i], producer, checkpoints)) {
-                return 1;
-            }
+    bool ok = true;
+    for (char **path = paths; ok && *path != NULL; path++) {
+        ok = resume_rotated(*path, checkpoints);
+    }
+    for (;;) {
+        bool is_last = stopped != 0;
+        time_t began_s = seconds();
+        for (char **path = paths; ok && *path != NULL; path++) {
             /* Again each time: a name that was rotated is another file. */
-            (void)inotify_add_watch(notify, tails[i].path, IN_MODIFY | IN_MOVE_SELF | IN_ATTRIB);
+            (void)inotify_add_watch(notify, *path, IN_MODIFY | IN_MOVE_SELF | IN_ATTRIB);
+            ok = follow(*path, *path, checkpoints);
         }
-        if (weir_producer_flush(producer, &error) != WEIR_OK || failed) {
-            break;
+        ok = ok && ship_all(producer, checkpoints, began_s);
+        if (!ok || is_last) {
+            return ok;
         }
-        for (int i = 0; i < count; i++) {
-            tails[i].stored = tails[i].shipped;
-        }
-        if (!write_checkpoints(checkpoints, tails, count)) {
-            (void)fprintf(stderr, "logship: %s cannot be written: %s\n", checkpoints,
-                          strerror(errno));
-            return 1;
-        }
-        if (last) {
-            return 0;
-        }
-        struct pollfd wait = {.fd = notify, .events = POLLIN};
-        (void)poll(&wait, 1, LOOK_MS);
+        (void)poll(&(struct pollfd){.fd = notify, .events = POLLIN}, 1, LOOK_MS);
         while (read(notify, events, sizeof(events)) > 0) {
         }
     }
-    return 1;
 }
 
 int main(int argc, char **argv)
 {
-    static struct tail tails[FILES_MAX];
     struct weir_error error;
     struct weir_options options;
     struct weir_client *client;
@@ -204,9 +248,6 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: weir-logship STREAM CHECKPOINTS FILE...   (1 to %d files)\n",
                       FILES_MAX);
         return 2;
-    }
-    for (int i = 3; i < argc; i++) {
-        tails[i - 3].path = argv[i];
     }
     (void)sigaction(SIGTERM, &(struct sigaction){.sa_handler = on_signal}, NULL);
     (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = on_signal}, NULL);
@@ -221,7 +262,7 @@ int main(int argc, char **argv)
     if (weir_producer_open(client, argv[1], &how, 0, &producer, &error) != WEIR_OK) {
         (void)fprintf(stderr, "logship: %s\n", error.text);
     } else {
-        code = run(producer, argv[2], tails, argc - 3);
+        code = run(producer, argv[2], argv + 3) ? 0 : 1;
         weir_producer_close(producer);
     }
     weir_client_close(client);

@@ -14,12 +14,12 @@ def answer(message: dict) -> None:
     print(json.dumps(message), flush=True)
 
 
-def checkpoint(sequence_number: str | None) -> None:
-    """Up to here all is done: whoever takes the shard over goes on behind it. None: up to the newest record that was delivered."""
-    answer({"action": "checkpoint", "sequenceNumber": sequence_number})
+def checkpoint() -> None:
+    """All that was delivered is done: whoever takes the shard over continues after it."""
+    answer({"action": "checkpoint", "sequenceNumber": None})
     error = json.loads(sys.stdin.readline()).get("error")
     if error:
-        print(f"checkpoint: {error}", file=sys.stderr)
+        sys.exit(f"checkpoint: {error}")  # the shard starts again at its last checkpoint
 
 
 for line in sys.stdin:
@@ -29,8 +29,6 @@ for line in sys.stdin:
         for record in message["records"]:
             text = base64.b64decode(record["data"]).decode(errors="replace")
             print(f"{record['partitionKey']}: {text}", file=sys.stderr)
-        if message["records"]:
-            checkpoint(message["records"][-1]["sequenceNumber"])
-    elif action in ("shardEnded", "shutdownRequested"):
-        checkpoint(None)
+    if action in ("processRecords", "shardEnded", "shutdownRequested"):
+        checkpoint()
     answer({"action": "status", "responseFor": action})

@@ -11,9 +11,11 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <weir/weir.h>
 
@@ -31,6 +33,15 @@ struct counts {
 };
 
 static pthread_mutex_t output = PTHREAD_MUTEX_INITIALIZER;
+static atomic_bool has_failed;
+
+/* Ends the program with an error, from any thread. */
+static void fail(const char *why)
+{
+    (void)fprintf(stderr, "wordcount: %s\n", why);
+    has_failed = true;
+    (void)kill(getpid(), SIGTERM);
+}
 
 static void clear(struct counts *counts)
 {
@@ -118,10 +129,12 @@ static void finish(struct weir_lease *lease)
             (void)printf("%.*s %" PRIu64 "\n", (int)word->size, word->text, word->count);
         }
     }
-    (void)fflush(stdout);
+    bool is_printed = fflush(stdout) == 0 && !ferror(stdout);
     (void)pthread_mutex_unlock(&output);
-    if (weir_lease_checkpoint(lease, NULL, &error) != WEIR_OK) {
-        (void)fprintf(stderr, "wordcount: %s\n", error.text);
+    if (!is_printed) {
+        fail("standard output cannot be written");
+    } else if (weir_lease_checkpoint(lease, NULL, &error) != WEIR_OK) {
+        fail(error.text);
     }
     clear(counts);
 }
@@ -150,6 +163,26 @@ static void on_closed(struct weir_lease *lease, void *context)
     }
 }
 
+static void on_trouble(const struct weir_lease *lease, const struct weir_error *error,
+                       void *context)
+{
+    (void)lease;
+    (void)context;
+    if (error->status == WEIR_NOT_FOUND) { /* its only stream is deleted */
+        fail(error->text);
+    } else {
+        (void)fprintf(stderr, "wordcount: %s (retrying)\n", error->text);
+    }
+}
+
+static void on_stopped(const struct weir_error *error, void *context)
+{
+    (void)context;
+    if (error->status != WEIR_OK) {
+        fail(error->text);
+    }
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3) {
@@ -171,7 +204,9 @@ int main(int argc, char **argv)
                                              .records = on_records,
                                              .ended = on_ended,
                                              .shutdown = on_shutdown,
-                                             .closed = on_closed};
+                                             .closed = on_closed,
+                                             .trouble = on_trouble,
+                                             .stopped = on_stopped};
     struct weir_options connection;
     struct weir_client *client = NULL;
     struct weir_consumer *consumer = NULL;
@@ -187,5 +222,5 @@ int main(int argc, char **argv)
     (void)sigwait(&signals, &number);
     weir_consumer_close(consumer); /* hands its shards over */
     weir_client_close(client);
-    return 0;
+    return has_failed ? 1 : 0;
 }

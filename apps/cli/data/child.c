@@ -12,13 +12,18 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum { LINE_MAX_BYTES = 16 * 1024 * 1024, EXIT_MS = 5000, TERM_MS = 2000, STEP_MS = 10 };
+enum { LOOK_MS = 200 }; /* for its exit: a subprocess of it may keep the pipes open */
+
+static _Atomic uint64_t give_up_ms = UINT64_MAX;
 
 struct child {
     pid_t pid;
     int in, out; /* its standard input and output */
     bool ended;  /* its output is closed */
+    bool has_exited;
     struct buf output;
     size_t line; /* bytes of `output` that the last line has, to be dropped */
 };
@@ -45,6 +50,28 @@ bool child_exists(const char *program)
         at = at[size] == ':' ? at + size + 1 : NULL;
     }
     return false;
+}
+
+char **child_environment(struct arena *arena, const char *prefix, const struct bytes *own,
+                         size_t count)
+{
+    size_t inherited = 0;
+    while (environ[inherited] != NULL) {
+        inherited++;
+    }
+    char **all = arena_take(arena, (count + inherited + 1) * sizeof(*all));
+    if (arena->failed) {
+        return NULL;
+    }
+    for (size_t i = 0; i < count; i++) {
+        all[i] = (char *)(uintptr_t)own[i].data;
+    }
+    for (size_t i = 0; i < inherited; i++) {
+        if (strncmp(environ[i], prefix, strlen(prefix)) != 0) {
+            all[count++] = environ[i];
+        }
+    }
+    return all;
 }
 
 int child_spawn(char *const *command, char *const *environment, int in, int out, pid_t *out_pid)
@@ -76,7 +103,8 @@ int child_spawn(char *const *command, char *const *environment, int in, int out,
     return result;
 }
 
-enum status child_start(char *const *command, struct child **out, struct error *error)
+enum status child_start(char *const *command, char *const *environment, struct child **out,
+                        struct error *error)
 {
     int in[2], answers[2];
     struct child *child = calloc(1, sizeof(*child));
@@ -92,7 +120,7 @@ enum status child_start(char *const *command, struct child **out, struct error *
         free(child);
         return error_set(error, STATUS_IO, "cannot create a pipe: %s", strerror(errno));
     }
-    int result = child_spawn(command, environ, in[0], answers[1], &child->pid);
+    int result = child_spawn(command, environment, in[0], answers[1], &child->pid);
     if (result != 0) {
         close_pipe(in);
         close_pipe(answers);
@@ -110,13 +138,36 @@ enum status child_start(char *const *command, struct child **out, struct error *
     return STATUS_OK;
 }
 
-static int patience(uint64_t begin, uint32_t timeout_ms)
+void children_give_up_after(uint32_t ms)
 {
-    if (timeout_ms == 0) {
-        return -1;
+    give_up_ms = clock_steady_ms() + ms;
+}
+
+/* Does not reap it, so that the number of its process group stays taken. */
+static bool exits_within(const struct child *child, uint32_t ms, siginfo_t *how)
+{
+    for (uint32_t spent = 0;; spent += STEP_MS) {
+        *how = (siginfo_t){0};
+        if (waitid(P_PID, (id_t)child->pid, how, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+            how->si_pid != 0) {
+            return true;
+        }
+        if (spent >= ms) {
+            return false;
+        }
+        (void)poll(NULL, 0, STEP_MS);
     }
-    uint64_t spent = clock_steady_ms() - begin;
-    return spent >= timeout_ms ? 0 : (int)(timeout_ms - spent);
+}
+
+NODISCARD static enum status report_end(const struct child *child, struct error *error)
+{
+    siginfo_t how;
+    if (!exits_within(child, 1000, &how)) { /* its pipe is closed just before it is gone */
+        return error_set(error, STATUS_IO, "it has closed its standard output");
+    }
+    return error_set(error, STATUS_IO, "it %s %d",
+                     how.si_code == CLD_EXITED ? "exited with code" : "was killed by signal",
+                     how.si_status);
 }
 
 /* What it has printed. */
@@ -145,8 +196,17 @@ NODISCARD static enum status wait_for(struct child *child, bool writing, uint64_
         {.fd = child->ended ? -1 : child->out, .events = POLLIN},
         {.fd = writing ? child->in : -1, .events = POLLOUT},
     };
-    int ready = poll(fds, 2, patience(begin, timeout_ms));
-    if (ready == 0) {
+    uint64_t now_ms = clock_steady_ms(), end_ms = timeout_ms == 0 ? UINT64_MAX : begin + timeout_ms;
+    if (now_ms >= give_up_ms) {
+        return error_set(error, STATUS_TIMEOUT, "it did not respond in time for the shutdown");
+    }
+    if (child->has_exited) {
+        return report_end(child, error);
+    }
+    siginfo_t how;
+    child->has_exited = exits_within(child, 0, &how); /* one more read takes its last words */
+    int ready = poll(fds, 2, (int)min_u64(max_u64(end_ms, now_ms) - now_ms, LOOK_MS));
+    if (ready == 0 && now_ms >= end_ms) {
         return error_set(error, STATUS_TIMEOUT, "it did not respond within %u ms", timeout_ms);
     }
     return ready > 0 && fds[0].revents != 0 ? take_output(child, error) : STATUS_OK;
@@ -170,29 +230,6 @@ enum status child_write(struct child *child, struct bytes text, uint32_t timeout
     return status;
 }
 
-static const char *how_it_ended(struct child *child, char out[64])
-{
-    int how = 0;
-    pid_t gone = 0;
-    for (int i = 0; i < 100 && gone == 0; i++) { /* its pipe is closed just before it is gone */
-        gone = waitpid(child->pid, &how, WNOHANG);
-        if (gone == 0) {
-            (void)poll(NULL, 0, STEP_MS);
-        }
-    }
-    if (gone == child->pid) {
-        child->pid = 0;
-    }
-    if (gone > 0 && WIFEXITED(how)) {
-        (void)snprintf(out, 64, "it exited with code %d", WEXITSTATUS(how));
-    } else if (gone > 0 && WIFSIGNALED(how)) {
-        (void)snprintf(out, 64, "it was killed by signal %d", WTERMSIG(how));
-    } else {
-        (void)snprintf(out, 64, "it has closed its standard output");
-    }
-    return out;
-}
-
 enum status child_read(struct child *child, uint32_t timeout_ms, struct bytes *out,
                        struct error *error)
 {
@@ -210,23 +247,11 @@ enum status child_read(struct child *child, uint32_t timeout_ms, struct bytes *o
             return STATUS_OK;
         }
         if (child->ended) {
-            char how[64];
-            return error_set(error, STATUS_IO, "%s", how_it_ended(child, how));
+            return report_end(child, error);
         }
         status = wait_for(child, false, begin, timeout_ms, error);
     }
     return status;
-}
-
-static bool is_gone_within(const struct child *child, uint32_t ms)
-{
-    for (uint32_t spent = 0; spent <= ms; spent += STEP_MS) {
-        if (waitpid(child->pid, NULL, WNOHANG) != 0) {
-            return true;
-        }
-        (void)poll(NULL, 0, STEP_MS);
-    }
-    return false;
 }
 
 void child_end(struct child *child, bool now)
@@ -235,13 +260,15 @@ void child_end(struct child *child, bool now)
         return;
     }
     (void)close(child->in);
-    if (child->pid != 0 && (now || !is_gone_within(child, EXIT_MS))) {
-        (void)kill(-child->pid, now ? SIGKILL : SIGTERM);
-        if (!is_gone_within(child, TERM_MS)) {
-            (void)kill(-child->pid, SIGKILL);
-            (void)waitpid(child->pid, NULL, 0);
-        }
+    siginfo_t how;
+    if (!now && !exits_within(child, EXIT_MS, &how)) {
+        (void)kill(-child->pid, SIGTERM);
+        now = !exits_within(child, TERM_MS, &how);
     }
+    if (now) {
+        (void)kill(-child->pid, SIGKILL);
+    }
+    (void)waitpid(child->pid, NULL, 0);
     (void)close(child->out);
     buf_release(&child->output);
     free(child);

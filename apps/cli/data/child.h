@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/arena.h"
 #include "base/bytes.h"
 #include "base/status.h"
 
@@ -14,9 +15,17 @@ struct child;
 /* Whether there is such a program: a path, or a name that is found in PATH. */
 bool child_exists(const char *program);
 
+/* Our environment, with `own` ("NAME=VALUE") in place of all that begins with `prefix`. NULL: out of memory. */
+char **child_environment(struct arena *arena, const char *prefix, const struct bytes *own,
+                         size_t count);
+
+/* From then on, every wait for a child ends with TIMEOUT. Any thread. */
+void children_give_up_after(uint32_t ms);
+
 /* In a process group of its own, so that a Ctrl-C at the terminal is ours alone. IO with a
  * sentence: it cannot be started. */
-NODISCARD enum status child_start(char *const *command, struct child **out, struct error *error);
+NODISCARD enum status child_start(char *const *command, char *const *environment,
+                                  struct child **out, struct error *error);
 
 /* Only starts it in that way, with these descriptors as its standard input and output. Any thread.
  * Returns an errno. */

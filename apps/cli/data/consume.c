@@ -53,7 +53,8 @@ static size_t print(struct consume *consume, const struct weir_lease *lease,
     size_t good = 0; /* written, and not only in the buffer */
     while (i < delivery->count && !consume->over) {
         if (consume->program->json) {
-            print_record(&consume->json, weir_lease_shard(lease), &delivery->records[i]);
+            print_record(&consume->json, weir_lease_stream(lease), weir_lease_shard(lease),
+                         &delivery->records[i]);
         } else {
             add_plain(consume, &delivery->records[i]);
         }

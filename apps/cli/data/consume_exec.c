@@ -1,5 +1,6 @@
 /* weir consume-exec: record processors in any language, one child process for each shard, by the
  * MultiLangDaemon protocol. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +8,9 @@
 #include "apps/cli/data/child.h"
 #include "apps/cli/data/multilang.h"
 #include "apps/cli/data/worker.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 
 enum { RECORDS_DEFAULT = 1000, CHILDREN_MAX = 1024 };
 
@@ -19,6 +22,12 @@ struct daemon {
     _Atomic uint64_t records, failures;
 };
 
+/* A user record as a processor names it. Before the first one, `sequence` is a word such as "LATEST". */
+struct record_name {
+    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
+    uint32_t sub;
+};
+
 /* A shard and its child; the lease's data. */
 struct processor {
     struct daemon *daemon;
@@ -26,7 +35,10 @@ struct processor {
     struct child *child; /* NULL: it failed */
     uint64_t created_s;
     bool noise_told; /* it prints what is no message, and that was said */
-    bool end_stored;
+    bool has_ended, end_stored;
+    struct record_name last;   /* that was delivered; at first, the checkpoint */
+    struct record_name stored; /* the checkpoint */
+    uint64_t plain_from;       /* no aggregate was delivered at or after this offset */
     struct json json;
 };
 
@@ -56,36 +68,65 @@ static const char *problem_of(enum weir_status status)
     }
 }
 
-static enum weir_status store_checkpoint(struct processor *p,
-                                         const struct multilang_message *message,
-                                         struct weir_error *error)
+/* As in the Kinesis Client Library, a missing subsequence number is 0. */
+static bool names(const struct multilang_message *message, const struct record_name *record)
 {
-    if (message->sequence[0] == '\0') {
-        return weir_lease_checkpoint(p->lease, NULL, error);
+    return strcmp(message->sequence, record->sequence) == 0 && message->sub_sequence == record->sub;
+}
+
+/* Whether it covers all that was delivered, which after shardEnded includes the shard's end. */
+static bool covers_all(const struct processor *p, const struct multilang_message *message)
+{
+    bool is_last_number =
+        !message->has_sub_sequence && strcmp(message->sequence, p->last.sequence) == 0;
+    return message->sequence[0] == '\0' || names(message, &p->last) ||
+           (p->has_ended && (is_last_number || strcmp(message->sequence, "SHARD_END") == 0));
+}
+
+static enum weir_status checkpoint_all(struct processor *p, struct weir_error *error)
+{
+    enum weir_status status = weir_lease_checkpoint(p->lease, NULL, error);
+    if (status == WEIR_OK) {
+        p->stored = p->last;
+        p->end_stored = p->has_ended;
     }
-    struct weir_read_record record = {.aggregated = message->has_sub_sequence,
-                                      .sub_sequence = (uint32_t)message->sub_sequence};
+    return status;
+}
+
+static enum weir_status checkpoint_at(struct processor *p, const struct multilang_message *message,
+                                      struct weir_error *error)
+{
+    struct weir_read_record record = {.sub_sequence = (uint32_t)message->sub_sequence};
     if (weir_sequence_number_parse(message->sequence, &record.position) != WEIR_OK ||
         record.position.shard != weir_lease_shard_number(p->lease) ||
-        record.position.shard_created_s != p->created_s) {
+        record.position.shard_created_s != p->created_s || message->sub_sequence >= UINT32_MAX) {
         (void)snprintf(error->text, sizeof(error->text), "'%s' is not a sequence number of %s",
                        message->sequence, weir_lease_shard(p->lease));
         error->status = WEIR_INVALID;
         return WEIR_INVALID;
     }
-    return weir_lease_checkpoint(p->lease, &record, error);
+    /* A plain record that is taken for an aggregate of one is not delivered again either. */
+    record.aggregated = record.position.offset < p->plain_from;
+    enum weir_status status = weir_lease_checkpoint(p->lease, &record, error);
+    if (status == WEIR_OK) {
+        (void)snprintf(p->stored.sequence, sizeof(p->stored.sequence), "%s", message->sequence);
+        p->stored.sub = record.sub_sequence;
+    }
+    return status;
 }
 
-NODISCARD static enum status answer_checkpoint(struct processor *p, const char *action,
+NODISCARD static enum status answer_checkpoint(struct processor *p,
                                                const struct multilang_message *message,
                                                struct error *error)
 {
     struct weir_error why = {.status = WEIR_OK};
-    enum weir_status status = store_checkpoint(p, message, &why);
+    enum weir_status status =
+        covers_all(p, message) ? checkpoint_all(p, &why) : checkpoint_at(p, message, &why);
+    if (status == WEIR_INVALID && names(message, &p->stored)) {
+        status = WEIR_OK; /* it repeats the checkpoint */
+    }
     if (status != WEIR_OK) {
         worker_say(p->lease, "no checkpoint: %s", why.text);
-    } else if (strcmp(action, "shardEnded") == 0 && message->sequence[0] == '\0') {
-        p->end_stored = true;
     }
     p->json.out.size = 0;
     multilang_checkpointed(&p->json, message, problem_of(status));
@@ -125,7 +166,7 @@ static enum weir_processed await(struct processor *p, const char *action)
             note_noise(p, line);
             status = STATUS_OK;
         } else if (status == STATUS_OK && message.action == MULTILANG_CHECKPOINT) {
-            status = answer_checkpoint(p, action, &message, &error);
+            status = answer_checkpoint(p, &message, &error);
         } else if (status == STATUS_OK && strcmp(message.response_for, action) == 0) {
             return WEIR_PROCESSED;
         } else if (status == STATUS_OK) {
@@ -198,6 +239,18 @@ static void start_of(const struct daemon *daemon, const struct weir_lease *lease
     weir_sequence_number(&position, sequence);
 }
 
+NODISCARD static enum status start_child(struct processor *p, struct error *error)
+{
+    static const char prefix[] = "WEIR_LEASE_";
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    const struct bytes own[] = {
+        arena_format(&arena, "%sSTREAM=%s", prefix, weir_lease_stream(p->lease)),
+        arena_format(&arena, "%sSHARD=%s", prefix, weir_lease_shard(p->lease))};
+    char **environment = child_environment(&arena, prefix, own, sizeof(own) / sizeof(own[0]));
+    return environment == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                               : child_start(p->daemon->command, environment, &p->child, error);
+}
+
 static enum weir_processed on_initialised(struct weir_lease *lease,
                                           const struct weir_lease_start *start, void *context)
 {
@@ -209,17 +262,18 @@ static enum weir_processed on_initialised(struct weir_lease *lease,
     }
     child_end(p->child, true); /* of a run that another failure ended */
     p->child = NULL;
-    p->end_stored = false;
+    p->has_ended = p->end_stored = false;
+    p->plain_from = start->fresh ? 0 : start->offset + (start->sub_sequence > 0);
     p->created_s = start->shard_created_s;
-    if (child_start(daemon->command, &p->child, &error) != STATUS_OK) {
+    if (start_child(p, &error) != STATUS_OK) {
         worker_say(lease, "%s", error.text);
         return WEIR_FAILED;
     }
-    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
-    uint32_t sub;
-    start_of(daemon, lease, start, sequence, &sub);
+    start_of(daemon, lease, start, p->last.sequence, &p->last.sub);
+    p->stored = p->last;
     p->json.out.size = 0;
-    multilang_initialize(&p->json, weir_lease_shard(lease), sequence, sub);
+    multilang_initialize(&p->json, weir_lease_stream(lease), weir_lease_shard(lease),
+                         p->last.sequence, p->last.sub);
     return ask(p, "initialize");
 }
 
@@ -235,12 +289,25 @@ static uint64_t behind_ms(const struct weir_delivery *delivery)
     return now_ms > last_ms + delivery->behind_ms ? now_ms - last_ms : delivery->behind_ms;
 }
 
+static void note_delivered(struct processor *p, const struct weir_delivery *delivery)
+{
+    for (size_t i = 0; i < delivery->count; i++) {
+        const struct weir_read_record *record = &delivery->records[i];
+        p->plain_from = record->aggregated ? record->position.offset + 1 : p->plain_from;
+        if (i + 1 == delivery->count) {
+            weir_sequence_number(&record->position, p->last.sequence);
+            p->last.sub = record->sub_sequence;
+        }
+    }
+}
+
 static enum weir_processed on_records(struct weir_lease *lease,
                                       const struct weir_delivery *delivery, void *context)
 {
     struct processor *p = weir_lease_data(lease);
     (void)context;
     worker_say_gaps(lease, delivery);
+    note_delivered(p, delivery);
     p->json.out.size = 0;
     multilang_process_records(&p->json, delivery->records, delivery->count, behind_ms(delivery));
     enum weir_processed result = ask(p, "processRecords");
@@ -252,11 +319,12 @@ static enum weir_processed on_ended(struct weir_lease *lease, void *context)
 {
     struct processor *p = weir_lease_data(lease);
     (void)context;
+    p->has_ended = true;
     enum weir_processed result = notice(p, "shardEnded");
     if (result == WEIR_PROCESSED && !p->end_stored) {
         return fail(
             p, "shardEnded",
-            "it must checkpoint (without a sequence number) before it responds, or the child shards never start");
+            "it must checkpoint (at the last record, or without a sequence number) before it responds, or the child shards never start");
     }
     return result;
 }
@@ -315,6 +383,8 @@ int run_consume_exec(struct program *program, const char *const *words)
     if (status != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
+    descriptors_raise_limit();      /* each child takes two */
+    (void)signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would discard exit codes */
     options.checkpoint_self = true;
     options.threads = CHILDREN_MAX; /* each waits for its child */
     options.records_max = options.records_max != 0 ? options.records_max : RECORDS_DEFAULT;

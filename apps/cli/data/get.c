@@ -90,7 +90,7 @@ static void add(struct get *get, const char *shard, const struct weir_read_recor
 {
     struct buf *out = &get->json.out;
     if (get->program->json) {
-        print_record(&get->json, shard, record);
+        print_record(&get->json, NULL, shard, record);
     } else if (get->pick.format != NULL) {
         get->json.failed |= pick_format(&get->pick, shard, record, out) != STATUS_OK;
     } else {

@@ -6,11 +6,12 @@
 
 /* ---- ours ---- */
 
-void multilang_initialize(struct json *json, const char *shard, const char *sequence,
-                          uint32_t sub_sequence)
+void multilang_initialize(struct json *json, const char *stream, const char *shard,
+                          const char *sequence, uint32_t sub_sequence)
 {
     json_object_begin(json, NULL);
     json_string(json, "action", "initialize");
+    json_string(json, "streamName", stream);
     json_string(json, "shardId", shard);
     json_string(json, "sequenceNumber", sequence);
     json_number(json, "subSequenceNumber", sub_sequence);

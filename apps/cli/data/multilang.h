@@ -16,8 +16,8 @@
 #include "base/status.h"
 
 /* `sequence` is a number, or "TRIM_HORIZON", "LATEST", "AT_TIMESTAMP". */
-void multilang_initialize(struct json *json, const char *shard, const char *sequence,
-                          uint32_t sub_sequence);
+void multilang_initialize(struct json *json, const char *stream, const char *shard,
+                          const char *sequence, uint32_t sub_sequence);
 void multilang_process_records(struct json *json, const struct weir_read_record *records,
                                size_t count, uint64_t behind_ms);
 /* "leaseLost", "shardEnded", "shutdownRequested" */

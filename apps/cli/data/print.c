@@ -3,12 +3,16 @@
 #include "apps/cli/data/worker.h"
 #include "base/text.h"
 
-void print_record(struct json *json, const char *shard, const struct weir_read_record *record)
+void print_record(struct json *json, const char *stream, const char *shard,
+                  const struct weir_read_record *record)
 {
     char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
     struct bytes data = bytes_of(record->data, record->data_size);
     weir_sequence_number(&record->position, sequence);
     json_object_begin(json, NULL);
+    if (stream != NULL) {
+        json_string(json, "stream", stream);
+    }
     json_string(json, "shard", shard);
     json_string(json, "sequence_number", sequence);
     if (record->aggregated) {

@@ -8,6 +8,7 @@
 
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/signals.h"
+#include "apps/cli/data/child.h"
 
 enum { STOP_WITHIN_MS = 20000, RECORDS_MAX = 100000 };
 
@@ -142,6 +143,7 @@ int worker_run(struct program *program, const struct weir_consumer_options *opti
     while (sem_wait(&news) != 0 && errno == EINTR) {
     }
     weir_consumer_stop(consumer, STOP_WITHIN_MS);
+    children_give_up_after(STOP_WITHIN_MS);
     int code = EXIT_CODE_OK;
     if (weir_consumer_wait(consumer, &error) != WEIR_OK) {
         code = program_error(program, &error);

@@ -38,5 +38,6 @@ int worker_run(struct program *program, const struct weir_consumer_options *opti
                const struct weir_processor *processor);
 void worker_stop(void); /* any thread; a signal handler, too */
 
-/* One object: shard, sequence_number, partition_key, arrival_ms, data or data_base64 (print.c). */
-void print_record(struct json *json, const char *shard, const struct weir_read_record *record);
+/* One object: stream (unless NULL), shard, sequence_number, partition_key, arrival_ms, data or data_base64 (print.c). */
+void print_record(struct json *json, const char *stream, const char *shard,
+                  const struct weir_read_record *record);

@@ -38,23 +38,7 @@ static char **environment_for(struct arena *arena, const struct weir_queue_messa
         arena_format(arena, "%sGROUP=%s", prefix, message->group),
         arena_format(arena, "%sRECEIVE_COUNT=%u", prefix, message->receive_count),
     };
-    size_t inherited = 0, count = sizeof(own) / sizeof(own[0]);
-    while (environ[inherited] != NULL) {
-        inherited++;
-    }
-    char **all = arena_take(arena, (count + inherited + 1) * sizeof(*all));
-    if (arena->failed) {
-        return NULL;
-    }
-    for (size_t i = 0; i < count; i++) {
-        all[i] = (char *)(uintptr_t)own[i].data;
-    }
-    for (size_t i = 0; i < inherited; i++) {
-        if (strncmp(environ[i], prefix, strlen(prefix)) != 0) {
-            all[count++] = environ[i];
-        }
-    }
-    return all;
+    return child_environment(arena, prefix, own, sizeof(own) / sizeof(own[0]));
 }
 
 /* Its input is a file in memory, so it can read as little as it likes. Returns an errno. */
@@ -125,6 +109,9 @@ int run_queue_work(struct program *program, const char *const *words)
         (uint32_t)values_duration(&values, "--retry-delay", QUEUE_VISIBILITY_MS_MAX, 1000);
     options.limit = values_number(&values, "--count", 1, UINT64_MAX - 1, 0);
     options.until_empty = values_text(&values, "--until-empty") != NULL;
+    if (options.retry_delay_ms == 0 && !options.until_empty) {
+        options.retry_delay_ms = 1; /* the library takes 0 for its backoff */
+    }
     values_require(&values, options.visibility_ms >= 1000, "--visibility must be at least 1s");
     values_require(&values, child_exists(program->rest[0]), "%.120s: command not found",
                    program->rest[0]);

@@ -177,7 +177,7 @@ static bool on_exported_record(const struct weir_read_record *record, void *cont
     if (exporter->is_csv) {
         exporter->piece.failed |= write_csv(shard, record, &exporter->piece.out) != STATUS_OK;
     } else {
-        print_record(&exporter->piece, shard, record);
+        print_record(&exporter->piece, NULL, shard, record);
     }
     return --exporter->left > 0 && (exporter->piece.out.size < PIECE_BYTES || send_piece(exporter));
 }
