@@ -3,14 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <weir/keyring.h>
 #include <weir/metadata.h>
 
 #include <weir/archive.h>
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/gaps.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/wire/seqnum.h"
 
@@ -45,9 +46,13 @@ struct described_stream {
     struct weir_stream stream;
     struct shard_gaps *gaps; /* by shard number */
     uint64_t *newest_ms;     /* by shard number */
-    char key[WEIR_RING_KEY_ID_BYTES];
-    uint32_t archive_local_s;
+    Weir__StreamAttributes *attributes;
 };
+
+const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *stream)
+{
+    return ((const struct described_stream *)stream)->attributes;
+}
 
 static struct shard_gaps *gaps_of(const struct weir_stream *stream)
 {
@@ -66,12 +71,13 @@ uint64_t weir_stream_newest_ms(const struct weir_stream *stream, uint32_t shard)
 
 const char *weir_stream_key(const struct weir_stream *stream)
 {
-    return ((const struct described_stream *)stream)->key;
+    const Weir__StreamAttributes *attributes = admin_stream_attributes(stream);
+    return attributes->encrypted ? attributes->ring_key : "";
 }
 
 uint32_t weir_stream_archive_local_s(const struct weir_stream *stream)
 {
-    return ((const struct described_stream *)stream)->archive_local_s;
+    return admin_stream_attributes(stream)->archive_local_s;
 }
 
 void weir_stream_free(struct weir_stream *stream)
@@ -84,6 +90,7 @@ void weir_stream_free(struct weir_stream *stream)
         free(gaps[i].values);
     }
     free(gaps);
+    weir__stream_attributes__free_unpacked(((struct described_stream *)stream)->attributes, NULL);
     free(newest_ms_of(stream));
     free(stream->shards);
     free(stream);
@@ -179,6 +186,14 @@ void admin_fill_stream(const struct route *metadata, const struct route_stream *
     out->shard_count = row->shard_count;
 }
 
+static Weir__StreamAttributes *copy_attributes(const Weir__StreamAttributes *from)
+{
+    AUTO(free_pointer) uint8_t *packed = malloc(weir__stream_attributes__get_packed_size(from) + 1);
+    return packed == NULL ? NULL
+                          : weir__stream_attributes__unpack(
+                                NULL, weir__stream_attributes__pack(from, packed), packed);
+}
+
 /* NULL: out of memory. */
 static struct weir_stream *make_stream(const struct route *metadata, const struct route_stream *row)
 {
@@ -188,14 +203,12 @@ static struct weir_stream *make_stream(const struct route *metadata, const struc
     }
     struct weir_stream *stream = &described->stream;
     admin_fill_stream(metadata, row, stream);
-    if (row->attributes->encrypted) {
-        (void)snprintf(described->key, sizeof(described->key), "%s", row->attributes->ring_key);
-    }
-    described->archive_local_s = row->attributes->archive_local_s;
+    described->attributes = copy_attributes(row->attributes);
     stream->shards = calloc(row->shard_count + (size_t)1, sizeof(*stream->shards));
     described->gaps = calloc(row->shard_count + (size_t)1, sizeof(*described->gaps));
     described->newest_ms = calloc(row->shard_count + (size_t)1, sizeof(*described->newest_ms));
-    if (stream->shards == NULL || described->gaps == NULL || described->newest_ms == NULL) {
+    if (stream->shards == NULL || described->gaps == NULL || described->newest_ms == NULL ||
+        described->attributes == NULL) {
         weir_stream_free(stream);
         return NULL;
     }

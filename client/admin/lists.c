@@ -6,6 +6,7 @@
 #include <weir/metadata.h>
 
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 
 /* ---- streams ---- */
 
@@ -24,12 +25,56 @@ static int compare_names(const void *a, const void *b)
     return strcmp(left->name, right->name);
 }
 
+struct counted_list {
+    struct weir_stream_list list;
+    struct open_count {
+        uint32_t stream, shards;
+    } counts[]; /* by stream id */
+};
+
+static int compare_ids(const void *a, const void *b)
+{
+    const struct open_count *left = a, *right = b;
+    return (left->stream > right->stream) - (left->stream < right->stream);
+}
+
+static struct open_count *count_of(const struct weir_stream_list *list, uint32_t stream)
+{
+    return bsearch(&(struct open_count){.stream = stream},
+                   ((const struct counted_list *)list)->counts, list->count,
+                   sizeof(struct open_count), compare_ids);
+}
+
+uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index)
+{
+    const struct open_count *count = count_of(list, list->streams[index].id);
+    CHECK(count != NULL);
+    return count->shards;
+}
+
+static void count_open_shards(struct counted_list *all, const Weir__MetadataUpdate *update)
+{
+    for (size_t i = 0; i < update->n_streams; i++) {
+        all->counts[i].stream = update->streams[i]->id;
+    }
+    qsort(all->counts, update->n_streams, sizeof(all->counts[0]), compare_ids);
+    for (size_t i = 0; i < update->n_shards; i++) {
+        const Weir__ShardInfo *shard = update->shards[i];
+        struct open_count *count = count_of(&all->list, shard->stream);
+        if (count != NULL && !shard->waiting && shard->phase != WEIR__SHARD_PHASE__SHARD_SEALED &&
+            shard->phase != WEIR__SHARD_PHASE__SHARD_DELETED) {
+            count->shards++;
+        }
+    }
+}
+
 static void *take_list(struct bytes body)
 {
     Weir__MetadataUpdate *update = weir__metadata_update__unpack(NULL, body.size, body.data);
-    struct weir_stream_list *list = calloc(1, sizeof(*list));
-    struct weir_stream *streams =
-        calloc(update != NULL ? update->n_streams + 1 : 1, sizeof(*streams));
+    size_t count = update != NULL ? update->n_streams : 0;
+    struct counted_list *all = calloc(1, sizeof(*all) + count * sizeof(all->counts[0]));
+    struct weir_stream_list *list = (struct weir_stream_list *)all;
+    struct weir_stream *streams = calloc(count + 1, sizeof(*streams));
     if (update == NULL || list == NULL || streams == NULL) {
         weir__metadata_update__free_unpacked(update, NULL);
         free(list);
@@ -51,6 +96,7 @@ static void *take_list(struct bytes body)
     list->version = update->version;
     list->count = update->n_streams;
     list->streams = streams;
+    count_open_shards(all, update);
     weir__metadata_update__free_unpacked(update, NULL);
     qsort(streams, list->count, sizeof(*streams), compare_names);
     return list;

@@ -1,10 +1,18 @@
 /* weirctl health: everything that keeps records from being taken or read, a sentence each. */
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/cli/common/program.h"
+#include "apps/cli/common/signals.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/common/values.h"
 #include "apps/status/health.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/hash.h"
+
+enum { INTERVAL_MS = 2000, INTERVAL_MIN_MS = 100, INTERVAL_MAX_MS = 24 * 3600 * 1000 };
 
 static void print_findings(const struct judge *judge, bool is_problem, const char *word)
 {
@@ -37,6 +45,7 @@ static int print(const struct program *program, const struct health *health)
     if (program->json) {
         struct json json = {0};
         json_object_begin(&json, NULL);
+        json_number(&json, "time_ms", clock_unix_ms());
         json_bool(&json, "healthy", judge->count == 0);
         if (cluster == NULL) {
             json_null(&json, "takes_records"); /* only controllers know where the brokers are */
@@ -81,9 +90,38 @@ static int print(const struct program *program, const struct health *health)
     return EXIT_CODE_OK;
 }
 
-int run_health(struct program *program, const char *const *words)
+/* Of what was found and about whom, in any order. The sentences have times and counts, which always change. */
+static uint64_t fingerprint(const struct health *health)
 {
-    (void)words;
+    uint64_t sum =
+        hash_word(hash_word(hash_word(hash_begin(), health->apps), health->flows), health->queues);
+    for (size_t i = 0; i < health->judge.count; i++) {
+        const struct judge_finding *finding = &health->judge.finding[i];
+        uint64_t hash = hash_word(hash_word(hash_begin(), finding->is_problem), finding->stops);
+        hash = hash_bytes(hash, bytes_of_string(finding->code));
+        sum += hash_end(hash_bytes(hash, bytes_of_string(finding->name)));
+    }
+    return sum;
+}
+
+static int print_change(const struct program *program, const struct health *health, uint64_t *shown)
+{
+    uint64_t before = *shown;
+    *shown = fingerprint(health);
+    if (*shown == before) {
+        return EXIT_CODE_OK;
+    }
+    if (!program->json) {
+        char now[TEXT_TIME_BYTES];
+        text_time(clock_unix_ms(), now);
+        (void)printf("%s%s\n", before == 0 ? "" : "\n", now);
+    }
+    return print(program, health);
+}
+
+/* `shown` is the fingerprint of a watch's last report, or 0 if this check printed an error. NULL: no watch. */
+static int check(const struct program *program, uint64_t *shown)
+{
     static struct health health;
     AUTO(arena_release) struct arena arena = {0};
     const struct weir_options *given = &program->connection;
@@ -95,9 +133,39 @@ int run_health(struct program *program, const char *const *words)
         .total_ms = program->timeout != NULL ? program->timeout_ms : HEALTH_DEFAULT_MS};
     struct weir_error error = {0};
     if (health_check(&options, &health, &error) != WEIR_OK) {
+        if (shown != NULL) {
+            *shown = 0;
+        }
         return program_error(program, &error);
     }
-    int code = print(program, &health);
+    int code = shown == NULL ? print(program, &health) : print_change(program, &health, shown);
     processes_release(&health.processes);
     return code != EXIT_CODE_OK ? code : health.judge.count == 0 ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+}
+
+/* Until a signal comes, nobody reads the output, or an error is more than an outage. */
+static int watch(const struct program *program, int interval_ms)
+{
+    struct pollfd ends[] = {{.fd = signals_open_pipe(), .events = POLLIN}, {.fd = STDOUT_FILENO}};
+    for (uint64_t shown = 0;;) {
+        int code = check(program, &shown);
+        if ((shown == 0 && code != EXIT_CODE_UNAVAILABLE) || fflush(stdout) != 0 ||
+            ferror(stdout) != 0 || poll(ends, 2, interval_ms) > 0 || signals_received() != 0) {
+            return code;
+        }
+    }
+}
+
+int run_health(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct values values = {.program = program};
+    bool watches = values_text(&values, "--watch") != NULL;
+    uint64_t interval_ms = values_duration(&values, "--interval", INTERVAL_MAX_MS, INTERVAL_MS);
+    values_require(&values, watches || program->interval == NULL, "--interval needs --watch");
+    values_require(&values, interval_ms >= INTERVAL_MIN_MS, "--interval must be at least 100ms");
+    int code = values_finish(&values);
+    return code != EXIT_CODE_OK ? code
+           : watches            ? watch(program, (int)interval_ms)
+                                : check(program, NULL);
 }

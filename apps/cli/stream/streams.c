@@ -7,8 +7,10 @@
 #include "apps/cli/cluster/figures.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/stream/settings.h"
 #include "base/clock.h"
 #include "base/stream_name.h"
+#include "client/admin/stream_details.h"
 
 enum {
     BROKERS_NEEDED = 3, /* for the replicas of a shard */
@@ -234,6 +236,7 @@ static int print_list(const struct program *program, const struct figures *figur
             }
             json_object_begin(&json, NULL);
             stream_fields(&json, &list->streams[i]);
+            json_number(&json, "open_shard_count", admin_open_shards(list, i));
             struct stream_size size = size_of(figures, list->streams[i].name);
             size_fields(&json, &size);
             json_object_end(&json);
@@ -256,7 +259,7 @@ static int print_list(const struct program *program, const struct figures *figur
         text_retention(stream->retention_hours, retention);
         table_add(&table, TABLE_PLAIN, "%s", stream->name);
         table_add(&table, state_colour(stream->state), "%s", weir_stream_state_name(stream->state));
-        table_add(&table, TABLE_PLAIN, "%u", stream->shard_count);
+        table_add(&table, TABLE_PLAIN, "%u", admin_open_shards(list, i));
         table_add(&table, TABLE_PLAIN, "%s", retention);
         table_add(&table, TABLE_FAINT, "%s", created);
         struct stream_size size = size_of(figures, stream->name);
@@ -355,10 +358,7 @@ static int shards_as_json(const struct program *program, const struct weir_strea
     json_object_begin(&json, NULL);
     if (with_stream) {
         stream_fields(&json, stream);
-        json_bool(&json, "archived", weir_stream_archive_local_s(stream) != 0);
-        if (weir_stream_archive_local_s(stream) != 0) {
-            json_number(&json, "archive_local_s", weir_stream_archive_local_s(stream));
-        }
+        stream_settings_write(&json, stream);
     } else {
         json_string(&json, "stream", stream->name);
     }
@@ -432,23 +432,6 @@ static int shards_as_table(const struct program *program, const struct weir_stre
     return program_print_table(program, &table);
 }
 
-static void print_stream(const struct weir_stream *stream)
-{
-    char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES], local[TEXT_DURATION_BYTES];
-    text_time(stream->created_ms, created);
-    text_retention(stream->retention_hours, retention);
-    (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %s\n", stream->name,
-                 weir_stream_state_name(stream->state), stream->shard_count, retention);
-    if (weir_stream_archive_local_s(stream) != 0) {
-        text_duration((uint64_t)weir_stream_archive_local_s(stream) * 1000, local);
-        (void)printf("archived   yes; brokers keep the last %s\n", local);
-    }
-    if (stream->third_copy_ms != WEIR_CLUSTER_WAIT) {
-        (void)printf("third copy %u ms\n", stream->third_copy_ms);
-    }
-    (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
-}
-
 static int describe(struct program *program, const char *name, bool with_stream)
 {
     struct weir_error error;
@@ -462,7 +445,7 @@ static int describe(struct program *program, const char *name, bool with_stream)
         code = shards_as_json(program, stream, with_stream);
     } else {
         if (with_stream) {
-            print_stream(stream);
+            stream_settings_print(stream);
         }
         code = shards_as_table(program, stream);
     }

@@ -1,0 +1,182 @@
+#include "apps/cli/stream/settings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/cli/common/text.h"
+#include "base/shard_metrics.h"
+#include "client/admin/stream_details.h"
+
+enum { LIMITS = 6 };
+
+struct limits {
+    struct {
+        const char *name;
+        uint64_t value;
+    } each[LIMITS];
+};
+
+static struct limits limits_of(const Weir__StreamAttributes *a)
+{
+    static const Weir__StreamLimits unset = WEIR__STREAM_LIMITS__INIT;
+    const Weir__StreamLimits *own = a->limits != NULL ? a->limits : &unset;
+    return (struct limits){{{"write_bytes", own->write_bytes},
+                            {"write_records", own->write_records},
+                            {"read_bytes", own->read_bytes},
+                            {"read_calls", own->read_calls},
+                            {"iterator_calls", own->iterator_calls},
+                            {"subscription_bytes", own->subscription_bytes}}};
+}
+
+static uint32_t open_shards(const struct weir_stream *stream)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < stream->shard_count; i++) {
+        count += stream->shards[i].takes_records;
+    }
+    return count;
+}
+
+static const char *mode_of(const Weir__StreamAttributes *a)
+{
+    return a->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND ? "on-demand" : "provisioned";
+}
+
+static uint32_t max_record_kib(const Weir__StreamAttributes *a)
+{
+    return a->max_record_kib == 0 ? 1024 : a->max_record_kib;
+}
+
+static bool archives_plaintext(const Weir__StreamAttributes *a)
+{
+    return a->archive_plaintext != WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED;
+}
+
+/* ---- text ---- */
+
+static void print_limits(const Weir__StreamAttributes *a)
+{
+    const struct limits limits = limits_of(a);
+    int own = 0;
+    (void)printf("limits     ");
+    for (int i = 0; i < LIMITS; i++) {
+        uint64_t value = limits.each[i].value;
+        if (value == WEIR_NO_LIMIT) {
+            (void)printf("%s%s none", own++ > 0 ? ", " : "", limits.each[i].name);
+        } else if (value != WEIR_CLUSTER_LIMIT) {
+            (void)printf("%s%s %" PRIu64 "/s", own++ > 0 ? ", " : "", limits.each[i].name, value);
+        }
+    }
+    (void)puts(own == 0 ? "the cluster's" : own < LIMITS ? "; otherwise the cluster's" : "");
+}
+
+static void print_lists(const Weir__StreamAttributes *a)
+{
+    (void)printf("metrics    %s", a->monitoring == 0 ? "none" : "");
+    for (int i = 0, shown = 0; i < SHARD_METRICS; i++) {
+        if ((a->monitoring >> i & 1) != 0) {
+            (void)printf("%s%s", shown++ > 0 ? ", " : "", shard_metric_names[i]);
+        }
+    }
+    (void)printf("\nconsumers  %s", a->n_consumers == 0 ? "none" : "");
+    for (size_t i = 0; i < a->n_consumers; i++) {
+        (void)printf("%s%s", i > 0 ? ", " : "", a->consumers[i]->name);
+    }
+    (void)printf("\ntags       %s", a->n_tags == 0 ? "none" : "");
+    for (size_t i = 0; i < a->n_tags; i++) {
+        (void)printf("%s%s=%s", i > 0 ? ", " : "", a->tags[i]->key, a->tags[i]->value);
+    }
+    (void)printf("\n");
+}
+
+void stream_settings_print(const struct weir_stream *stream)
+{
+    const Weir__StreamAttributes *a = admin_stream_attributes(stream);
+    char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES], local[TEXT_DURATION_BYTES];
+    text_time(stream->created_ms, created);
+    text_retention(stream->retention_hours, retention);
+    (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %s\n", stream->name,
+                 weir_stream_state_name(stream->state), open_shards(stream), retention);
+    if (a->archive_local_s != 0) {
+        text_duration((uint64_t)a->archive_local_s * 1000, local);
+        (void)printf("archived   yes; brokers keep the last %s\nplaintext  %s in the archive\n",
+                     local, archives_plaintext(a) ? "allowed" : "not allowed");
+    } else {
+        (void)printf("archived   no\n");
+    }
+    (void)printf("mode       %s\n", mode_of(a));
+    if (a->warm_mibps != 0) {
+        (void)printf("warm       %u MiB/s\n", a->warm_mibps);
+    }
+    (void)printf("records    up to %u KiB, distributed %s\nencryption %s\n", max_record_kib(a),
+                 a->spread ? "evenly" : "by partition key", a->encrypted ? a->key_id : "none");
+    if (stream->third_copy_ms != WEIR_CLUSTER_WAIT) {
+        (void)printf("third copy %u ms\n", stream->third_copy_ms);
+    } else {
+        (void)printf("third copy the cluster's wait\n");
+    }
+    print_limits(a);
+    print_lists(a);
+    (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
+}
+
+/* ---- JSON ---- */
+
+static void write_limits(struct json *json, const Weir__StreamAttributes *a)
+{
+    const struct limits limits = limits_of(a);
+    json_object_begin(json, "limits");
+    for (int i = 0; i < LIMITS; i++) {
+        uint64_t value = limits.each[i].value;
+        if (value == WEIR_CLUSTER_LIMIT || value == WEIR_NO_LIMIT) {
+            json_string(json, limits.each[i].name, value == WEIR_NO_LIMIT ? "none" : "cluster");
+        } else {
+            json_number(json, limits.each[i].name, value);
+        }
+    }
+    json_object_end(json);
+}
+
+static void write_lists(struct json *json, const Weir__StreamAttributes *a)
+{
+    json_array_begin(json, "shard_metrics");
+    for (int i = 0; i < SHARD_METRICS; i++) {
+        if ((a->monitoring >> i & 1) != 0) {
+            json_string(json, NULL, shard_metric_names[i]);
+        }
+    }
+    json_array_end(json);
+    json_array_begin(json, "consumers");
+    for (size_t i = 0; i < a->n_consumers; i++) {
+        json_string(json, NULL, a->consumers[i]->name);
+    }
+    json_array_end(json);
+    json_object_begin(json, "tags");
+    for (size_t i = 0; i < a->n_tags; i++) {
+        json_key(json, bytes_of_string(a->tags[i]->key));
+        json_string(json, NULL, a->tags[i]->value);
+    }
+    json_object_end(json);
+}
+
+void stream_settings_write(struct json *json, const struct weir_stream *stream)
+{
+    const Weir__StreamAttributes *a = admin_stream_attributes(stream);
+    json_number(json, "open_shard_count", open_shards(stream));
+    json_bool(json, "archived", a->archive_local_s != 0);
+    if (a->archive_local_s != 0) {
+        json_number(json, "archive_local_s", a->archive_local_s);
+        json_bool(json, "archive_plaintext", archives_plaintext(a));
+    }
+    json_string(json, "mode", mode_of(a));
+    json_number(json, "warm_mibps", a->warm_mibps);
+    json_string(json, "record_distribution", a->spread ? "AUTO" : "USER_PARTITION_KEY");
+    json_number(json, "max_record_kib", max_record_kib(a));
+    if (a->encrypted) {
+        json_string(json, "encryption_key", a->key_id);
+    } else {
+        json_null(json, "encryption_key");
+    }
+    write_limits(json, a);
+    write_lists(json, a);
+}
