@@ -244,6 +244,43 @@ def test_a_shard_that_lost_segments_everywhere_goes_on_with_the_rest(c, kept):
     assert all(shard["commit_hint"] <= shard["end"] for name in BROKERS for shard in c.inspect(name).values())
 
 
+def recover_as_advised(c):
+    def follow_advice():
+        said = health(c)
+        for finding in said["findings"]:
+            if finding["code"] == "shards_need_recovery":
+                follow(c, finding)
+        return said["healthy"]
+
+    wait_until(follow_advice, 40, lambda: str(health(c)), every=1)
+
+
+def test_closed_shards_and_queues_recover_from_lost_segments(c, own_admin):
+    fill(c, 50)
+    c.run("weirctl", "shard", "split", "s", "0")
+    queue = own_admin.sqs.create_queue(QueueName="jobs")["QueueUrl"]
+    own_admin.sqs.send_message(QueueUrl=queue, MessageBody="before")
+    delete_segments(c, slice(None))
+    recover_as_advised(c)
+    c.run("weir", "put", "s", stdin="after\n")
+    assert c.run("weir", "consume", "app", "s", "--count", "1", timeout=20).stdout.split() == ["after"]
+    own_admin.sqs.send_message(QueueUrl=queue, MessageBody="after")
+    assert [message["Body"] for message in own_admin.sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=20)["Messages"]] == ["after"]
+
+
+def test_a_closed_shard_whose_survivor_is_whole_keeps_its_records(c):
+    records = fill(c, 10)
+    c.run("weirctl", "shard", "split", "s", "0")
+    c.wait_in_sync("s")
+    each(c, "kill", *BROKERS)
+    for name in BROKERS[1:]:
+        shutil.rmtree(c.groups(name)[0])
+    each(c, "start", *BROKERS)
+    recover_as_advised(c)
+    c.run("weir", "put", "s", stdin="after\n")
+    assert read(c) == [*records, "after"]
+
+
 def test_streams_deleted_since_a_backup_are_named(c):
     records = fill(c, 10)
     for stream in "gone", "wanted":

@@ -73,11 +73,22 @@ static bool catch_up(struct db_shard *shard, const struct archive_tip *tip,
     return true;
 }
 
+/* The survivor of a closed shard may lack the SEAL, and readers would wait for it for ever. */
+static void seal_again(struct db *db, const struct db_shard *shard)
+{
+    struct db_resume resume;
+    if (command_has_reached(db, COMMAND_VERSION_6) &&
+        stays_closed(shard, &(struct archive_tip){0}) && !db_resume_get(db, shard->id, &resume)) {
+        db_resume_put(db, &(struct db_resume){.shard = shard->id, .is_closed = true}, NULL);
+    }
+}
+
 bool archive_recover(struct db *db, struct db_shard *shard, struct db_result *result)
 {
     struct archive_row row;
     db_changes(db)->for_archive = true;
     if (!db_archive_get(db, shard->id, &row) || row.state == ARCHIVE_DROPPED) {
+        seal_again(db, shard);
         return true;
     }
     if (row.state != ARCHIVE_ACTIVE) {
