@@ -68,10 +68,15 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
     }
 }
 
+bool judge_says_cannot_start(const char *why)
+{
+    static const char words[] = "it could not start again";
+    return strncmp(why, words, strlen(words)) == 0;
+}
+
 static void judge_not_ready(struct judge *judge, const char *name, const char *why)
 {
-    static const char cannot_start[] = "it could not start again";
-    if (strncmp(why, cannot_start, strlen(cannot_start)) == 0) {
+    if (judge_says_cannot_start(why)) {
         judge_add(judge, ABOUT("restart_would_fail", judge_kind_of(name), name), PROBLEM,
                   "correct that file, and do not restart the process before", "%s runs, but %s",
                   name, why);

@@ -70,12 +70,24 @@ bool risks_allow_wipe(const Weir__Risks *risks, const struct weir_cluster *clust
 #define DISKS_FIRST \
     "bring back any failed or unmounted disk. Only if the replicas are lost for good, "
 
-static void judge_stream(struct judge *judge, const Weir__Risks__Stream *stream)
+static bool has_quarantined(const struct weir_cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (cluster->brokers[i].reclaimed > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void judge_stream(struct judge *judge, const struct weir_cluster *cluster,
+                         const Weir__Risks__Stream *stream)
 {
     const char *name = stream->name[0] != '\0' ? stream->name : "(hidden)";
     const char *way = stream->is_archived ? "--from-archive" : "--empty";
     const char *plural = stream->shards == 1 ? "" : "s";
-    char todo[JUDGE_TEXT_BYTES] = "first bring back the brokers and disks that are down";
+    char todo[JUDGE_TEXT_BYTES] =
+        "bring back the brokers and disks that are down, and check again: the best replica is not known yet";
     if (stream->level == RISK_NEEDS_RECOVERY) {
         if (stream->survivor != 0) {
             (void)snprintf(
@@ -91,7 +103,13 @@ static void judge_stream(struct judge *judge, const Weir__Risks__Stream *stream)
             name, stream->shards, plural);
     } else if (stream_is_ledger(name)) {
         return; /* judge_ledger() names its queues */
-    } else if (stream->is_missing && !stream_is_hidden(name)) {
+    } else if (stream->is_missing && has_quarantined(cluster)) {
+        judge_add(
+            judge, ABOUT("stream_without_replicas", "cluster", stream->name, "weirctl broker list"),
+            OUTAGE,
+            "keep the stream, and copy the brokers' quarantine directories: their logs say which shards are there",
+            "stream %s has no replica in service, but may have some in quarantine", name);
+    } else if (stream->is_missing && !stream->is_archived && !stream_is_hidden(name)) {
         (void)snprintf(
             todo, sizeof(todo),
             "if it was deleted after the backup that the controllers were restored from, delete it again: weirctl stream delete %s. To keep it, recover each shard with force-recover %s",
@@ -140,7 +158,7 @@ void judge_risks(struct judge *judge, const struct weir_cluster *cluster, const 
                        broker->unusable > 0 && risks_allow_wipe(risks, cluster, broker->id));
     }
     for (size_t i = 0; i < risks->n_streams; i++) {
-        judge_stream(judge, risks->streams[i]);
+        judge_stream(judge, cluster, risks->streams[i]);
     }
     for (size_t i = 0; i < risks->n_links; i++) {
         const Weir__BrokenLink *link = risks->links[i];

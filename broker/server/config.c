@@ -11,6 +11,8 @@
 #include "broker/server/server.h"
 #include "lib/process/config.h"
 #include "lib/process/memory.h"
+#include "proto/net/stream.h"
+#include "proto/net/tls_check.h"
 
 #define KEY(name, type, field, fallback, help)                            \
     {                                                                     \
@@ -280,8 +282,22 @@ NODISCARD static enum status check(const void *config, struct error *error)
     return process_config_check(c->certificate_check_ms, c->log_level, c->log_format, error);
 }
 
+static enum status open_files(const void *config, struct error *error)
+{
+    const struct server_config *c = config;
+    struct net_tls *tls = NULL;
+    enum status status =
+        net_tls_check_server(c->ca_file, c->cert_file, c->key_file, RPC_ROLE_BROKER, c->id, error);
+    if (status == STATUS_OK && c->kinesis_listen_port != 0 && c->kinesis_cert_file[0] != '\0') {
+        status = net_tls_open_public(c->kinesis_cert_file, c->kinesis_key_file, &tls, error);
+    }
+    net_tls_close(tls);
+    return status;
+}
+
 static struct process_config program = {.spec = &spec,
                                         .check = check,
+                                        .open_files = open_files,
                                         .config_bytes = sizeof(struct server_config)};
 
 enum status server_config_load(int argc, char **argv, struct server_config *out, bool *out_exit,

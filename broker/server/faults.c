@@ -60,7 +60,10 @@ static void add_copies(const struct faults *f, struct report *report)
         peers_copies(f->peers, row, &copies);
         for (uint32_t i = 0; i < copies.count; i++) {
             enum copy_state state = copies.state[i];
-            if (state != COPY_CURRENT && state != COPY_OFFLINE && state != COPY_DISK_GONE) {
+            /* Without a leader even a sound log may be far behind, so its end is reported. */
+            bool is_news = state != COPY_CURRENT ||
+                           (row->leader_broker == 0 && row->config.broker[i] == own->broker);
+            if (is_news && state != COPY_OFFLINE && state != COPY_DISK_GONE) {
                 add_copy(f, row, row->config.broker[i], state, report);
             }
         }

@@ -181,12 +181,9 @@ struct risk copies_assess(const struct controller *c, const struct db_shard *row
     return risk;
 }
 
-/* R5, where NULL is a log without damage. */
+/* R5. */
 static bool is_better(const Weir__BrokerFaults__Copy *a, const Weir__BrokerFaults__Copy *b)
 {
-    if (a == NULL || b == NULL) {
-        return b != NULL;
-    }
     return a->last_epoch != b->last_epoch ? a->last_epoch > b->last_epoch : a->end > b->end;
 }
 
@@ -194,7 +191,7 @@ uint32_t copies_best_survivor(const struct controller *c, const struct db_shard 
                               const struct copies *copies)
 {
     const Weir__BrokerFaults__Copy *best_log = NULL;
-    uint32_t best = 0;
+    uint32_t best = 0, running = 0, known = 0;
     for (uint32_t v = 0; v < copies->count; v++) {
         const struct db_replica voter = row->cfg.voter[v];
         const Weir__BrokerFaults__Copy *log = reported(c, voter, row, voter.broker);
@@ -204,12 +201,14 @@ uint32_t copies_best_survivor(const struct controller *c, const struct db_shard 
         if (voter.broker == row->leader.broker) {
             return voter.broker; /* it was elected for its log, even if it then halted */
         }
-        if (best == 0 || is_better(log, best_log)) {
+        running++;
+        known += log != NULL;
+        if (best_log == NULL || (log != NULL && is_better(log, best_log))) {
             best = voter.broker;
             best_log = log;
         }
     }
-    return best;
+    return running == 1 || known == running ? best : 0;
 }
 
 /* ---- brokers ---- */

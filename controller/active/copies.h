@@ -14,7 +14,8 @@
 struct risk copies_assess(const struct controller *c, const struct db_shard *row,
                           struct copies *out);
 
-/* The broker from whose running replica a forced recovery would lose the least; 0: none runs. */
+/* The broker from whose running replica a forced recovery would lose the least. 0: none runs, or
+ * not all have reported where their logs end. */
 uint32_t copies_best_survivor(const struct controller *c, const struct db_shard *row,
                               const struct copies *copies);
 

@@ -5,7 +5,9 @@
 #include "base/config.h"
 #include "base/door.h"
 #include "controller/server/server.h"
+#include "controller/state/secret/secret.h"
 #include "lib/process/config.h"
+#include "proto/net/tls_check.h"
 
 #define KEY(name, type, field, fallback, help)                            \
     {                                                                     \
@@ -226,8 +228,35 @@ static enum status check(const void *config, struct error *error)
     return process_config_check(c->certificate_check_ms, c->log_level, c->log_format, error);
 }
 
+static enum status open_files(const void *config, struct error *error)
+{
+    const struct server_config *c = config;
+    struct raft_node_server list[RAFT_NODE_SERVERS_MAX];
+    uint32_t count = 0, own = 0;
+    enum status status = server_list_read(c->controllers, list, &count, error);
+    while (own < count && list[own].id != c->id) {
+        own++;
+    }
+    if (status == STATUS_OK && own == count) {
+        return error_set(error, STATUS_INVALID, "controllers: the list has no controller %u",
+                         c->id);
+    }
+    if (status == STATUS_OK) {
+        status = net_tls_check_server(c->ca_file, c->cert_file, c->key_file, RPC_ROLE_CONTROLLER,
+                                      c->id, error);
+    }
+    static const uint8_t any_cluster[CLUSTER_ID_BYTES] = {0};
+    struct secret_ring *ring = NULL;
+    if (status == STATUS_OK) {
+        status = secret_ring_open(c->cluster_key_file, any_cluster, &ring, error);
+    }
+    secret_ring_free(ring);
+    return status;
+}
+
 static struct process_config program = {.spec = &spec,
                                         .check = check,
+                                        .open_files = open_files,
                                         .config_bytes = sizeof(struct server_config)};
 
 enum status server_config_load(int argc, char **argv, struct server_config *out, bool *out_exit,

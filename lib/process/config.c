@@ -14,6 +14,7 @@ enum { CERTIFICATE_CHECK_MIN_MS = 100 };
 
 static struct process_config *rehearsed; /* this process's, if it can be read again */
 static bool is_rehearsal;
+static uint64_t sound_stamp; /* of the files that open_files() last accepted */
 
 enum status process_config_load(struct process_config *program, int argc, char **argv, void *config,
                                 bool *out_exit, struct error *error)
@@ -43,10 +44,25 @@ enum status process_config_load(struct process_config *program, int argc, char *
     return status;
 }
 
-/* Certificates and keys must be readable. A backup is needed only for its restore. */
-static enum status check_files(const struct config_spec *spec, const void *config,
+/* Mixes in what changes with the file. False: it is a pipe, which can be read only once. */
+static bool add_stamp(const char *path, uint64_t *stamp)
+{
+    struct stat st;
+    if (path == NULL || stat(path, &st) != 0) {
+        return true;
+    }
+    *stamp = *stamp * 31 + st.st_ino + (uint64_t)st.st_size +
+             (uint64_t)st.st_ctim.tv_sec * 1000000000U + (uint64_t)st.st_ctim.tv_nsec;
+    return S_ISREG(st.st_mode);
+}
+
+/* Certificates and keys must be usable. A backup is needed only for its restore. */
+static enum status check_files(const struct process_config *program, const void *config,
                                struct error *error)
 {
+    const struct config_spec *spec = program->spec;
+    uint64_t stamp = 0;
+    bool are_regular = add_stamp(config_file(spec, program->argc, program->argv), &stamp);
     for (const struct config_key *key = spec->keys; key < spec->keys + spec->key_count; key++) {
         const char *ending = strrchr(key->name, '-'), *path = "";
         if (key->type == CONFIG_STRING && ending != NULL && strcmp(ending, "-file") == 0 &&
@@ -56,8 +72,12 @@ static enum status check_files(const struct config_spec *spec, const void *confi
         if (path[0] != '\0' && access(path, R_OK) != 0) {
             return error_set(error, STATUS_INVALID, "%s: %s: %s", key->name, path, strerror(errno));
         }
+        are_regular = add_stamp(path, &stamp) && are_regular;
     }
-    return STATUS_OK;
+    enum status status =
+        are_regular && stamp != sound_stamp ? program->open_files(config, error) : STATUS_OK;
+    sound_stamp = status == STATUS_OK ? stamp : sound_stamp;
+    return status;
 }
 
 enum status process_config_again(struct process_config *program, void *scratch, struct error *error)
@@ -70,7 +90,7 @@ enum status process_config_again(struct process_config *program, void *scratch, 
     enum status status = process_config_load(program, program->argc, words, scratch, &exits, error);
     if (status == STATUS_OK) {
         if (is_rehearsal) {
-            status = check_files(program->spec, scratch, error);
+            status = check_files(program, scratch, error);
         }
         config_release(program->spec, scratch);
     }

@@ -47,7 +47,11 @@ static bool could_start_again(const struct process *p, bool tells_cause,
 
 static bool check_ready(const struct process *p, bool tells_cause, char why[PROCESS_WHY_BYTES])
 {
-    return p->options.ready(p->options.context, why) && could_start_again(p, tells_cause, why);
+    /* An operator must learn of this before any restart. A probe needs the other reasons first. */
+    if (tells_cause) {
+        return could_start_again(p, true, why) && p->options.ready(p->options.context, why);
+    }
+    return p->options.ready(p->options.context, why) && could_start_again(p, false, why);
 }
 
 /* ---- metrics of any process ---- */

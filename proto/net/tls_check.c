@@ -23,6 +23,19 @@ enum status net_tls_check_files(const struct net_tls *tls, struct error *error)
     return status;
 }
 
+enum status net_tls_check_server(const char *ca_file, const char *cert_file, const char *key_file,
+                                 enum rpc_role role, uint32_t id, struct error *error)
+{
+    struct net_tls *tls = NULL;
+    enum status status = net_tls_open(ca_file, cert_file, key_file, &tls, error);
+    if (status == STATUS_OK && (tls->identity.role != role || tls->identity.id != id)) {
+        status = error_set(error, STATUS_INVALID, "%s: is the certificate of %s, but id is %u",
+                           cert_file, tls->identity.name, id);
+    }
+    net_tls_close(tls);
+    return status;
+}
+
 /* Among the first `count`. */
 static bool has_key_of(const STACK_OF(X509) * all, int count, const X509 *certificate)
 {

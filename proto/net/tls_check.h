@@ -8,6 +8,11 @@
 /* Fails as net_tls_reload() would, and changes nothing. Cheap while the files are those in use. */
 NODISCARD enum status net_tls_check_files(const struct net_tls *tls, struct error *error);
 
+/* Whether these files open, and are those of that server. Errors as net_tls_open(). */
+NODISCARD enum status net_tls_check_server(const char *ca_file, const char *cert_file,
+                                           const char *key_file, enum rpc_role role, uint32_t id,
+                                           struct error *error);
+
 /* The CAs above our certificate, and those that we trust, each by a hash of its public key. A peer
  * accepts us if it trusts one of the former. */
 void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m);

@@ -143,6 +143,8 @@ def test_files_that_would_fail_the_next_start_are_named(c):
     home = pathlib.Path(c.dir)
     for name, file, text, cause in (("broker-1", "certs/broker-1.key", (home / "certs/broker-2.key").read_text(), "not that of the certificate"),
                                     ("broker-2", "broker-2/config", (home / "broker-2/config").read_text() + "zoen = a\n", "zoen"),
+                                    ("broker-3", "broker-3/config", (home / "broker-3/config").read_text().replace("-3.key", "-2.key"), "2.key"),
+                                    ("controller-1", "cluster-key", "no key\n", "cluster-key"),
                                     ("controller-1", "cluster-key", None, "cluster-key-file")):
         wait_green(c)
         (home / file).rename(home / "sound")
@@ -244,11 +246,28 @@ def test_a_shard_that_lost_segments_everywhere_goes_on_with_the_rest(c, kept):
     assert all(shard["commit_hint"] <= shard["end"] for name in BROKERS for shard in c.inspect(name).values())
 
 
+@pytest.mark.cluster(controllers=1, settings=[*SMALL, "segment-bytes=1MiB"])
+def test_a_long_damaged_log_is_preferred_to_a_short_sound_one(c):
+    fill(c, 1)
+    c.local("term", "broker-1")
+    c.run("weir", "put", "s", stdin="".join(f"{os.urandom(5000).hex()}\n" for _ in range(300)))
+    for _ in range(2):  # until its journal lacks the records
+        c.local("term", "broker-2")
+        c.local("start", "broker-2")
+        c.run("weir", "put", "s", stdin="more\n")
+    each(c, "term", "broker-2", "broker-3")
+    os.unlink(c.paths("broker-2", "shards/*/*.log")[-1])
+    shutil.rmtree(c.groups("broker-3")[0])
+    each(c, "start", *BROKERS)
+    advice = wait_until(lambda: re.search(r"--survivor (\S+)", str(health(c))), 30, lambda: str(health(c)), every=0.5)
+    assert advice[1] == "broker-2"
+
+
 def recover_as_advised(c):
     def follow_advice():
         said = health(c)
         for finding in said["findings"]:
-            if finding["code"] == "shards_need_recovery":
+            if "--survivor" in finding["what_to_do"]:
                 follow(c, finding)
         return said["healthy"]
 

@@ -96,7 +96,7 @@ struct peers {
     uint64_t stall_ms;  /* the latest that the timer was since it was asked for */
     uint32_t alone;     /* shards led here of which no other voter is heard */
     uint32_t missing;   /* a broker that has such a replica; 0: none */
-    bool has_seen_halt; /* since peers_take_suspicion() */
+    bool has_seen_stop; /* since peers_take_suspicion() */
 };
 
 /* The link that carries appends to that disk, or NULL. */

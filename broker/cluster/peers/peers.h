@@ -113,7 +113,7 @@ uint32_t peers_lacking(const struct peers *peers);
 
 /* assigned_copies() of a shard that is assigned to this group, with what its replica here knows. */
 void peers_copies(const struct peers *peers, const struct route_shard *row, struct copies *out);
-/* Whether a follower lags, or a replica has halted since the last call. */
+/* Whether a follower lags, or a replica has halted or lost its leader since the last call. */
 bool peers_take_suspicion(struct peers *peers);
 
 /* Whether every shard that is assigned to this group's disk has an open leader and all its replicas,

@@ -28,8 +28,10 @@ void peers_count_lacking(struct peers *peers)
     }
     FOR_EACH_DUE (shard, peers->options.shards, SHARD_TASK_REPLICATION) {
         struct shard_lack lack;
-        peers->has_seen_halt |= shard->role == REPLICA_HALTED;
         if (shard->role != REPLICA_LEADING) {
+            const struct route_shard *row = route_shard(peers->options.route, shard->id);
+            peers->has_seen_stop |=
+                shard->role == REPLICA_HALTED || (row != NULL && row->leader_broker == 0);
             continue;
         }
         shard_lack(shard, &lack);
@@ -63,9 +65,9 @@ uint32_t peers_lacking(const struct peers *peers)
 
 bool peers_take_suspicion(struct peers *peers)
 {
-    bool has_seen_halt = peers->has_seen_halt;
-    peers->has_seen_halt = false;
-    return has_seen_halt || peers->lacking > 0;
+    bool has_seen_stop = peers->has_seen_stop;
+    peers->has_seen_stop = false;
+    return has_seen_stop || peers->lacking > 0;
 }
 
 /* Of the shard's voter on `broker`, as far as the replica here knows. */
