@@ -22,5 +22,6 @@ set_target_properties(weir_client PROPERTIES OUTPUT_NAME weir)
 set_source_files_properties(handle/host.c PROPERTIES COMPILE_DEFINITIONS WEIR_VERSION="${PROJECT_VERSION}")
 
 add_subdirectory(examples)
+add_subdirectory(python)
 
 include(install.cmake)

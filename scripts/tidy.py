@@ -116,6 +116,7 @@ LAYERS = {
     "client/consumer": "proto/schema client/handle client/reader",
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
+    "client/python/native": "",
     "lib/function": "lib/delivery/event lib/objects",
     "apps/status": "lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/handle lib/aws lib/delivery/spec lib/process",
@@ -305,7 +306,7 @@ def uncalled_functions(paths: list[str]) -> InTree:
     for name, (path, number) in defined.items():
         if name in public and name not in tested:
             yield path, number, f"no test calls {name}(), which is public: see tests/library"
-        elif name != "main" and not any(name.removeprefix(before).removesuffix(after) in used for before, after in [("", ""), *pasted]):
+        elif name not in ("main", "PyInit__native") and not any(name.removeprefix(before).removesuffix(after) in used for before, after in [("", ""), *pasted]):
             yield path, number, f"nothing calls {name}()"
 
 

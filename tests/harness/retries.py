@@ -1,4 +1,6 @@
 """The errors that a test may retry through. Any other error fails it at once."""
+from __future__ import annotations
+
 import re
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,6 @@
 """A mock HTTP server on loopback: a topic's subscriber, a delivery's endpoint or a function."""
+from __future__ import annotations
+
 import http.server
 import json
 import threading

@@ -306,7 +306,7 @@ def documented_examples():
     output = run("bash", "-ec", blocks(PAGE)[0].text)
     expect('"orders"' in output and "\nhello\n" in output, output)
     pathlib.Path("test_example.py").write_text(section(PAGE, "pytest")[1].text, encoding="utf-8")
-    shutil.copytree(os.path.join(TREE, "deploy/python/weir"), "site/weir")  # as the wheel has it
+    shutil.copytree(os.path.join(TREE, "client/python/weir"), "site/weir")  # as the wheel has it
     os.symlink(os.path.dirname(shutil.which("weir")), "site/weir/bin")
     expect("1 passed" in run("env", "PYTHONPATH=site", sys.executable, "-m", "pytest", "-q", "-p", "weir.fixtures", "test_example.py"), "pytest ran nothing")
 

@@ -148,6 +148,7 @@ OTHERS = {
     ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("README.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/using/localstack.md", ""): "tests/system/test_dev_emulation.py, and with Docker tests/deploy/dev_image",
+    ("docs/using/python.md", ""): "needs the wheel: tests/python/test_python_programs.py",
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
     ("docs/internals/gateway.md", "SERVICE("): "a line of source code: tests/compat/new_service.py",
     ("docs/internals/queues.md", ""): "a diagram, the record format, and a benchmark",

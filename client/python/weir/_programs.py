@@ -1,4 +1,4 @@
-"""Weir's programs as a Python package. `with weir.dev() as cluster:` runs a temporary cluster; weir.fixtures does so for pytest."""
+"""The programs in the wheel: the commands weir and weirctl, and temporary clusters."""
 import contextlib
 import functools
 import json

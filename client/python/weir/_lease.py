@@ -1,0 +1,144 @@
+"""What a consumer's handler gets: batches of records, and the leases of their shards."""
+from __future__ import annotations
+
+import contextlib
+import enum
+import threading
+from collections.abc import Iterator, Sequence
+from typing import Any, overload
+
+from . import _native
+from ._errors import ClosedError, Error, FencedError, InvalidError
+from ._threads import Call
+from ._values import Record
+
+
+class LeaseState(enum.Enum):
+    HELD = 0
+    LEAVING = 1  # a hand-over or a stop has begun; checkpoints still succeed
+    UNCONFIRMED = 2  # it was not renewed in time, so another worker may have the shard
+    GONE = 3
+
+
+class Lease:
+    """This worker's right to process a shard, from on_assign until on_release or on_lost. Any thread may use it.
+
+    `context` is the program's, for whatever belongs to the shard. It is None at first."""
+
+    def __init__(self, handle: _native.Handle, stream: str, shard: int) -> None:
+        self.stream, self.shard = stream, shard
+        self.context: Any = None
+        self._handle = handle
+        self._lock = threading.RLock()  # keeps checkpoints in order
+        self._handled: Record | None = None  # the last record of the last batch whose handler returned
+        self._requested: Record | None = None  # the furthest checkpoint
+        self._is_gone = self._is_released = self._has_ended = False
+
+    @property
+    def state(self) -> LeaseState:
+        """Cheap enough to ask before each record."""
+        try:
+            return LeaseState.GONE if self._is_gone else LeaseState(_native.lease_state(self._handle))
+        except ClosedError:
+            return LeaseState.GONE
+
+    def checkpoint(self, record: Record | None = None) -> None:
+        """Stores that the shard is processed up to and including `record`. The default is all batches whose handler has returned.
+
+        Raises FencedError if the lease has ended."""
+        self._start_checkpoint(record).result()
+
+    async def checkpoint_async(self, record: Record | None = None) -> None:
+        """checkpoint() for asyncio."""
+        import asyncio
+        await asyncio.wrap_future(self._start_checkpoint(record))
+
+    def pause(self) -> None:
+        """No further batch of this shard begins until resume(). The pause ends with the lease."""
+        self._set_paused(True)
+
+    def resume(self) -> None:
+        self._set_paused(False)
+
+    def _set_paused(self, pauses: bool) -> None:
+        with self._lock, contextlib.suppress(ClosedError):
+            if not self._is_gone:
+                _native.lease_pause(self._handle, pauses)
+
+    def _end(self) -> None:
+        with self._lock:
+            self.resume()
+            self._is_gone = True
+
+    def _start_checkpoint(self, record: Record | None) -> Call[None]:
+        if record is not None and (record.stream, record.shard) != (self.stream, self.shard):
+            raise InvalidError(f"the record is of {record.stream}, shard {record.shard}, and not of this lease")
+        call: Call[None] = Call()
+
+        def finish(_: None, error: Error | None) -> None:
+            if isinstance(error, InvalidError):
+                self._requested = before
+            call.finish(None, FencedError(f"the lease of {self.stream}, shard {self.shard}, has ended") if isinstance(error, ClosedError) else error)
+
+        with self._lock:
+            before, record = self._requested, record or self._handled
+            if record is None or (before is not None and before._order() > record._order()):
+                record = before
+            self._requested = record
+            try:
+                if self._is_gone:
+                    raise ClosedError
+                if self._has_ended and self._is_complete():
+                    _native.lease_checkpoint(self._handle, None, finish)  # the shard's end, after which its children begin
+                elif record is not None:
+                    _native.lease_checkpoint(self._handle, record._place, finish)
+                else:
+                    finish(None, None)
+            except ClosedError as error:
+                finish(None, error)
+        return call
+
+    def _is_complete(self) -> bool:
+        return self._handled is None or (self._requested is not None and self._requested._order() == self._handled._order())
+
+    def __repr__(self) -> str:
+        return f"<weir.Lease of {self.stream!r}, shard {self.shard}>"
+
+
+class Batch(Sequence[Record]):
+    """One or more records of one shard, in order.
+
+    `records_behind` and `seconds_behind` tell how far its end is behind the shard's newest record. `skipped` means that records
+    before it have expired unread, and `lost` that a forced recovery or a restore has lost some."""
+
+    def __init__(self, lease: Lease, records: list[Record], records_behind: int, seconds_behind: float, skipped: int, lost: int) -> None:
+        self.lease, self.stream, self.shard = lease, lease.stream, lease.shard
+        self.records_behind, self.seconds_behind = records_behind, seconds_behind
+        self.skipped, self.lost = bool(skipped), bool(lost)
+        self._records = records
+
+    def checkpoint(self) -> None:
+        """Stores that this batch and all before it are processed."""
+        self.lease.checkpoint(self[-1])
+
+    async def checkpoint_async(self) -> None:
+        """checkpoint() for asyncio."""
+        await self.lease.checkpoint_async(self[-1])
+
+    def __len__(self) -> int:
+        return len(self._records)
+
+    def __iter__(self) -> Iterator[Record]:
+        return iter(self._records)
+
+    @overload
+    def __getitem__(self, index: int) -> Record: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> list[Record]: ...
+
+    def __getitem__(self, index: int | slice) -> Record | list[Record]:
+        return self._records[index]
+
+    def __repr__(self) -> str:
+        return f"<weir.Batch of {len(self)} from {self.stream!r}, shard {self.shard}>"

@@ -1,0 +1,231 @@
+"""The producer and its futures."""
+from __future__ import annotations
+
+import contextlib
+import copy
+import itertools
+import operator
+import os
+import threading
+import time
+from collections.abc import Callable, Generator, Iterator
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Union
+
+from . import _native, _threads
+from ._arguments import milliseconds
+from ._errors import BufferFullError, ClosedError, DeadlineError, DeliveryError, Error
+from ._resource import Resource
+from ._values import Position
+
+Data = Union[bytes, bytearray, memoryview, str]
+_new = object.__new__
+
+
+def _on_outcome(watchers: list[Any], _: object) -> None:
+    """The future, and then its done callbacks. None stands for the base class, which wakes those who wait."""
+    future, *callbacks = watchers
+    for callback in callbacks:
+        if callback is None:
+            future._settle()
+        else:
+            _threads.callbacks.submit(callback, future)
+
+
+class PutFuture(Future[Position]):
+    """The outcome of a put. It is a concurrent.futures.Future that can also be awaited, but not cancelled.
+
+    Done callbacks share one thread, so keep them short."""
+    __slots__ = ("_put",)
+    _put: _native.Put
+
+    if not TYPE_CHECKING:
+        def __getattr__(self, name: str) -> Any:
+            # Future.__init__() costs more than a whole put. It is left out until the base class first looks for its state.
+            if name != "_put":
+                _native.put_outcome(self._put)  # raises if no outcome can come
+                with _threads.lock:
+                    if is_first := "_has_state" not in vars(self):
+                        vars(self).update(vars(_threads.Call()), _has_state=True)
+                if is_first and (self.done() or not _native.put_watch(self._put, _on_outcome, self, None)):
+                    self._settle()
+            return object.__getattribute__(self, name)
+
+    def _settle(self) -> None:
+        outcome = _native.put_outcome(self._put)
+        if isinstance(outcome, bytes):
+            self.set_result(Position(outcome))
+        else:
+            self.set_exception(outcome)
+
+    def done(self) -> bool:
+        return _native.put_outcome(self._put) is not None
+
+    def running(self) -> bool:
+        return not self.done()
+
+    def cancelled(self) -> bool:
+        return False
+
+    def result(self, timeout: float | None = None) -> Position:
+        outcome = _native.put_outcome(self._put)
+        return Position(outcome) if isinstance(outcome, bytes) else super().result(timeout if outcome is None else None)
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        outcome = _native.put_outcome(self._put)
+        return None if isinstance(outcome, bytes) else super().exception(timeout if outcome is None else None)
+
+    def add_done_callback(self, fn: Callable[[Future[Position]], object]) -> None:
+        if not _native.put_watch(self._put, _on_outcome, self, fn):
+            super().exception()  # once the base class has the outcome too, it calls `fn` here
+            super().add_done_callback(fn)
+
+    def __await__(self) -> Generator[Any, None, Position]:
+        if self.done():
+            return self.result()
+        import asyncio
+        return (yield from asyncio.wrap_future(self))
+
+
+@dataclass(frozen=True)
+class ProducerStats:
+    """Totals since the producer was opened. Latencies are in seconds, from put to acknowledgement."""
+    acknowledged: int
+    failed: int
+    pending: int
+    bytes_sent: int
+    batches_resent: int
+    latency_p50: float
+    latency_p99: float
+
+
+def pauses_for_room(timeout: float | None) -> Iterator[float]:
+    """How long to sleep before each further try of a put."""
+    deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
+    pause = 0.002
+    while (left := deadline - time.monotonic()) > 0:
+        yield min(pause, left)
+        pause = min(2 * pause, 0.05)
+    raise BufferFullError("the producer's buffer is full") from None
+
+
+class Caller:
+    """A thread or task that shares a producer. Its flush must fail even if another's flush has reported its failed record."""
+    since: int | None = None  # the number of such reports at its first put that is not flushed yet
+
+
+class _ThisThread(Caller, threading.local):
+    pass
+
+
+class Producer(Resource):
+    """Stores each record once, and those of one key in order. Threads may share it. See Client.producer()."""
+    _closing_order = 1
+
+    def __init__(self, handle: _native.Handle, stream: str, client: object) -> None:
+        self.stream = stream
+        self._handle, self._pid, self._is_closed = handle, os.getpid(), False
+        self._client = client  # which renews the credentials
+        self._keys = itertools.count(int.from_bytes(os.urandom(4), "big"))
+        self._unreported: list[DeliveryError] = []  # by flushes that were interrupted
+        self._reports, self._last_report, self._thread = 0, DeliveryError(), _ThisThread()
+        self._keep_until_closed()
+
+    def put(self, data: Data, key: str | bytes | None = None, *, hash_key: int | None = None, timeout: float | None = None) -> PutFuture:
+        """Buffers a copy of the record. Text is encoded as UTF-8.
+
+        The key selects the shard, unless there is a `hash_key`. Without either, records are spread over all shards.
+        While the buffer is full it waits, and raises BufferFullError after `timeout` seconds."""
+        if self._is_closed:
+            raise ClosedError("the producer is closed")
+        if self._thread.since is None:
+            self._thread.since = self._reports
+        if key is None:
+            key = b"%x" % next(self._keys)
+        decimal = None if hash_key is None else f"{operator.index(hash_key):d}"
+        put = _native.put(self._handle, data, key, decimal)
+        future = _new(PutFuture)
+        future._put = put or self._put_when_room(data, key, decimal, timeout)
+        return future
+
+    def _put_when_room(self, data: Data, key: str | bytes, hash_key: str | None, timeout: float | None) -> _native.Put:
+        pauses, put = pauses_for_room(timeout), None
+        while put is None:
+            time.sleep(next(pauses))
+            if self._is_closed:
+                raise ClosedError("the producer is closed")
+            put = _native.put(self._handle, data, key, hash_key)
+        return put
+
+    def flush(self, timeout: float | None = None) -> None:
+        """Waits until all earlier puts have an outcome, and their done callbacks have run.
+
+        Raises DeliveryError if records have failed since the last flush, or since this thread's first put after its own last
+        flush. Raises DeadlineError if some are still pending after `timeout` seconds; those are not given up."""
+        with self._flushing(timeout, self._thread) as call:
+            call.result()
+
+    @contextlib.contextmanager
+    def _flushing(self, timeout: float | None, caller: Caller) -> Iterator[Future[Error | None]]:
+        """The block waits for the future. libweir reports a failure once, so it is kept if that wait is interrupted."""
+        call: _threads.Call[Error | None] = _threads.Call()
+        pending = 0
+        in_callback = _threads.callbacks.is_current()
+
+        def on_flushed(counts: tuple[int, int], error: Error | None) -> None:
+            nonlocal pending
+            failed, pending = counts
+            if error and failed:
+                code, error = error.code, DeliveryError(str(error))
+                error.code, error.failed = code, failed
+                self._last_report = copy.copy(error)
+                self._reports += 1
+            elif error and pending:
+                error = DeadlineError(f"{pending} of the records had no acknowledgement after {timeout} s")
+            if in_callback or pending:
+                call.set_result(error)
+            else:
+                _threads.callbacks.submit(call.set_result, error)
+
+        def keep(_: object) -> None:
+            if isinstance(error := call.result(), DeliveryError):
+                self._unreported.append(error)
+
+        try:
+            _native.flush(self._handle, 0 if timeout is None else milliseconds("timeout", timeout), on_flushed)
+            yield call
+        except BaseException:
+            call.add_done_callback(keep)
+            raise
+        earlier, self._unreported = self._unreported, []
+        reports = self._reports
+        if caller.since not in (None, reports):
+            earlier.append(copy.copy(self._last_report))
+        caller.since = reports if pending else None
+        if error := max([call.result(), *earlier], key=lambda error: getattr(error, "failed", 0)):
+            raise error
+
+    def stats(self) -> ProducerStats:
+        return ProducerStats(*_native.producer_stats(self._handle))
+
+    def close(self, timeout: float | None = None) -> None:
+        """Flushes, and raises what flush() raises. Records that are still pending after `timeout` seconds fail."""
+        milliseconds("timeout", timeout or 0)  # a bad argument must not cost records
+        self._close(timeout)
+
+    def _close(self, timeout: float | None) -> None:
+        if self._pid != os.getpid():
+            return
+        was_closed, self._is_closed = self._is_closed, True
+        try:
+            self.flush(timeout)
+        except ClosedError:
+            if not was_closed:
+                raise
+        finally:
+            _native.close(self._handle)
+            self._forget()
+
+    def __repr__(self) -> str:
+        return f"<weir.Producer of {self.stream!r}>"

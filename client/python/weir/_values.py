@@ -1,0 +1,89 @@
+"""Records, and descriptions of streams. All of them can be pickled."""
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+
+from . import _native
+
+EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+
+
+class Position:
+    """Where a record is stored."""
+    __slots__ = ("_place",)
+
+    def __init__(self, place: bytes) -> None:
+        self._place = place
+
+    @property
+    def shard(self) -> int:
+        """The number of the shard: 7 for shardId-000000000007."""
+        return _native.place_numbers(self._place)[0]
+
+    @property
+    def sequence_number(self) -> str:
+        """In decimal, as the Kinesis API has it."""
+        return _native.sequence_number(self._place)
+
+    @property
+    def subsequence_number(self) -> int:
+        """Tells apart aggregated records, which share a sequence number. It is 0 for all others."""
+        return _native.place_numbers(self._place)[2]
+
+    @property
+    def timestamp(self) -> datetime:
+        """When the shard's leader received the record, in UTC."""
+        return EPOCH + timedelta(milliseconds=_native.place_numbers(self._place)[3])
+
+    def _order(self) -> tuple[int, int]:
+        return _native.place_numbers(self._place)[1:3]
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Position) or isinstance(other, Record):
+            return NotImplemented
+        return self._place == other._place
+
+    def __hash__(self) -> int:
+        return hash(self._place)
+
+    def __repr__(self) -> str:
+        return f"<weir.Position shard={self.shard} sequence_number={self.sequence_number}>"
+
+
+class Record(Position):
+    """A record that was read. Bytes of a key that are not UTF-8 are kept, as with errors="surrogateescape"."""
+    __slots__ = ("data", "key", "stream")
+    data: bytes
+    key: str
+    stream: str
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Record):
+            return NotImplemented
+        return (self._place, self.key, self.data) == (other._place, other.key, other.data)
+
+    __hash__ = Position.__hash__
+
+    def __repr__(self) -> str:
+        return f"<weir.Record shard={self.shard} key={self.key!r} data={self.data[:60]!r}{'...' * (len(self.data) > 60)}>"
+
+
+@dataclass(frozen=True)
+class Shard:
+    """`state` is as in `weirctl shard list`: "SEALED" after a split or merge, and "DELETED" once its records have expired."""
+    number: int
+    state: str
+    parents: tuple[int, ...]
+    leader: str | None
+    hash_keys: range
+
+
+@dataclass(frozen=True)
+class Stream:
+    """`shards` is indexed by number, and includes closed shards."""
+    name: str
+    state: str
+    created: datetime
+    retention_hours: int
+    shards: tuple[Shard, ...]

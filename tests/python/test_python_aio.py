@@ -1,0 +1,96 @@
+"""weir.aio."""
+import asyncio
+import functools
+
+import pytest
+import weir
+import weir.aio
+from numbered import by_key, frozen_brokers, numbers, put, resumes_at, stored
+
+from harness import patient
+
+
+def on_a_loop(test):
+    @functools.wraps(test)
+    def run(**fixtures):
+        asyncio.run(asyncio.wait_for(test(**fixtures), patient(60)))
+    return run
+
+
+@pytest.mark.main
+@on_a_loop
+async def test_put_and_read(cluster):
+    async with weir.aio.Client() as client:
+        await client.create_stream("awaited", 2)
+        assert "awaited" in await client.list_streams()
+        with pytest.raises(weir.NotFoundError):
+            await client.producer("absent")
+        reader = await client.reader("awaited", start="latest")
+        assert await reader.read(0.01) == []
+        async with client.producer("awaited", buffer_bytes=10_000) as producer:
+            futures = [await producer.put(str(number), str(number % 10)) for number in range(1000)]
+            assert await futures[-1] and len(set(await asyncio.gather(*futures))) == 1000
+        seen = []
+        while len(seen) < 1000:
+            seen += numbers(await reader.read(0.0001))
+        async with client.reader("awaited", follow=False) as finite:
+            assert by_key(seen) == by_key(numbers([record async for record in finite])) == by_key(range(1000))
+        waiting = asyncio.ensure_future(reader.read())
+    with pytest.raises(weir.ClosedError):
+        await waiting
+
+
+@on_a_loop
+async def test_a_cancelled_flush_hides_no_failure(cluster, stream):
+    async with weir.aio.Client() as client, client.producer(stream, buffer_bytes=8, delivery_timeout=patient(1)) as producer:
+        with frozen_brokers(cluster):
+            future = await producer.put("1")
+            for wait in producer.put("2"), producer.flush(), future:
+                with pytest.raises(asyncio.TimeoutError):
+                    await asyncio.wait_for(wait, 0.01)
+            with pytest.raises((weir.UncertainError, weir.DeadlineError)):
+                await future
+
+        async def another_task():
+            await producer.flush()
+
+        with pytest.raises(weir.DeliveryError):
+            await asyncio.ensure_future(another_task())
+        with pytest.raises(weir.DeliveryError):
+            await producer.flush()
+        await asyncio.ensure_future(another_task())
+
+
+@on_a_loop
+async def test_puts_keep_their_order_and_let_others_run(client, stream):
+    async with weir.aio.Client() as own:
+        async with own.producer(stream, buffer_bytes=4000) as producer:
+            await asyncio.gather(*(producer.put(str(number).ljust(number % 7 * 50), "k") for number in range(500)))
+        async with own.producer(stream) as producer:
+            other = asyncio.ensure_future(asyncio.sleep(0))
+            for number in range(500, 3000):
+                await producer.put(str(number), "k")
+            assert other.done()
+    assert stored(client, stream) == list(range(3000))
+
+
+@pytest.mark.parametrize("ending", [ValueError, asyncio.CancelledError])
+@pytest.mark.parametrize("automatic", [True, False])
+@on_a_loop
+async def test_an_unfinished_handler_advances_no_checkpoint(client, stream, ending, automatic):
+    async def handle(batch):
+        await asyncio.sleep(0)
+        if numbers(batch) == [3] and ending is ValueError:
+            raise ValueError
+        if numbers(batch) == [3]:
+            task.cancel()
+            await asyncio.Event().wait()
+        if not automatic:
+            await batch.checkpoint_async()
+
+    put(client, stream, range(6))
+    async with weir.aio.Client() as own, own.consumer(stream, application=stream, max_records=1, auto_checkpoint=automatic) as consumer:
+        task = asyncio.ensure_future(consumer.run(handle, on_release=weir.Lease.checkpoint_async))
+        with pytest.raises(ending):
+            await task
+    assert resumes_at(client, stream) == 3

@@ -1,0 +1,197 @@
+"""Whole programs: the manual's examples, signals, exits, forks, and kills."""
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import socket
+import ssl
+
+import pytest
+import weir
+from markdown import blocks, section
+from numbered import by_key, finish, frozen_brokers, next_line, put, resumes_at, stored
+
+from harness import wait_for
+
+PAGE = "docs/using/python.md"
+
+
+def example(heading):
+    return next(block.text for block in section(PAGE, heading) if block.language == "python")
+
+
+@pytest.mark.main
+@pytest.mark.parametrize("where", [weir.dev, contextlib.nullcontext], ids=["weir dev", "cluster"])
+def test_the_manual(program, where):
+    printed = next(block.text for block in blocks(PAGE) if block.language == "text")
+    with where(), weir.Client() as client:
+        assert finish(program(example("Python"))) == (printed, "")
+        worker = program(example("Consuming"))
+        assert [next_line(worker) for _ in range(3)] == printed.splitlines()
+        worker.terminate()
+        assert finish(worker) == ("", "")
+        for heading in "Producing", "Reading", "asyncio":
+            output, errors = finish(program(example(heading)))
+            assert output and not errors
+        client.delete_stream("orders")
+
+
+def test_a_leader_and_a_worker_are_killed(program, client, cluster):
+    """The workers are the manual's."""
+    def seen():
+        return [int(line.split()[-1]) for line in output.read_text().split("\n")[:-1]]
+
+    def put_until(what, condition):
+        def step():
+            futures.extend([producer.put(str(number), str(number % 10)) for number in range(len(futures), len(futures) + 50)])
+            return condition()
+        wait_for(what, 90, step)
+
+    client.create_stream("orders", 4)
+    output, futures = pathlib.Path(cluster.dir, "seen"), []
+    output.touch()
+    prelude = f"import os, sys\nsys.stdout = open({str(output)!r}, 'a', buffering=1)\n"
+    workers = [program(prelude + example("Consuming")) for _ in range(2)]
+    with client.producer("orders") as producer:
+        put_until("both have shards", lambda: len({lease.get("owner") for lease in leases_of(cluster)} - {None, ""}) == 2 and seen())
+        leader = client.describe_stream("orders").shards[0].leader
+        os.kill(cluster.pid(leader), signal.SIGSTOP)  # so that it dies with records in flight
+        put_until("more are put", lambda: True)
+        cluster.local("kill", leader)
+        workers[0].kill()
+        goal = set(range(len(futures) + 200))
+        put_until("the other worker has all shards", lambda: goal <= set(seen()))
+        assert producer.stats().batches_resent > 0
+    everything = by_key(range(len(futures)))
+    assert by_key(stored(client, "orders")) == everything
+    wait_for("all records, at first in order", 60, lambda: by_key(dict.fromkeys(seen())) == everything)
+    workers[1].terminate()
+    finish(workers[1])
+    cluster.local("start", leader)
+    cluster.wait_in_sync("orders")
+    client.delete_stream("orders")
+
+
+def leases_of(cluster):
+    return json.loads(cluster.run("weirctl", "app", "describe", "billing", "--json", check=False).stdout or "{}").get("leases", [])
+
+
+WAITS = {
+    "call": "weir.Client(sys.argv[2], timeout=900).list_streams()",
+    "read": "next(reader)",
+    "result": "producer.put('1').result()",
+    "room": "producer.put('1'); producer.put('2')",
+    "flush": "producer.put('1'); producer.flush()",
+    "close": "producer.put('1')",
+    "run": "client.consumer(sys.argv[1], application='interrupted').run(print, threads=2)",
+    "asyncio": "asyncio.run(consume())",
+}
+
+
+def test_ctrl_c_ends_every_wait(program, stream, cluster):
+    """The signal comes from a thread of the program, which therefore had the GIL."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        processes = [program(f"""
+            import asyncio, os, signal, sys, threading, weir.aio
+            async def consume():
+                async with weir.aio.Client() as client, client.consumer(sys.argv[1], application='interrupted') as consumer:
+                    await consumer.run(print)
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            with weir.Client() as client, client.reader(sys.argv[1]) as reader:
+                other, producer = (client.producer(sys.argv[1], buffer_bytes=8, delivery_timeout=900) for _ in range(2))
+                input("ready\\n")
+                other.put('1')
+                threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT)).start()
+                {wait}
+            """, stream, f"127.0.0.1:{silent.getsockname()[1]}") for wait in WAITS.values()]
+        assert all(next_line(process) == "ready" for process in processes)
+        with frozen_brokers(cluster):
+            for process in processes:
+                print(file=process.stdin, flush=True)
+            for process in processes:
+                assert "KeyboardInterrupt" in finish(process, -signal.SIGINT)[1]
+
+
+def test_ctrl_c_in_a_handler(program, client, stream):
+    put(client, stream, range(6))
+    worker = program("""
+        import signal, sys, time, weir
+        def handle(batch):
+            if batch[0].data == b"3":
+                print("busy")
+                while True:
+                    time.sleep(0.1)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        weir.Client().consumer(sys.argv[1], application=sys.argv[1], max_records=1).run(handle)
+        """, stream)
+    next_line(worker)
+    worker.send_signal(signal.SIGINT)
+    finish(worker, -signal.SIGINT)
+    assert resumes_at(client, stream) == 3
+
+
+def test_an_exit_flushes_what_is_open(program, client, stream):
+    for _ in range(5):
+        assert finish(program("""
+            import sys, threading, weir
+            client, stream = weir.Client(), sys.argv[1]
+            idle = client.consumer(stream, application="idle")
+            threading.Thread(target=client.consumer(stream, application=stream).run, args=(len,), daemon=True).start()
+            threading.Thread(target=list, args=(client.reader(stream),), daemon=True).start()
+            client.producer(stream, linger=60).put("1").add_done_callback(lambda future: print(future.result().shard))
+            """, stream)) == ("0\n", "")
+    assert stored(client, stream) == [1] * 5
+
+
+@pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
+def test_multiprocessing(program, client, stream, method):
+    finish(program("""
+        import multiprocessing, sys, weir
+        def work(client, stream, number):
+            client.producer(stream, linger=60).put(str(number))
+        if __name__ == "__main__":
+            with weir.Client() as client:
+                work(client, sys.argv[1], 0)
+                children = [multiprocessing.get_context(sys.argv[2]).Process(target=work, args=(client, sys.argv[1], n)) for n in (1, 2, 3)]
+                for child in children:
+                    child.start()
+                for child in children:
+                    child.join()
+                    assert child.exitcode == 0
+        """, stream, method))
+    assert sorted(stored(client, stream)) == [0, 1, 2, 3]
+
+
+def test_what_a_child_inherits_raises(program, client, stream):
+    output, _ = finish(program("""
+        import os, sys, weir
+        stream = sys.argv[1]
+        with weir.Client() as client, client.producer(stream, linger=60) as producer, client.reader(stream) as reader:
+            consumer, future = client.consumer(stream, application=stream), producer.put("1")
+            if os.fork():
+                assert os.wait()[1] == 0
+            else:
+                for call in lambda: producer.put("2"), producer.flush, future.result, reader.read, lambda: consumer.run(print):
+                    try:
+                        call()
+                    except weir.ClosedError as error:
+                        print(error)
+        """, stream))
+    assert output.count("belongs to the parent process") == 5 and stored(client, stream) == [1]
+
+
+@pytest.mark.main
+def test_the_wheel_and_ssl_each_have_their_own_openssl(program):
+    output, _ = finish(program("""
+        import sys, weir
+        assert "weir._native" not in sys.modules
+        from weir import *
+        def loaded():
+            return {line.split()[-1] for line in open("/proc/self/maps") if "libssl" in line or "libuv" in line}
+        assert loaded() and all(path.startswith(weir.__path__[0]) for path in loaded())
+        import ssl
+        Client().list_streams()
+        print(ssl.OPENSSL_VERSION, len(loaded()))
+        """))
+    assert output.split() == [*ssl.OPENSSL_VERSION.split(), "3"]
