@@ -132,7 +132,7 @@ PARTS = {
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "lib/function lib/record",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "lib/process lib/topics proto/net lib/gzip lib/record",
+                    "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/record lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin proto/schema",

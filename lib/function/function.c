@@ -19,16 +19,12 @@ enum status invocation_begin(struct invocation *invocation, CURL *curl,
                              const struct invocation_request *request)
 {
     struct exchange *http = &invocation->http;
-    struct curl_blob ca = {.data = (void *)(uintptr_t)request->ca_pem,
-                           .len = strlen(request->ca_pem),
-                           .flags = CURL_BLOB_COPY};
     if (exchange_header(http, "Content-Type", "application/json") != STATUS_OK ||
         exchange_header(http, "Expect", "") != STATUS_OK ||
         curl_easy_setopt(curl, CURLOPT_URL, request->url) != CURLE_OK ||
         (request->user[0] != '\0' &&
          (curl_easy_setopt(curl, CURLOPT_USERNAME, request->user) != CURLE_OK ||
-          curl_easy_setopt(curl, CURLOPT_PASSWORD, request->password) != CURLE_OK)) ||
-        (ca.len > 0 && curl_easy_setopt(curl, CURLOPT_CAINFO_BLOB, &ca) != CURLE_OK)) {
+          curl_easy_setopt(curl, CURLOPT_PASSWORD, request->password) != CURLE_OK))) {
         return STATUS_NO_MEMORY;
     }
     http->answer_max = http->answer_max != 0 ? http->answer_max : EVENT_BYTES_MAX;

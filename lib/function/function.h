@@ -9,7 +9,7 @@ enum { INVOCATION_MS = 15 * 60 * 1000 }; /* Lambda's longest timeout */
 
 /* Texts are copied, and "" stands for none. The event is borrowed until the invocation ends. */
 struct invocation_request {
-    const char *url, *user, *password, *ca_pem;
+    const char *url, *user, *password;
     struct bytes event;
 };
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "lib/objects/trust.h"
 
 void connector_release(struct connector *connector)
 {
@@ -75,7 +76,10 @@ enum status connector_prepare(struct connector *connector, const struct target *
     (void)curl_easy_setopt(connector->curl, CURLOPT_NOPROGRESS, 0L);
     (void)curl_easy_setopt(connector->curl, CURLOPT_PREREQFUNCTION, on_request);
     (void)curl_easy_setopt(connector->curl, CURLOPT_PREREQDATA, connector);
-    return STATUS_OK;
+    const struct trust trust = {.pem = target->authority, .file = connector->ca_file};
+    return trust_apply(connector->curl, trust) == STATUS_OK
+               ? STATUS_OK
+               : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }
 
 enum status connector_explain(const struct connector *connector, const struct target *target,

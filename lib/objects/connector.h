@@ -15,6 +15,7 @@ enum { CONNECTOR_HOST_BYTES = 256 };
 struct connector {
     const struct guard *guard;
     const atomic_bool *stop; /* a request under way ends when it becomes true */
+    const char *ca_file;     /* for targets without CAs of their own; NULL or "": the system's */
     CURL *curl;              /* made by connector_prepare() */
     char named[CONNECTOR_HOST_BYTES];
     bool in_clear; /* without encryption, where no administrator has said so: only to listed ones */
@@ -24,7 +25,7 @@ struct connector {
 
 void connector_release(struct connector *connector);
 
-/* Resets the handle for a request to the target. NO_MEMORY. */
+/* Resets the handle for a request to the target, and sets the CAs that verify it. NO_MEMORY. */
 NODISCARD enum status connector_prepare(struct connector *connector, const struct target *target,
                                         struct error *error);
 /* Returns a request's `status`, or DENIED if it failed because of the guard. Removes the secrets of

@@ -13,6 +13,7 @@
 #include "base/url.h"
 #include "lib/aws/sigv4_sign.h"
 #include "lib/objects/credentials.h"
+#include "lib/objects/web_identity.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -82,6 +83,7 @@ enum status exchange_sign(struct exchange *x, const struct target *target,
     if (credentials_get(target, &keys, &no_credentials) != STATUS_OK) {
         return STATUS_UNAVAILABLE;
     }
+    memcpy(x->signed_by, keys.access_key, sizeof(x->signed_by));
     write_host(x->url, place->host, host);
     if (place->kms_key != NULL && place->kms_key[0] != '\0') {
         headers[count++] = (struct sigv4_sign_header){"x-amz-server-side-encryption", "aws:kms"};
@@ -179,7 +181,7 @@ static size_t take_answer(char *data, size_t size, size_t count, void *context)
     return good ? more : 0;
 }
 
-static void set_options(CURL *curl, const struct target *target, struct exchange *x)
+static void set_options(CURL *curl, struct exchange *x)
 {
     (void)curl_easy_setopt(curl, CURLOPT_URL, x->url);
     (void)curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
@@ -204,12 +206,21 @@ static void set_options(CURL *curl, const struct target *target, struct exchange
         (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, (long)SLOW_BYTES_PER_S);
         (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)SLOW_S);
     }
-    if (target->authority[0] != '\0') {
-        struct curl_blob blob = {.data = (void *)(uintptr_t)target->authority,
-                                 .len = strlen(target->authority),
-                                 .flags = CURL_BLOB_COPY};
-        (void)curl_easy_setopt(curl, CURLOPT_CAINFO_BLOB, &blob);
+}
+
+/* As S3 and OpenSearch say that temporary credentials have ended. */
+static bool rejects_token(const struct exchange *x)
+{
+    static const char *const signs[] = {"ExpiredToken", "InvalidToken", "InvalidAccessKeyId",
+                                        "security token"};
+    bool is_refused =
+        (x->code == 400 || x->code == 403) && x->signed_by[0] != '\0' && x->answer.size > 0;
+    for (size_t i = 0; is_refused && i < sizeof(signs) / sizeof(*signs); i++) {
+        if (memmem(x->answer.data, x->answer.size, signs[i], strlen(signs[i])) != NULL) {
+            return true;
+        }
     }
+    return false;
 }
 
 enum status exchange_run(CURL *curl, const struct target *target, struct exchange *x,
@@ -220,7 +231,7 @@ enum status exchange_run(CURL *curl, const struct target *target, struct exchang
     if (x->runs++ == 0 && exchange_header(x, "Expect", "") != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    set_options(curl, target, x);
+    set_options(curl, x);
     (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, text);
     x->answer.size = 0;
     CURLcode code = curl_easy_perform(curl);
@@ -238,6 +249,9 @@ enum status exchange_run(CURL *curl, const struct target *target, struct exchang
     }
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &x->code);
     x->was_clock_off = (x->code == 400 || x->code == 403) && learn_time(curl);
+    if (rejects_token(x)) {
+        web_identity_note_rejection(x->signed_by);
+    }
     return STATUS_OK;
 }
 

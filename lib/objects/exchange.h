@@ -14,7 +14,8 @@ struct exchange {
     size_t answer_max; /* 0: 1 MiB */
     struct curl_slist *headers;
     struct buf answer;
-    unsigned runs; /* how often it was sent */
+    unsigned runs;                    /* how often it was sent */
+    char signed_by[TARGET_KEY_BYTES]; /* an access key; "": it is not signed */
     long code;
     /* It was refused by a server whose clock differs. This thread signs by that clock from now on. */
     bool was_clock_off;

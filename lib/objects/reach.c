@@ -1,26 +1,17 @@
 #include "lib/objects/reach.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/url.h"
 
 static enum status connect_only(struct connector *connector, const struct target *target,
-                                const char *ca_file, struct error *error)
+                                struct error *error)
 {
     CURL *curl = connector->curl;
-    struct curl_blob authority = {.data = (void *)(uintptr_t)target->authority,
-                                  .len = strlen(target->authority),
-                                  .flags = CURL_BLOB_COPY};
     (void)curl_easy_setopt(curl, CURLOPT_URL, target->url);
     (void)curl_easy_setopt(curl, CURLOPT_CONNECT_ONLY, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)REACH_TIMEOUT_MS);
-    if (authority.len > 0) {
-        (void)curl_easy_setopt(curl, CURLOPT_CAINFO_BLOB, &authority);
-    } else if (ca_file[0] != '\0') {
-        (void)curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file);
-    }
     CURLcode code = curl_easy_perform(curl);
     enum status status = code == CURLE_OK
                              ? STATUS_OK
@@ -32,18 +23,20 @@ static enum status connect_only(struct connector *connector, const struct target
 enum status reach_target(const struct guard *guard, const atomic_bool *stop,
                          const struct target *target, const char *ca_file, struct error *error)
 {
-    AUTO(connector_release) struct connector connector = {.guard = guard, .stop = stop};
+    AUTO(connector_release)
+    struct connector connector = {.guard = guard, .stop = stop, .ca_file = ca_file};
     enum status status = connector_prepare(&connector, target, error);
-    return status == STATUS_OK ? connect_only(&connector, target, ca_file, error) : status;
+    return status == STATUS_OK ? connect_only(&connector, target, error) : status;
 }
 
 enum status reach_url(const struct guard *guard, const atomic_bool *stop, const char *url,
                       const char *ca_file, struct error *error)
 {
-    AUTO(connector_release) struct connector connector = {.guard = guard, .stop = stop};
+    AUTO(connector_release)
+    struct connector connector = {.guard = guard, .stop = stop, .ca_file = ca_file};
     struct target target = {.type = TARGET_HTTP};
     (void)snprintf(target.url, sizeof(target.url), "%s", url);
     enum status status = connector_prepare(&connector, &target, error);
     connector.in_clear = false;
-    return status == STATUS_OK ? connect_only(&connector, &target, ca_file, error) : status;
+    return status == STATUS_OK ? connect_only(&connector, &target, error) : status;
 }

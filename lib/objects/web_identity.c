@@ -85,7 +85,8 @@ static enum status assume_role(const struct web_identity *identity, const atomic
                                struct issued *out, struct error *error)
 {
     static const struct guard anywhere = {.count = 1}; /* the operator has written this address */
-    AUTO(connector_release) struct connector connector = {.guard = &anywhere, .stop = stop};
+    AUTO(connector_release)
+    struct connector connector = {.guard = &anywhere, .stop = stop, .ca_file = identity->ca_file};
     AUTO(buf_release) struct buf form = {0};
     AUTO(exchange_release)
     struct exchange x = {.method = "POST", .url = identity->url, .limit_ms = REQUEST_MS};
@@ -93,9 +94,6 @@ static enum status assume_role(const struct web_identity *identity, const atomic
     memcpy(service.url, identity->url, sizeof(service.url));
     enum status status = write_form(identity, &form, error);
     status = status == STATUS_OK ? connector_prepare(&connector, &service, error) : status;
-    if (status == STATUS_OK && identity->ca_file[0] != '\0') {
-        (void)curl_easy_setopt(connector.curl, CURLOPT_CAINFO, identity->ca_file);
-    }
     x.body = buf_bytes(&form);
     status = status == STATUS_OK ? exchange_run(connector.curl, &service, &x, error) : status;
     return status == STATUS_OK ? read_response(connector.curl, &x, out, error) : status;
@@ -108,7 +106,7 @@ struct role_session {
     struct role_session *next;
     struct web_identity identity;
     struct issued issued;
-    uint64_t renews_ms;
+    uint64_t tried_ms, renews_ms;
     bool is_renewing;
     struct error failure; /* of the last renewal */
 };
@@ -153,7 +151,8 @@ static void renew(struct role_session *session, const atomic_bool *stop)
     }
     uint64_t wait_ms =
         status == STATUS_OK ? left_ms(session) / 2 : min_u64(left_ms(session) / 4, RETRY_MAX_MS);
-    session->renews_ms = clock_steady_ms() + max_u64(wait_ms, RETRY_MS);
+    session->tried_ms = clock_steady_ms();
+    session->renews_ms = session->tried_ms + max_u64(wait_ms, RETRY_MS);
     session->failure = failure;
     session->is_renewing = false;
     (void)pthread_cond_broadcast(&renewed);
@@ -185,4 +184,15 @@ enum status web_identity_get(const struct web_identity *identity, const atomic_b
                                          : take(session, stop, out, error);
     (void)pthread_mutex_unlock(&lock);
     return status;
+}
+
+void web_identity_note_rejection(const char *access_key)
+{
+    (void)pthread_mutex_lock(&lock);
+    for (struct role_session *session = sessions; session != NULL; session = session->next) {
+        if (strcmp(session->issued.credentials.access_key, access_key) == 0) {
+            session->renews_ms = session->tried_ms + RETRY_MS;
+        }
+    }
+    (void)pthread_mutex_unlock(&lock);
 }

@@ -14,3 +14,6 @@ struct web_identity {
  * there are no valid ones. While renewals fail, the old ones serve until they expire. */
 NODISCARD enum status web_identity_get(const struct web_identity *identity, const atomic_bool *stop,
                                        struct store_credentials *out, struct error *error);
+
+/* A store no longer accepts these credentials, so they are renewed early, at most once a second. */
+void web_identity_note_rejection(const char *access_key);

@@ -17,6 +17,7 @@
 #include "base/json.h"
 #include "base/json_reader.h"
 #include "base/json_tree.h"
+#include "base/system_cas.h"
 
 enum { RESPONSE_BYTES = 8192 };
 
@@ -111,7 +112,8 @@ NODISCARD static enum status start_tls(struct exchange *x, const char *ca_file, 
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     x->bio = BIO_push(filter, x->bio);
-    (void)SSL_CTX_set_default_verify_paths(x->tls);
+    const struct system_cas system = system_cas_find();
+    (void)SSL_CTX_load_verify_locations(x->tls, system.file, system.directory);
     if (ca_file != NULL && SSL_CTX_load_verify_file(x->tls, ca_file) != 1) {
         return error_set(error, STATUS_INVALID, "%s: cannot read the CA certificate", ca_file);
     }

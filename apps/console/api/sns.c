@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 
 #include "lib/aws/sigv4_sign.h"
+#include "lib/objects/trust.h"
 
 enum { RESPONSE_BYTES_MAX = 64 * 1024 };
 
@@ -78,8 +79,6 @@ static void post(struct call *call, CURL *curl, struct curl_slist *headers, stru
     (void)curl_easy_setopt(curl, CURLOPT_URL, config->api_endpoint);
     (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(curl, CURLOPT_CAINFO,
-                           config->api_ca_file[0] != '\0' ? config->api_ca_file : config->ca_file);
     (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)call_left_ms(call));
     (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
@@ -87,7 +86,11 @@ static void post(struct call *call, CURL *curl, struct curl_slist *headers, stru
     (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)form.data);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, response);
-    CURLcode code = curl_easy_perform(curl);
+    const struct trust trust = {.file = config->api_ca_file[0] != '\0' ? config->api_ca_file
+                                                                       : config->ca_file,
+                                .adds_system = config->api_ca_file[0] == '\0'};
+    CURLcode code =
+        trust_apply(curl, trust) == STATUS_OK ? curl_easy_perform(curl) : CURLE_OUT_OF_MEMORY;
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
     if (code != CURLE_OK) {

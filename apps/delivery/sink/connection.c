@@ -6,10 +6,9 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include <curl/curl.h>
-
 #include "base/cleanup.h"
 #include "base/sha256.h"
+#include "base/system_cas.h"
 
 enum { HOST_BYTES = 256, ADDRESS_BYTES = 64, WORD_BYTES = 24, ADDRESSES_MAX = 32, STEP_MS = 100 };
 
@@ -151,9 +150,10 @@ static int ca_file(const struct target *target, const struct url *url, char out[
 {
     size_t size = strlen(target->authority);
     if (size == 0) { /* with other modes libpq would begin to verify by the system's CAs */
-        const char *system = curl_version_info(CURLVERSION_NOW)->cainfo;
-        bool verifies = strcmp(url->ssl, "verify-full") == 0 && system != NULL;
-        (void)snprintf(out, HOST_BYTES, "%s", verifies ? system : "");
+        const char *file =
+            system_cas_find().file; /* without one, libpq 16 can use OpenSSL's directory */
+        bool verifies = strcmp(url->ssl, "verify-full") == 0;
+        (void)snprintf(out, HOST_BYTES, "%s", !verifies ? "" : file != NULL ? file : "system");
         return -1;
     }
     int fd = memfd_create("authority", MFD_CLOEXEC);

@@ -13,7 +13,6 @@ enum status invoke_run(CURL *curl, const struct target *target, struct invocatio
     const struct invocation_request request = {.url = target->url,
                                                .user = target->access_key,
                                                .password = target->secret,
-                                               .ca_pem = target->authority,
                                                .event = batch->event};
     struct error why = {0};
     if (invocation_begin(call, curl, &request) != STATUS_OK) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/topics/push/internal.h"
+#include "lib/objects/trust.h"
 
 enum {
     RESPONSE_BYTES_MAX = 64 * 1024,
@@ -106,8 +107,6 @@ static void set_common_options(struct push_attempt *attempt)
     (void)curl_easy_setopt(curl, CURLOPT_HEADERDATA, attempt);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_response);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, attempt);
-    /* With a directory beside the bundle, libcurl parses all CAs for each connection. */
-    (void)curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
     /* Else a timeout blocks the loop until the name's lookup has ended. */
     (void)curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
@@ -126,9 +125,6 @@ static bool set_subscriber_options(struct push_attempt *attempt)
     const struct bytes body = attempt->request->body;
     const struct push_endpoint *endpoint = attempt->request->endpoint;
     const struct push_endpoint_options *options = &endpoint->options;
-    struct curl_blob ca = {.data = (void *)(uintptr_t)options->ca_pem,
-                           .len = strlen(options->ca_pem),
-                           .flags = CURL_BLOB_COPY};
     (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.size);
     (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.size > 0 ? (const char *)body.data : "");
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)endpoint->window.limit_ms);
@@ -139,8 +135,7 @@ static bool set_subscriber_options(struct push_attempt *attempt)
            curl_easy_setopt(curl, CURLOPT_HTTPHEADER, http->headers) == CURLE_OK &&
            set_text(curl, CURLOPT_URL, options->url) &&
            set_text(curl, CURLOPT_USERNAME, options->user) &&
-           set_text(curl, CURLOPT_PASSWORD, options->password) &&
-           (ca.len == 0 || curl_easy_setopt(curl, CURLOPT_CAINFO_BLOB, &ca) == CURLE_OK);
+           set_text(curl, CURLOPT_PASSWORD, options->password);
 }
 
 static bool set_request_options(const struct push *push, struct push_attempt *attempt)
@@ -151,10 +146,11 @@ static bool set_request_options(const struct push *push, struct push_attempt *at
     const struct invocation_request request = {.url = options->url,
                                                .user = options->user,
                                                .password = options->password,
-                                               .ca_pem = options->ca_pem,
                                                .event = attempt->request->body};
+    const struct trust trust = {
+        .pem = options->ca_pem, .file = push->ca_file, .opens_many_connections = true};
     return curl_easy_setopt(curl, CURLOPT_PROXY, "") == CURLE_OK &&
-           (options->ca_pem[0] != '\0' || set_text(curl, CURLOPT_CAINFO, push->ca_file)) &&
+           trust_apply(curl, trust) == STATUS_OK &&
            (push_is_function(endpoint)
                 ? invocation_begin(&attempt->invocation, curl, &request) == STATUS_OK &&
                       curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_result) == CURLE_OK &&
