@@ -21,6 +21,8 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
 /* Processes that would reject another's certificate on a new connection. */
 void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
                  const struct weir_process_answer *answers, size_t count);
+/* By the metrics of the process `name`: whom it rejects, and whose disk hangs. */
+void judge_identity(struct judge *judge, const char *name, const char *metrics);
 /* A ledger without a leader, or with parts that no queue has. */
 void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
                   const struct weir_queue_ledger *ledger);

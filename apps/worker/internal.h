@@ -41,6 +41,9 @@ static inline struct worker_runtime *runtime_of(struct worker_process *process)
     return CONTAINER_OF(process, struct worker_runtime, process);
 }
 
+/* Before the first client is opened: all of them refuse metadata of another origin. */
+void worker_guard_origin(void);
+
 /* Steps for worker_repeat(), with the runtime as their context. */
 void worker_measure_clock(void *context);
 void worker_send_heartbeat(void *context);

@@ -121,6 +121,7 @@ static enum status open_process(struct program *p, struct error *error)
     const struct worker_config *config = p->config;
     struct weir_error why = {0};
     make_identity(p);
+    worker_guard_origin();
     process->client_options = (struct weir_options){.bootstrap = config->controllers,
                                                     .ca_file = config->ca_file,
                                                     .cert_file = config->cert_file,

@@ -9,10 +9,13 @@
 /* Requests, batches and frames of a megabyte come and go all the time. */
 enum { MAPPED_FROM = 16 * 1024 * 1024, KEPT_FREE = 64 * 1024 * 1024 };
 
+/* Its directories will not be accepted again, so a supervisor need not restart it. */
+enum { EXIT_REJECTED = 76 };
+
 static int fail(const struct error *error)
 {
     (void)fprintf(stderr, "weir-broker: %s\n", error->text);
-    return EXIT_FAILURE;
+    return error->status == STATUS_STALE ? EXIT_REJECTED : EXIT_FAILURE;
 }
 
 int main(int argc, char **argv)

@@ -14,6 +14,7 @@
 #include "client/cluster/bootstrap.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
+#include "proto/schema/origin.h"
 
 struct cluster;
 
@@ -38,6 +39,18 @@ void cluster_free(struct cluster *cluster);
 bool cluster_is_closing(const struct cluster *cluster);
 struct net_loop *cluster_loop(struct cluster *cluster);
 struct rng *cluster_rng(struct cluster *cluster);
+
+/* Lets a program choose the controllers of all its clients: workers stay with one origin of the
+ * metadata. Called on the threads of those clients. */
+struct cluster_guard {
+    /* For each new session with a controller after release 1.0. False: it is closed unused. */
+    bool (*admits)(const char *controller, const Weir__Standing *standing);
+    /* For each update of the metadata. */
+    void (*on_metadata)(struct origin origin);
+};
+
+/* NULL: none. Set it before the first client is opened. */
+extern const struct cluster_guard *cluster_guard;
 
 /* ---- metadata ---- */
 

@@ -4,6 +4,8 @@
 
 #include "client/cluster/internal.h"
 
+const struct cluster_guard *cluster_guard;
+
 static struct controller_peer *peer_add(struct cluster *cluster, const struct endpoint *endpoint,
                                         uint32_t id)
 {
@@ -63,6 +65,9 @@ static bool same_endpoint(const struct endpoint *a, const struct endpoint *b)
 void controllers_learn(struct cluster *cluster)
 {
     const struct route *metadata = cluster->metadata;
+    if (cluster_guard != NULL) {
+        cluster_guard->on_metadata(origin_from_message(route_settings(metadata)->origin));
+    }
     for (uint32_t i = 0; i < route_controller_count(metadata); i++) {
         const struct route_controller *row = route_controller_at(metadata, i);
         struct endpoint endpoint = {.port = row->port};
@@ -103,6 +108,11 @@ static void wake_waiters(struct controller_peer *peer, bool open)
 static void opened(struct session *session)
 {
     struct controller_peer *peer = session_data(session);
+    if (cluster_guard != NULL && session_standing(session) != NULL &&
+        !cluster_guard->admits(session_peer(session)->name, session_standing(session))) {
+        session_close(session, STATUS_UNAVAILABLE, "the controller's metadata has another origin");
+        return;
+    }
     client_log_opened(session, &peer->is_failing);
     peer->open = true;
     peer->refused = STATUS_OK;

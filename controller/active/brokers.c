@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/trace.h"
+#include "controller/active/admission.h"
 #include "controller/active/duty.h"
 #include "controller/core/zone.h"
 
@@ -160,7 +161,8 @@ void handle_register_broker(struct controller *c, struct session_call *call,
         registration.process = in->process;
         registration.disks = in->disks;
         registration.n_disks = in->n_disks;
-        if (!disks_reject(c, call, &registration)) {
+        if (!admission_rejects(c, call, in, &registration) &&
+            !disks_reject(c, call, &registration)) {
             command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
                              answer_register);
         }

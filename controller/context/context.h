@@ -40,6 +40,9 @@ struct client {
     bool knows_rights;                 /* a broker that judges by users and policies */
     bool knows_queues, knows_groups, knows_archive;
     uint64_t queues_version; /* of the rows of queues that it has confirmed */
+    const char *rejection;   /* of its last registration, as in weir_controller_rejected; or NULL */
+    uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */
+    uint64_t stalled_ms;     /* of a controller: as in its last StateHash */
 };
 
 struct controller {

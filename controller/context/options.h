@@ -49,6 +49,7 @@ struct controller_options {
     uint32_t server_count;
     bool join;                          /* as in struct raft_node_options */
     struct raft_node_restored restored; /* ditto */
+    uint64_t rejoin_index;              /* ditto */
     uint32_t beat_every_ms, broker_timeout_ms, session_grace_ms;
     uint32_t lease_term_ms, lease_hand_over_ms, lease_moves;     /* 0: of lease.h */
     uint32_t election_ms, heartbeat_ms;                          /* 0: of raft.h */
@@ -75,5 +76,8 @@ struct controller_options {
     struct scaling_config scaling; /* window_ms 0: the defaults above */
     /* The controller cannot go on: the process must end soon, with this code. */
     void (*failed)(void *data, int exit_code, const struct error *why);
+    /* It must be closed, and opened with an empty log, this boot ID and this rejoin_index. May be
+     * NULL. */
+    void (*rejoin)(void *data, uint64_t boot, uint64_t index);
     void *data;
 };

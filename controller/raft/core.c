@@ -87,7 +87,8 @@ bool raft_core_write_add(struct raft_core *core, enum raft_write_kind kind, uint
         raft_core_fail(core, STATUS_NO_MEMORY, "out of memory");
         return false;
     }
-    *write = (struct raft_write){.id = id, .kind = kind, .first = first, .last = last};
+    *write = (struct raft_write){
+        .id = id, .kind = kind, .first = first, .last = last, .begun_ms = core->now};
     list_push(&core->writes, &write->node);
     return true;
 }
@@ -334,9 +335,53 @@ static void before_timeout(struct raft_core *core)
     }
 }
 
+uint64_t raft_core_write_wait_ms(const struct raft_core *core, uint64_t now)
+{
+    if (list_empty(&core->writes)) {
+        return 0;
+    }
+    uint64_t begun_ms = CONTAINER_OF(core->writes.next, struct raft_write, node)->begun_ms;
+    return now > begun_ms ? now - begun_ms : 0;
+}
+
+/* A leader applies only what it has stored, but its heartbeats would keep it in office. */
+static void hand_over_if_stalled(struct raft_core *core)
+{
+    struct raft *raft = &core->raft;
+    if (raft_state(raft) != RAFT_LEADER || raft_transferee(raft) != 0 ||
+        raft_core_write_wait_ms(core, core->now) < RAFT_NODE_STALL_MS) {
+        return;
+    }
+    struct raft_event event = {.type = RAFT_TRANSFER};
+    raft_index best = raft->last_stored, match = 0;
+    unsigned first = raft_random(&raft->random, 0, RAFT_NODE_SERVERS_MAX); /* one may be dead */
+    for (unsigned i = 0; i < raft->configuration.n; i++) {
+        const struct raft_server *server =
+            &raft->configuration.servers[(first + i) % raft->configuration.n];
+        if (server->role == RAFT_VOTER && server->id != core->options.id &&
+            raft_match_index(raft, server->id, &match) == 0 && match > best) {
+            best = match;
+            event.transfer.server_id = server->id;
+        }
+    }
+    int rv = 0;
+    if (best > raft->last_stored) {
+        (void)raft_core_step(core, &event, &rv);
+    }
+}
+
+/* While it catches up, its log has old configurations in which it still votes. */
+static bool is_rejoining(const struct raft_core *core)
+{
+    return core->raft.last_stored < core->options.rejoin_index;
+}
+
 void raft_core_tick(struct raft_core *core, uint64_t now)
 {
     raft_core_enter(core, now);
+    if (is_rejoining(core)) {
+        core->raft.election_timer_start = core->now;
+    }
     if (raft_core_alive(core) && core->now >= raft_timeout(&core->raft)) {
         before_timeout(core);
         struct raft_event event = {.type = RAFT_TIMEOUT};
@@ -345,6 +390,7 @@ void raft_core_tick(struct raft_core *core, uint64_t now)
     if (raft_core_alive(core)) {
         raft_core_read_tick(core);
         raft_core_snapshot_tick(core);
+        hand_over_if_stalled(core);
     }
     raft_core_leave(core);
 }
@@ -401,7 +447,8 @@ void raft_core_receive(struct raft_core *core, uint64_t now, uint32_t from,
                        struct raft_packet *packet)
 {
     raft_core_enter(core, now);
-    if (raft_core_alive(core)) {
+    bool asks_a_voter = packet->type == RAFT_REQUEST_VOTE || packet->type == RAFT_READ_PROBE;
+    if (raft_core_alive(core) && !(asks_a_voter && is_rejoining(core))) {
         switch (packet->type) {
         case RAFT_READ_PROBE:
             raft_core_read_probe(core, from, packet);

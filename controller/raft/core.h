@@ -76,6 +76,7 @@ struct raft_core_options {
     uint64_t tail_bytes;  /* kept in memory */
     uint32_t chunk_bytes; /* of a snapshot that is sent; at most RAFT_CHUNK_BYTES_MAX */
     unsigned seed;
+    uint64_t rejoin_index; /* as in struct raft_node_options */
 };
 
 /* What the store found. Entries need data only where they are configurations. */
@@ -97,6 +98,7 @@ struct raft_write {
     uint64_t id;
     enum raft_write_kind kind;
     uint64_t first, last; /* entries; last sinks when they are replaced meanwhile */
+    uint64_t begun_ms;
 };
 
 /* A snapshot on its way to one follower. */
@@ -198,6 +200,10 @@ static inline bool raft_core_alive(const struct raft_core *core)
 bool raft_core_is_active(const struct raft_core *core);
 uint32_t raft_core_leader(const struct raft_core *core);
 uint64_t raft_core_last(const struct raft_core *core);
+/* The age of the oldest write that is not durable yet; 0: there is none. */
+uint64_t raft_core_write_wait_ms(const struct raft_core *core, uint64_t now);
+/* In the newest configuration; NULL. */
+const struct raft_server *raft_core_member(const struct raft_core *core, uint32_t id);
 
 /* ---- between the core's own files ---- */
 
@@ -238,8 +244,9 @@ void raft_core_deliver(struct raft_core *core, uint32_t from, struct raft_messag
 NODISCARD enum status raft_core_append(struct raft_core *core, uint32_t type, void *batch,
                                        size_t size, struct raft_node_request *request);
 
-/* core_change.c: the address that one who was added brought along; false: it has none. */
+/* core_change.c: the parts of a member's address in a configuration; false or 0: it has none. */
 bool raft_core_address(const char *text, struct raft_node_server *out);
+uint64_t raft_core_rejoin_boot(const char *text);
 
 /* core_request.c */
 void raft_core_requests_lost(struct raft_core *core);

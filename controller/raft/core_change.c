@@ -4,6 +4,7 @@
  * something of the own term is committed: until then a change of an earlier leader may still win.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "controller/raft/core.h"
@@ -11,10 +12,10 @@
 enum {
     PROMOTE_LAG = 64,  /* entries */
     BARRIER_BYTES = 8, /* libraft's own no-op has as many */
-    ADDRESS_BYTES = 32 + HOST_BYTES,
+    ADDRESS_BYTES = 64 + HOST_BYTES,
 };
 
-static const struct raft_server *server_of(const struct raft_core *core, uint32_t id)
+const struct raft_server *raft_core_member(const struct raft_core *core, uint32_t id)
 {
     for (unsigned i = 0; i < core->raft.configuration.n; i++) {
         if (core->raft.configuration.servers[i].id == id) {
@@ -24,14 +25,28 @@ static const struct raft_server *server_of(const struct raft_core *core, uint32_
     return NULL;
 }
 
-/* The first controllers are "controller-2", and their addresses lie in each one's configuration;
- * those that came later bring theirs along. */
-static int add_new(struct raft_configuration *to, const struct raft_node_server *server)
+/* A member's address is "controller-2[/REJOIN_BOOT][ HOST:PORT]". Founders get their host and port
+ * later, since their first entries must be equal whatever their lists say. */
+static void changed_address(const char *before, const struct raft_node_change *change,
+                            char out[ADDRESS_BYTES])
 {
-    char address[ADDRESS_BYTES];
-    (void)snprintf(address, sizeof(address), "controller-%u %s:%u", server->id, server->host,
-                   (unsigned)server->port);
-    return raft_configuration_add(to, server->id, address, RAFT_STANDBY);
+    struct raft_node_server server = change->server;
+    bool has_host = change->kind == RAFT_CHANGE_ADD || change->kind == RAFT_CHANGE_ADDRESS ||
+                    raft_core_address(before, &server);
+    unsigned long long boot =
+        change->kind == RAFT_CHANGE_ADDRESS ? raft_core_rejoin_boot(before) : change->rejoin_boot;
+    size_t size = (size_t)snprintf(out, ADDRESS_BYTES, "controller-%u%s%.0llu", server.id,
+                                   boot == 0 ? "" : "/", boot);
+    if (has_host) {
+        (void)snprintf(out + size, ADDRESS_BYTES - size, " %s:%u", server.host,
+                       (unsigned)server.port);
+    }
+}
+
+uint64_t raft_core_rejoin_boot(const char *text)
+{
+    const char *mark = text + strcspn(text, "/ ");
+    return *mark == '/' ? strtoull(mark + 1, NULL, 10) : 0;
 }
 
 bool raft_core_address(const char *text, struct raft_node_server *out)
@@ -59,8 +74,9 @@ bool raft_core_address(const char *text, struct raft_node_server *out)
 
 static enum status check(const struct raft_core *core, const struct raft_node_change *change)
 {
-    const struct raft_server *server = server_of(core, change->server.id);
+    const struct raft_server *server = raft_core_member(core, change->server.id);
     raft_index match = 0;
+    char address[ADDRESS_BYTES];
     switch (change->kind) {
     case RAFT_CHANGE_ADD:
         return server != NULL                                        ? STATUS_EXISTS
@@ -76,6 +92,13 @@ static enum status check(const struct raft_core *core, const struct raft_node_ch
                        match + PROMOTE_LAG >= raft_core_last(core)
                    ? STATUS_OK
                    : STATUS_BUSY;
+    case RAFT_CHANGE_ADDRESS:
+        if (server == NULL) {
+            return STATUS_NOT_FOUND;
+        }
+        changed_address(server->address, change, address);
+        return strcmp(address, server->address) == 0 ? STATUS_EXISTS : STATUS_OK;
+    case RAFT_CHANGE_DEMOTE:
     case RAFT_CHANGE_REMOVE:
         return server == NULL                          ? STATUS_NOT_FOUND
                : change->server.id == core->options.id ? STATUS_INVALID
@@ -87,6 +110,7 @@ static enum status check(const struct raft_core *core, const struct raft_node_ch
 static int changed(const struct raft_core *core, const struct raft_node_change *change,
                    struct raft_configuration *out)
 {
+    char address[ADDRESS_BYTES];
     int rv = 0;
     for (unsigned i = 0; rv == 0 && i < core->raft.configuration.n; i++) {
         const struct raft_server *server = &core->raft.configuration.servers[i];
@@ -94,11 +118,17 @@ static int changed(const struct raft_core *core, const struct raft_node_change *
         if (meant && change->kind == RAFT_CHANGE_REMOVE) {
             continue;
         }
-        rv = raft_configuration_add(
-            out, server->id, server->address,
-            meant && change->kind == RAFT_CHANGE_PROMOTE ? RAFT_VOTER : (int)server->role);
+        changed_address(server->address, change, address);
+        int role = !meant || change->kind == RAFT_CHANGE_ADDRESS ? (int)server->role
+                   : change->kind == RAFT_CHANGE_PROMOTE         ? RAFT_VOTER
+                                                                 : RAFT_STANDBY;
+        rv = raft_configuration_add(out, server->id, meant ? address : server->address, role);
     }
-    return rv == 0 && change->kind == RAFT_CHANGE_ADD ? add_new(out, &change->server) : rv;
+    if (rv == 0 && change->kind == RAFT_CHANGE_ADD) {
+        changed_address("", change, address);
+        rv = raft_configuration_add(out, change->server.id, address, RAFT_STANDBY);
+    }
+    return rv;
 }
 
 /* Whether an entry of our term is committed; if not, one is written. */

@@ -292,6 +292,7 @@ static enum status open_core(struct raft_node *node, struct error *error)
         .snapshot_entries = or_default(options->snapshot_entries, RAFT_NODE_SNAPSHOT_ENTRIES),
         .trailing_entries = or_default(options->trailing_entries, RAFT_NODE_TRAILING_ENTRIES),
         .snapshot_bytes = or_default(options->snapshot_bytes, RAFT_NODE_SNAPSHOT_BYTES),
+        .rejoin_index = options->rejoin_index,
         .tail_bytes = TAIL_BYTES,
         .chunk_bytes = RAFT_CHUNK_BYTES,
         .seed = (unsigned)random_u64(),
@@ -434,7 +435,9 @@ enum status raft_node_change(struct raft_node *node, const struct raft_node_chan
                              struct raft_node_request *request,
                              void (*done)(struct raft_node_request *request, enum status status))
 {
-    request->done = done;
+    if (request != NULL) {
+        request->done = done;
+    }
     enum status status =
         raft_core_change(&node->core, net_now_ms(node->options.loop), change, request);
     raft_node_settle(node);
@@ -454,21 +457,11 @@ void raft_node_removed(struct raft_node *node, uint32_t from, uint64_t index)
     if (node->started && !raft_core_is_active(&node->core)) {
         raft_core_fail(
             &node->core, STATUS_CORRUPT,
-            "this controller was removed from the cluster, according to controller-%u: do not "
-            "reuse its directory or ID",
+            "this controller was removed from the cluster, according to controller-%u: it can "
+            "be added again with an empty directory",
             from);
         raft_node_settle(node);
     }
-}
-
-void raft_node_disown(struct raft_node *node, uint32_t from)
-{
-    raft_core_fail(&node->core, STATUS_CORRUPT,
-                   "controller-%u has seen a later start of this controller: its directory was "
-                   "emptied or restored from a copy, and has forgotten what it acknowledged. Put a "
-                   "new one in its place: weirctl controller replace",
-                   from);
-    raft_node_settle(node);
 }
 
 void raft_node_restored_path(const char *dir, uint64_t index, char out[RAFT_NODE_PATH_BYTES])
@@ -480,8 +473,8 @@ enum status raft_node_receive(struct raft_node *node, uint32_t from, struct byte
                               struct bytes attachment)
 {
     /* We may not know yet who has joined, and must hear them all the same; who is active knows. */
-    if (raft_peer_of(node, from) == NULL && node->started && raft_core_is_active(&node->core) &&
-        node->core.raft.configuration_uncommitted_index == 0) {
+    if (raft_core_member(&node->core, from) == NULL && node->started &&
+        raft_core_is_active(&node->core) && node->core.raft.configuration_uncommitted_index == 0) {
         return STATUS_NOT_FOUND;
     }
     struct raft_packet packet;

@@ -19,7 +19,7 @@ struct raft_peer {
     struct net_link *link; /* NULL for ourselves, and for one that has left */
     bool used;             /* a member */
     bool leaving;          /* its link was closed, and its session's end is still to come */
-    bool distrusted;       /* `met` said so */
+    bool distrusts_us;     /* it has said so on the present session */
 };
 
 /* A copy of the state machine being made by its own thread. */

@@ -23,6 +23,7 @@ static void fill_server(const struct raft_node *node, const struct raft_peer *pe
 void raft_node_status(const struct raft_node *node, struct raft_node_status *out)
 {
     const struct raft_core *core = &node->core;
+    uint64_t waited_ms = raft_core_write_wait_ms(core, net_now_ms(node->options.loop));
     *out = (struct raft_node_status){
         .id = node->options.id,
         .leader = raft_core_leader(core),
@@ -39,6 +40,7 @@ void raft_node_status(const struct raft_node *node, struct raft_node_status *out
         .configuration = core->raft.configuration_committed_index,
         .leader_commit = core->heard_commit,
         .snapshots = node->snapshots,
+        .stalled_ms = waited_ms < RAFT_NODE_STALL_MS / 2 ? 0 : waited_ms,
     };
     const struct raft_configuration *configuration = &core->raft.configuration;
     for (unsigned i = 0; i < configuration->n && i < RAFT_NODE_SERVERS_MAX; i++) {
@@ -56,4 +58,26 @@ void raft_node_status(const struct raft_node *node, struct raft_node_status *out
                         &out->servers[out->server_count++]);
         }
     }
+}
+
+struct raft_node_peer raft_node_peer(const struct raft_node *node, uint32_t id)
+{
+    const struct raft_peer *peer = raft_peer_of(node, id);
+    const struct raft_server *member = raft_core_member(&node->core, id);
+    struct raft_node_peer out = {0};
+    raft_index match = 0;
+    if (peer != NULL && peer->link != NULL) {
+        out.session = net_link_session(peer->link);
+        out.distrusts_us = out.session != NULL && peer->distrusts_us;
+    }
+    if (member != NULL) {
+        out.rejoin_boot = raft_core_rejoin_boot(member->address);
+        out.match = raft_match_index(&node->core.raft, id, &match) == 0 ? match : 0;
+    }
+    return out;
+}
+
+bool raft_node_is_settled(const struct raft_node *node)
+{
+    return node->core.raft.configuration_uncommitted_index == 0;
 }

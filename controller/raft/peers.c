@@ -7,9 +7,28 @@
 static void peer_opened(struct session *session)
 {
     struct raft_peer *peer = session_data(session);
+    peer->distrusts_us = false;
+}
+
+static Weir__Standing *peer_standing(struct session *session)
+{
+    const struct raft_peer *peer = session_data(session);
     const struct raft_node_options *options = &peer->node->options;
-    peer->distrusted = options->handlers->met != NULL &&
-                       !options->handlers->met(options->data, session_peer(session));
+    return options->handlers->standing == NULL ? NULL : options->handlers->standing(options->data);
+}
+
+/* NULL: the link is down, or whoever is there takes no part. */
+static struct session *trusted_session(const struct raft_peer *peer)
+{
+    struct session *session =
+        peer == NULL || peer->link == NULL ? NULL : net_link_session(peer->link);
+    if (session == NULL) {
+        return NULL;
+    }
+    const struct raft_node_options *options = &peer->node->options;
+    return options->handlers->trusts == NULL || options->handlers->trusts(options->data, session)
+               ? session
+               : NULL;
 }
 
 static void peer_closed(struct session *session, const struct error *why)
@@ -37,8 +56,12 @@ static bool take_removed(struct raft_peer *peer, struct bytes body)
         return false;
     }
     if (message->forgetful) {
-        raft_node_disown(peer->node, peer->server.id);
-    } else {
+        peer->distrusts_us = true;
+        trace(TRACE_WARNING, "raft",
+              "controller-%u has seen a later start of this controller: its directory was emptied "
+              "or restored from a copy. It waits for a majority of the others to let it rejoin",
+              peer->server.id);
+    } else if (trusted_session(peer) != NULL) {
         raft_node_removed(peer->node, peer->server.id, message->index);
     }
     weir__removed__free_unpacked(message, NULL);
@@ -49,7 +72,8 @@ static void peer_messaged(struct session *session, enum rpc_method method, struc
                           struct bytes attachment)
 {
     struct raft_peer *peer = session_data(session);
-    if (peer->node->closing || peer->leaving || peer->distrusted) {
+    if (peer->node->closing || peer->leaving ||
+        (method != RPC_REMOVED && trusted_session(peer) == NULL)) {
         return;
     }
     bool good = method == RPC_REMOVED
@@ -117,7 +141,8 @@ enum status raft_peers_open(struct raft_node *node, struct error *error)
     node->handlers = (struct session_handlers){.opened = peer_opened,
                                                .called = peer_called,
                                                .messaged = peer_messaged,
-                                               .closed = peer_closed};
+                                               .closed = peer_closed,
+                                               .standing = peer_standing};
     for (uint32_t i = 0; i < node->options.server_count; i++) {
         if (peer_add(node, &node->options.servers[i]) != STATUS_OK) {
             return error_set(error, STATUS_NO_MEMORY, "out of memory");
@@ -126,7 +151,7 @@ enum status raft_peers_open(struct raft_node *node, struct error *error)
     return STATUS_OK;
 }
 
-/* Whoever was added brought an address; of the first ones it is in our own list. */
+/* Our own list comes before the log, so that all addresses can change at once. */
 static bool address_of(const struct raft_node *node, const struct raft_server *server,
                        struct raft_node_server *out)
 {
@@ -140,31 +165,52 @@ static bool address_of(const struct raft_node *node, const struct raft_server *s
     return raft_core_address(server->address, out);
 }
 
-static bool is_member(const struct raft_configuration *configuration, uint32_t id)
+bool raft_node_record_address(struct raft_node *node)
 {
-    for (unsigned i = 0; i < configuration->n; i++) {
-        if (configuration->servers[i].id == id) {
+    const struct raft_configuration *configuration = &node->core.raft.configuration;
+    for (unsigned i = 0; configuration->n > 1 && i < configuration->n; i++) {
+        const struct raft_peer *peer = raft_peer_of(node, (uint32_t)configuration->servers[i].id);
+        struct raft_node_server recorded;
+        if (peer == NULL || (raft_core_address(configuration->servers[i].address, &recorded) &&
+                             !raft_peer_is_connected(peer))) {
+            continue; /* our own list may be out of date */
+        }
+        const struct raft_node_change change = {.kind = RAFT_CHANGE_ADDRESS,
+                                                .server = peer->server};
+        enum status status = raft_node_change(node, &change, NULL, NULL);
+        if (status == STATUS_OK || status == STATUS_BUSY) {
             return true;
         }
     }
     return false;
 }
 
+static void peer_follow(struct raft_peer *peer)
+{
+    const struct raft_server *member = raft_core_member(&peer->node->core, peer->server.id);
+    struct raft_node_server server;
+    if (member == NULL) {
+        trace(TRACE_INFO, "raft", "controller-%u is no member", peer->server.id);
+        peer_leave(peer);
+    } else if (address_of(peer->node, member, &server)) {
+        peer->server = server;
+        net_link_move(peer->link, server.host, server.port);
+    }
+}
+
 void raft_peers_follow(struct raft_node *node)
 {
     const struct raft *raft = &node->core.raft;
     /* One without us is of a time before we joined. */
-    if (!node->core_ready || !is_member(&raft->configuration, node->options.id) ||
+    if (!node->core_ready || raft_core_member(&node->core, node->options.id) == NULL ||
         (node->followed && node->followed_committed == raft->configuration_committed_index &&
          node->followed_uncommitted == raft->configuration_uncommitted_index)) {
         return;
     }
     for (uint32_t i = 0; i < RAFT_PEERS_MAX; i++) {
         struct raft_peer *peer = &node->peers[i];
-        if (peer->used && peer->server.id != node->options.id &&
-            !is_member(&raft->configuration, peer->server.id)) {
-            trace(TRACE_INFO, "raft", "controller-%u is no member", peer->server.id);
-            peer_leave(peer);
+        if (peer->used && peer->server.id != node->options.id) {
+            peer_follow(peer);
         }
     }
     for (unsigned i = 0; i < raft->configuration.n; i++) {
@@ -199,15 +245,13 @@ void raft_peers_close(struct raft_node *node)
 
 bool raft_peer_is_connected(const struct raft_peer *peer)
 {
-    return peer->link == NULL || net_link_session(peer->link) != NULL;
+    return peer->link == NULL || (trusted_session(peer) != NULL && !peer->distrusts_us);
 }
 
 /* Loses what cannot go out now: Raft sends again. */
 void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_packet *packet)
 {
-    const struct raft_peer *peer = raft_peer_of(node, to);
-    struct session *session =
-        peer == NULL || peer->link == NULL ? NULL : net_link_session(peer->link);
+    struct session *session = trusted_session(raft_peer_of(node, to));
     if (session == NULL && node->options.handlers->session != NULL) {
         session = node->options.handlers->session(node->options.data, to);
     }
@@ -224,8 +268,7 @@ void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_pack
 void raft_node_tell(struct raft_node *node, enum rpc_method method, const ProtobufCMessage *body)
 {
     for (uint32_t i = 0; i < RAFT_PEERS_MAX; i++) {
-        const struct raft_peer *peer = &node->peers[i];
-        struct session *session = peer->link == NULL ? NULL : net_link_session(peer->link);
+        struct session *session = trusted_session(&node->peers[i]);
         if (session != NULL && session_queued(session) <= RAFT_PEER_QUEUE_MAX) {
             status_ignore(session_send(session, method, (struct session_payload){.body = body}),
                           "the caller says it again");

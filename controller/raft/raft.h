@@ -25,6 +25,7 @@ struct net_loop;
 struct net_tls;
 struct ProtobufCMessage;
 struct session;
+struct Weir__Standing;
 
 enum {
     RAFT_NODE_SERVERS_MAX = 9,
@@ -33,6 +34,7 @@ enum {
 
     RAFT_NODE_ELECTION_MS = 500, /* and up to twice that, at random */
     RAFT_NODE_HEARTBEAT_MS = 50,
+    RAFT_NODE_STALL_MS = 3000,          /* a leader whose write takes so long hands over */
     RAFT_NODE_SNAPSHOT_ENTRIES = 20000, /* applied since the last snapshot */
     RAFT_NODE_SNAPSHOT_BYTES = 64 * 1024 * 1024,
     RAFT_NODE_TRAILING_ENTRIES = 5000, /* kept behind a snapshot, for followers that lag */
@@ -41,8 +43,7 @@ enum {
 /* A failed node ends its process: with one of these exit codes, so that a supervisor knows. */
 enum {
     RAFT_NODE_EXIT_RETRY = 75,   /* the disk failed or is full: start again once it is well */
-    RAFT_NODE_EXIT_REPLACE = 76, /* the log is damaged: never start this directory again, replace
-                                    this controller by a fresh one under another id */
+    RAFT_NODE_EXIT_REPLACE = 76, /* the log is damaged: start it with an empty directory */
 };
 
 struct raft_node_server {
@@ -109,8 +110,11 @@ struct raft_node_handlers {
      * not know who has joined since, but has to answer. May be NULL. */
     struct session *(*session)(void *data, uint32_t id);
 
-    /* Whoever we have connected to. False: what it says must not count. May be NULL. */
-    bool (*met)(void *data, const struct rpc_identity *who);
+    /* Whether the other end of one of our links takes part. Asked for each message. May be NULL. */
+    bool (*trusts)(void *data, const struct session *session);
+
+    /* As in struct session_handlers, for our links. May be NULL. */
+    struct Weir__Standing *(*standing)(void *data);
 
     /* The node is dead: nothing more is acknowledged, sent or applied. The process must end soon
      * with raft_node_exit_code(); what it holds in memory must not be served any more. */
@@ -122,10 +126,13 @@ enum raft_change_kind {
     RAFT_CHANGE_ADD,     /* as one that gets the log and does not vote */
     RAFT_CHANGE_PROMOTE, /* that one votes from now on */
     RAFT_CHANGE_REMOVE,  /* never ourselves: hand the leadership over first */
+    RAFT_CHANGE_DEMOTE,  /* it loses its vote, and has to start anew with `rejoin_boot` */
+    RAFT_CHANGE_ADDRESS, /* it has this address */
 };
 struct raft_node_change {
     enum raft_change_kind kind;
-    struct raft_node_server server; /* the address counts for ADD only */
+    struct raft_node_server server; /* the address counts for ADD and ADDRESS */
+    uint64_t rejoin_boot;
 };
 
 /* A directory that is new begins with this instead of an empty log: the state machine's file lies
@@ -145,8 +152,9 @@ struct raft_node_options {
     uint32_t server_count;
     bool join; /* an empty directory is not bootstrapped: the others add us (raft_node_change()) */
     struct raft_node_restored restored; /* ditto, when it is empty */
-    const char *dir;                    /* raft.db, snapshot-*; must exist */
-    uint64_t applied; /* the last index that the state machine records; 0 for an empty one */
+    uint64_t rejoin_index; /* it takes no part in elections until its log reaches this index */
+    const char *dir;       /* raft.db, snapshot-*; must exist */
+    uint64_t applied;      /* the last index that the state machine records; 0 for an empty one */
 
     uint32_t election_ms, heartbeat_ms;                          /* 0 for the defaults above */
     uint32_t snapshot_entries, snapshot_bytes, trailing_entries; /* 0 for the defaults above */
@@ -215,7 +223,7 @@ uint64_t raft_node_term(const struct raft_node *node);
 struct raft_node_server_status {
     struct raft_node_server server;
     bool voter;        /* else it learns */
-    bool connected;    /* our link to it is open; true for ourselves */
+    bool connected;    /* our link to it is open, and we trust each other; or ourselves */
     char software[64]; /* what it runs; "": not connected, or ourselves */
     uint32_t protocol; /* that we both speak; 0: ditto */
     uint64_t match;    /* on the leader: what it is known to hold durably; else 0 */
@@ -230,10 +238,25 @@ struct raft_node_status {
     uint64_t leader_commit; /* as the leader said last; 0: it has not */
     uint64_t snapshots;     /* taken or received by this process */
     uint64_t log_bytes;
+    uint64_t stalled_ms; /* for how long a write has hung; 0 below half of RAFT_NODE_STALL_MS */
     struct raft_node_server_status servers[RAFT_NODE_SERVERS_MAX];
     uint32_t server_count;
 };
 void raft_node_status(const struct raft_node *node, struct raft_node_status *out);
+
+/* What is known of one controller, trusted or not; zeroed if nothing is. Calls no handler. */
+struct raft_node_peer {
+    struct session *session; /* our link to its address, while that is open */
+    bool distrusts_us;       /* it has said so on that session */
+    uint64_t match;          /* as above */
+    uint64_t rejoin_boot;    /* from RAFT_CHANGE_DEMOTE until it is promoted */
+};
+struct raft_node_peer raft_node_peer(const struct raft_node *node, uint32_t id);
+/* Whether the newest configuration is committed. */
+bool raft_node_is_settled(const struct raft_node *node);
+/* On the active controller: begins to record one address that the log lacks, or that has changed.
+ * False: there is none. */
+bool raft_node_record_address(struct raft_node *node);
 
 /* Hands leadership to controller `to` (0: any voter that is up to date). NOT_ACTIVE; INVALID: no
  * such voter; BUSY: one is under way. Success shows in `changed`. */
@@ -242,7 +265,7 @@ NODISCARD enum status raft_node_transfer(struct raft_node *node, uint32_t to);
 /* Changes the configuration; `done` as for an entry. NOT_ACTIVE; BUSY: another change, or a
  * transfer of the leadership, is under way, or the new leader has not committed anything of its own
  * yet, or the one to be promoted lags: ask again soon; EXISTS: it is so already; NOT_FOUND: no such
- * controller; INVALID: it cannot be done. `done` follows only after OK. */
+ * controller; INVALID: it cannot be done. `done` follows only after OK; `request` may be NULL. */
 NODISCARD enum status raft_node_change(struct raft_node *node,
                                        const struct raft_node_change *change,
                                        struct raft_node_request *request,
@@ -251,8 +274,6 @@ NODISCARD enum status raft_node_change(struct raft_node *node,
 
 /* A message REMOVED from the controller `from`: we are no member any more as of `index`. */
 void raft_node_removed(struct raft_node *node, uint32_t from, uint64_t index);
-/* Controller `from` knows that our directory has forgotten things: fails with CORRUPT. */
-void raft_node_disown(struct raft_node *node, uint32_t from);
 
 /* Where the state machine's file of a directory that is restored has to lie. */
 enum { RAFT_NODE_PATH_BYTES = 4096 };

@@ -233,8 +233,8 @@ static enum status ask(sqlite3 *db, const char *sql, sqlite3_int64 *out_number, 
 static enum status damaged(struct error *error, const char *what)
 {
     return error_set(error, STATUS_CORRUPT,
-                     "raft.db: %s: this controller must not vote any more, replace it by a fresh "
-                     "one under another id",
+                     "raft.db: %s: this controller must not vote any more, start it with an "
+                     "empty directory while the others run",
                      what);
 }
 

@@ -148,7 +148,8 @@ static const struct raft_node_handlers fsm_handlers = {
     .changed = fsm_changed,
     .configured = members_changed,
     .session = members_session,
-    .met = members_met,
+    .trusts = trust_allows,
+    .standing = trust_standing,
     .failed = fsm_failed,
 };
 
@@ -158,9 +159,8 @@ static const struct raft_node_handlers fsm_handlers = {
 static void on_opened(struct session *session)
 {
     struct controller *c = ((struct client *)session_data(session))->controller;
-    if (!members_met(c, session_peer(session))) {
-        members_disown(session);
-        return; /* its data stays `nobody`: it is not heard */
+    if (session_peer(session)->role == RPC_ROLE_CONTROLLER && !c->engine->closing) {
+        trust_greet(c, session);
     }
     struct client *client = calloc(1, sizeof(*client));
     Weir__BrokerBeat *beat = weir__broker_beat__unpack(NULL, 0, NULL);
@@ -193,12 +193,18 @@ static void on_closed(struct session *session, const struct error *why)
     free(client);
 }
 
+static Weir__Standing *on_hello(struct session *session)
+{
+    return trust_standing(((struct client *)session_data(session))->controller);
+}
+
 static const struct session_handlers session_handlers_of_ours = {
     .opened = on_opened,
     .called = dispatch_call,
     .messaged = dispatch_message,
     .closed = on_closed,
     .keys = &controller_session_keys,
+    .standing = on_hello,
 };
 
 /* ---- life ---- */
@@ -338,6 +344,7 @@ static enum status open_raft(struct controller *c, struct error *error)
         .server_count = o->server_count,
         .join = o->join,
         .restored = o->restored,
+        .rejoin_index = o->rejoin_index,
         .dir = o->dir,
         .applied = db_meta(c->db)->applied_index,
         .election_ms = o->election_ms,
@@ -348,7 +355,6 @@ static enum status open_raft(struct controller *c, struct error *error)
         .handlers = &fsm_handlers,
         .data = c,
     };
-    starts_load(o->dir, &c->node->starts);
     enum status status = raft_node_open(&options, &c->engine->raft, error);
     c->engine->pipeline.raft = c->engine->raft;
     return status;
@@ -382,6 +388,7 @@ enum status controller_open(struct controller *c, struct error *error)
         status = open_raft(c, error);
     }
     if (status == STATUS_OK) {
+        trust_open(c);
         status = open_listener(c, error);
     }
     if (status == STATUS_OK) {
@@ -390,7 +397,7 @@ enum status controller_open(struct controller *c, struct error *error)
     if (status == STATUS_OK) {
         status = raft_node_start(c->engine->raft, error);
     }
-    if (status == STATUS_OK && hashes_start(c) != STATUS_OK) {
+    if (status == STATUS_OK && (hashes_start(c) != STATUS_OK || members_start(c) != STATUS_OK)) {
         status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     return status;
@@ -418,6 +425,7 @@ void controller_close(struct controller *c)
     process_close(&c->node->process);
     duties_end(c);
     net_timer_stop(c->options.loop, &c->node->hashes_timer);
+    net_timer_stop(c->options.loop, &c->node->members_timer);
     watchers_close(c);
     if (c->engine->raft != NULL) {
         raft_node_close(c->engine->raft);

@@ -164,6 +164,12 @@ void dispatch_message(struct session *session, enum rpc_method method, struct by
     if (client->session == NULL || c->engine->closing) {
         return;
     }
+    if (session_peer(session)->role == RPC_ROLE_CONTROLLER && method != RPC_REMOVED) {
+        if (!trust_allows(c, session)) {
+            return;
+        }
+        members_heard(c, session); /* it may not have been trusted when it connected */
+    }
     enum status status =
         method == RPC_RAFT
             ? raft_node_receive(c->engine->raft, session_peer(session)->id, body, attachment)

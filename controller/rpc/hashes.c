@@ -96,14 +96,17 @@ static void judge(struct controller *c)
     }
 }
 
-static void send_newest(struct controller *c)
+void hashes_send(struct controller *c)
 {
+    struct raft_node_status raft;
+    raft_node_status(c->engine->raft, &raft);
     const struct agreement_mark *mark = agreement_newest(&c->node->agreement);
     Weir__StateHash message;
     weir__state_hash__init(&message);
     message.index = mark != NULL ? mark->index : 0;
     message.rows = mark != NULL ? mark->rows : 0;
     message.cluster_key = reseal_first_key(c);
+    message.stalled_ms = raft.stalled_ms;
     message.format = db_digest_format();
     raft_node_tell(c->engine->raft, RPC_STATE_HASH, &message.base);
 }
@@ -111,7 +114,7 @@ static void send_newest(struct controller *c)
 static void resend_fired(struct net_timer *timer)
 {
     struct controller *c = CONTAINER_OF(timer, struct node, hashes_timer)->controller;
-    send_newest(c);
+    hashes_send(c);
     status_ignore(
         net_timer_start(c->options.loop, timer, controller_now(c) + RESEND_MS, resend_fired),
         "the timer has had its place in the heap");
@@ -192,6 +195,7 @@ void hashes_applied(struct controller *c, uint64_t before)
 void handle_state_hash(struct controller *c, struct client *client, Weir__StateHash *in)
 {
     struct agreement_mark mark = {.index = in->index, .rows = in->rows};
+    client->stalled_ms = in->stalled_ms;
     reseal_heard(c, session_peer(client->session)->id, in->cluster_key);
     if (in->format == db_digest_format()) { /* else one of us is being upgraded */
         agreement_heard(&c->node->agreement, session_peer(client->session)->id, &mark);

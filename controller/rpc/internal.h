@@ -7,7 +7,7 @@
 #include "controller/rpc/agreement.h"
 #include "controller/rpc/judge.h"
 #include "controller/rpc/rpc.h"
-#include "controller/rpc/starts.h"
+#include "controller/rpc/trust.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/process/process.h"
 
@@ -16,7 +16,9 @@ enum backup_slot { BACKUP_FOR_ADMINS, BACKUP_FOR_WORKERS, BACKUP_SLOTS };
 
 struct node {
     struct controller *controller;
-    struct starts starts; /* of the other controllers */
+    struct trust trust;
+    struct net_timer members_timer;
+    bool was_stalled; /* at its last tick */
     struct net_listener *listener;
     struct process process;         /* its pages and what operators ask of it */
     struct rights_journal *journal; /* what of all decisions its audit log has */
@@ -76,10 +78,10 @@ void members_changed(void *data);
 struct session *members_session(void *data, uint32_t id);
 /* Tells a controller that it is none any more. */
 void members_refuse(struct controller *c, struct session *session);
-/* Whoever has connected. False: a controller whose directory has forgotten things (starts.h):
- * nothing that it says may count, and members_disown() tells it so. */
-bool members_met(void *data, const struct rpc_identity *who);
-void members_disown(struct session *session);
+/* From now on addresses are recorded, members rejoin, and a hanging disk is reported. NO_MEMORY. */
+NODISCARD enum status members_start(struct controller *c);
+/* rejoin.c: the active controller's next step for each member that it does not trust. */
+void rejoin_advance(struct controller *c, const struct raft_node_status *raft);
 
 /* CORRUPT: this directory was found to differ. */
 NODISCARD enum status hashes_open(struct controller *c, struct error *error);
@@ -87,6 +89,8 @@ NODISCARD enum status hashes_open(struct controller *c, struct error *error);
 void hashes_applied(struct controller *c, uint64_t before);
 /* From now on the others are told our newest digest and our first cluster key. NO_MEMORY. */
 NODISCARD enum status hashes_start(struct controller *c);
+/* Tells them now, also whether our disk hangs. */
+void hashes_send(struct controller *c);
 
 /* features.c: the first use of a feature waits for all brokers to know it. `what` names it. */
 enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE };

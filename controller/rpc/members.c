@@ -7,10 +7,11 @@
 #include <string.h>
 
 #include "base/formats.h"
-#include "base/trace.h"
+#include "base/tick.h"
 #include "controller/rpc/internal.h"
 
 enum {
+    TICK_MS = 200,
     MEMBERS_SAFE = 3,      /* voters that may lose one */
     MEMBER_LAG_MAX = 1000, /* entries behind, of one that counts as being there */
 };
@@ -49,9 +50,30 @@ static void change_done(struct raft_node_request *request, enum status status)
     free(m);
 }
 
-/* False: answered. */
-static bool may_add(const struct raft_node_status *raft, const Weir__ControllerControl *in,
-                    struct session_call *call)
+static const struct raft_node_server_status *member_of(const struct raft_node_status *raft,
+                                                       uint32_t id)
+{
+    for (uint32_t i = 0; i < raft->server_count; i++) {
+        if (raft->servers[i].server.id == id) {
+            return &raft->servers[i];
+        }
+    }
+    return NULL;
+}
+
+static bool is_configured(const struct controller *c, uint32_t id)
+{
+    for (uint32_t i = 0; i < c->options.server_count; i++) {
+        if (c->options.servers[i].id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The address of a member that is not there may be taken, or corrected. False: answered. */
+static bool may_add(const struct controller *c, const struct raft_node_status *raft,
+                    const Weir__ControllerControl *in, struct session_call *call)
 {
     const Weir__Address *address = in->address;
     if (address == NULL || address->host[0] == '\0' || strlen(address->host) >= HOST_BYTES / 2 ||
@@ -63,19 +85,49 @@ static bool may_add(const struct raft_node_status *raft, const Weir__ControllerC
     for (uint32_t i = 0; i < raft->server_count; i++) {
         const struct raft_node_server *server = &raft->servers[i].server;
         bool same_place = strcmp(server->host, address->host) == 0 && server->port == address->port;
-        if (server->id != in->id && same_place) {
+        bool is_there = raft->servers[i].connected;
+        if (server->id != in->id && same_place && is_there) {
             session_reply_error(call, STATUS_INVALID, NULL, "controller-%u is at %s:%u already",
                                 server->id, server->host, (unsigned)server->port);
             return false;
         }
-        if (server->id == in->id && !same_place) {
-            session_reply_error(call, STATUS_INVALID, NULL,
-                                "controller-%u is a member already, at %s:%u", server->id,
-                                server->host, (unsigned)server->port);
+        if (server->id == in->id && !same_place && (is_there || is_configured(c, in->id))) {
+            session_reply_error(
+                call, STATUS_INVALID, NULL, "controller-%u is a member already, at %s:%u%s",
+                server->id, server->host, (unsigned)server->port,
+                is_there
+                    ? ""
+                    : ": change that in the key controllers of each one, and restart them in turn");
             return false;
         }
     }
     return true;
+}
+
+/* A voter must be reachable, and must know where the others are. False: answered. */
+static bool may_promote(struct controller *c, const struct raft_node_server_status *member,
+                        struct session_call *call)
+{
+    if (member == NULL || member->voter) {
+        return true;
+    }
+    const struct raft_node_server *server = &member->server;
+    if (raft_node_peer(c->engine->raft, server->id).session == NULL) {
+        session_reply_error(call, STATUS_BUSY, NULL,
+                            "controller-%u does not respond at %s:%u: start it with join = true, "
+                            "or repeat the command with the right address",
+                            server->id, server->host, (unsigned)server->port);
+    } else if (!member->connected) {
+        session_reply_error(call, STATUS_BUSY, NULL,
+                            "controller-%u has other metadata: start it with an empty directory "
+                            "and join = true",
+                            server->id);
+    } else if (raft_node_record_address(c->engine->raft)) {
+        session_reply_error(call, STATUS_BUSY, NULL, "the members' addresses are being recorded");
+    } else {
+        return true;
+    }
+    return false;
 }
 
 /* False: answered. */
@@ -158,7 +210,7 @@ static void refuse(struct controller *c, struct session_call *call, enum status 
 }
 
 static void change(struct controller *c, struct session_call *call,
-                   const Weir__ControllerControl *in)
+                   const Weir__ControllerControl *in, bool is_member)
 {
     static const enum raft_change_kind kinds[] = {
         [WEIR__CONTROLLER_CONTROL__ACTION__ADD] = RAFT_CHANGE_ADD,
@@ -166,7 +218,8 @@ static void change(struct controller *c, struct session_call *call,
         [WEIR__CONTROLLER_CONTROL__ACTION__REMOVE] = RAFT_CHANGE_REMOVE,
     };
     struct raft_node_change wanted = {.kind = kinds[in->action], .server = {.id = in->id}};
-    if (in->address != NULL) {
+    if (wanted.kind == RAFT_CHANGE_ADD) {
+        wanted.kind = is_member ? RAFT_CHANGE_ADDRESS : RAFT_CHANGE_ADD;
         wanted.server.port = (uint16_t)in->address->port;
         memcpy(wanted.server.host, in->address->host, strlen(in->address->host) + 1);
     }
@@ -196,7 +249,7 @@ void handle_controller_control(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_INVALID, NULL, "controllers count from 1");
         return;
     }
-    if (in->action == WEIR__CONTROLLER_CONTROL__ACTION__ADD && !may_add(&raft, in, call)) {
+    if (in->action == WEIR__CONTROLLER_CONTROL__ACTION__ADD && !may_add(c, &raft, in, call)) {
         return;
     }
     if (in->action == WEIR__CONTROLLER_CONTROL__ACTION__REMOVE) {
@@ -217,38 +270,32 @@ void handle_controller_control(struct controller *c, struct session_call *call,
                             "this version does not know the change");
         return;
     }
-    change(c, call, in);
+    const struct raft_node_server_status *member = member_of(&raft, in->id);
+    if (in->action != WEIR__CONTROLLER_CONTROL__ACTION__PROMOTE || may_promote(c, member, call)) {
+        change(c, call, in, member != NULL);
+    }
 }
 
-bool members_met(void *data, const struct rpc_identity *who)
+static void on_timer(struct net_timer *timer)
 {
-    struct controller *c = data;
-    const struct start seen = {.id = who->id, .boot = who->boot, .process = who->process};
-    if (who->role != RPC_ROLE_CONTROLLER) {
-        return true;
+    struct controller *c = CONTAINER_OF(timer, struct node, members_timer)->controller;
+    struct raft_node_status raft;
+    raft_node_status(c->engine->raft, &raft);
+    /* The others report it: our next vote will block this loop. */
+    if (raft.stalled_ms != 0 || c->node->was_stalled) {
+        hashes_send(c);
     }
-    enum starts_verdict verdict = starts_note(&c->node->starts, &seen);
-    if (verdict == STARTS_NEW && starts_save(c->options.dir, &c->node->starts) != STATUS_OK) {
-        trace(TRACE_WARNING, "members", "%s/starts cannot be written", c->options.dir);
+    c->node->was_stalled = raft.stalled_ms != 0;
+    if (c->active && !raft_node_record_address(c->engine->raft)) {
+        rejoin_advance(c, &raft);
     }
-    if (verdict != STARTS_AGAIN) {
-        return true;
-    }
-    trace(TRACE_ERROR, "members",
-          "controller-%u reuses boot ID %llu: its directory was emptied or restored from a copy. "
-          "It must be replaced",
-          who->id, (unsigned long long)who->boot);
-    return false;
+    status_ignore(members_start(c), "a timer that has just fired has its room");
 }
 
-void members_disown(struct session *session)
+enum status members_start(struct controller *c)
 {
-    Weir__Removed message;
-    weir__removed__init(&message);
-    message.forgetful = true;
-    status_ignore(
-        session_send(session, RPC_REMOVED, (struct session_payload){.body = &message.base}),
-        "it comes again, and is told again");
+    return net_timer_start(c->options.loop, &c->node->members_timer,
+                           tick_next_ms(controller_now(c), TICK_MS), on_timer);
 }
 
 /* It tried to take part: it does not know. */
@@ -270,7 +317,7 @@ struct session *members_session(void *data, uint32_t id)
     LIST_FOR_EACH (node, &c->clients) {
         struct session *session = CONTAINER_OF(node, struct client, node)->session;
         if (session_is_open(session) && session_peer(session)->role == RPC_ROLE_CONTROLLER &&
-            session_peer(session)->id == id) {
+            session_peer(session)->id == id && trust_allows(data, session)) {
             return session;
         }
     }
@@ -291,7 +338,7 @@ void members_gate_init(struct controller *c)
 
 void members_heard(struct controller *c, const struct session *session)
 {
-    if (session_peer(session)->role == RPC_ROLE_CONTROLLER) {
+    if (session_peer(session)->role == RPC_ROLE_CONTROLLER && trust_allows(c, session)) {
         gate_heard(&c->engine->gate, session_peer(session)->id, session_commands(session));
     }
 }

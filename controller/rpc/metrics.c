@@ -150,11 +150,30 @@ static void write_limits(const struct controller *c, struct metrics *m)
     }
 }
 
+static void write_stalls(struct controller *c, struct metrics *m)
+{
+    struct raft_node_status raft;
+    raft_node_status(c->engine->raft, &raft);
+    metrics_family(m, "weir_controller_disk_stalled_seconds", METRIC_GAUGE,
+                   "For how long a write of that controller had hung at its last report.");
+    metrics_put(m, (double)raft.stalled_ms / 1000, "peer", c->engine->name, NULL);
+    for (uint32_t i = 0; i < raft.server_count; i++) {
+        const struct session *session = members_session(c, raft.servers[i].server.id);
+        if (session != NULL && raft.servers[i].server.id != raft.id) {
+            const struct client *client = session_data(session);
+            metrics_put(m, (double)client->stalled_ms / 1000, "peer", session_peer(session)->name,
+                        NULL);
+        }
+    }
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
-    const struct controller *c = context;
+    struct controller *c = context;
     if (!c->engine->closing) {
         write_raft(c, m);
+        write_stalls(c, m);
+        trust_metrics(c, m);
         write_shards(c, m);
         write_brokers(c, m);
         write_work(c, m);
@@ -214,6 +233,15 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
     raft_node_status(c->engine->raft, &raft);
     if (c->engine->leader == 0 || (!c->active && raft.leader_commit == 0)) {
         (void)snprintf(why, PROCESS_WHY_BYTES, "no active controller is known");
+        return false;
+    }
+    if (raft.stored < c->options.rejoin_index ||
+        raft_node_peer(c->engine->raft, raft.id).rejoin_boot != 0) {
+        (void)snprintf(why, PROCESS_WHY_BYTES, "it is rejoining, and does not vote yet");
+        return false;
+    }
+    if (raft.stalled_ms >= RAFT_NODE_STALL_MS) {
+        (void)snprintf(why, PROCESS_WHY_BYTES, "its disk hangs");
         return false;
     }
     uint64_t commit =

@@ -6,7 +6,7 @@
 
 enum { PATH_BYTES = 4096, LINE_BYTES = STARTS_TEXT_BYTES / STARTS_MAX };
 
-static struct start *find(struct starts *starts, uint32_t id)
+const struct start *starts_find(const struct starts *starts, uint32_t id)
 {
     for (uint32_t i = 0; i < starts->count; i++) {
         if (starts->start[i].id == id) {
@@ -30,7 +30,7 @@ static struct start *add(struct starts *starts)
 
 enum starts_verdict starts_note(struct starts *starts, const struct start *seen)
 {
-    struct start *known = find(starts, seen->id);
+    const struct start *known = starts_find(starts, seen->id);
     if (known == NULL) {
         *add(starts) = *seen;
         return STARTS_NEW;
@@ -42,7 +42,7 @@ enum starts_verdict starts_note(struct starts *starts, const struct start *seen)
     if (seen->boot == known->boot && (known->process == seen->process || seen->process == 0)) {
         return STARTS_KNOWN;
     }
-    *known = *seen;
+    starts->start[known - starts->start] = *seen;
     return STARTS_NEW;
 }
 
@@ -80,10 +80,10 @@ void starts_parse(const char *text, struct starts *out)
     }
 }
 
-void starts_load(const char *dir, struct starts *out)
+void starts_load(const char *dir, const char *name, struct starts *out)
 {
     char path[PATH_BYTES], text[STARTS_TEXT_BYTES] = "";
-    (void)snprintf(path, sizeof(path), "%s/starts", dir);
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
     FILE *file = fopen(path, "re");
     if (file != NULL) {
         text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
@@ -93,10 +93,10 @@ void starts_load(const char *dir, struct starts *out)
 }
 
 /* Not synced: this runs on the loop, and a power cut costs no more than the knowledge. */
-enum status starts_save(const char *dir, const struct starts *starts)
+enum status starts_save(const char *dir, const char *name, const struct starts *starts)
 {
     char path[PATH_BYTES], temporary[PATH_BYTES + 4], text[STARTS_TEXT_BYTES];
-    (void)snprintf(path, sizeof(path), "%s/starts", dir);
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
     (void)snprintf(temporary, sizeof(temporary), "%s.new", path);
     starts_print(starts, text);
     FILE *file = fopen(temporary, "we");

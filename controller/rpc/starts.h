@@ -36,6 +36,9 @@ void starts_print(const struct starts *starts, char out[STARTS_TEXT_BYTES]);
 /* What cannot be understood is left out. */
 void starts_parse(const char *text, struct starts *out);
 
-/* From and to DIR/starts. */
-void starts_load(const char *dir, struct starts *out);
-NODISCARD enum status starts_save(const char *dir, const struct starts *starts);
+/* NULL: that controller was never seen. */
+const struct start *starts_find(const struct starts *starts, uint32_t id);
+
+/* From and to the file DIR/NAME. */
+void starts_load(const char *dir, const char *name, struct starts *out);
+NODISCARD enum status starts_save(const char *dir, const char *name, const struct starts *starts);

@@ -1,8 +1,11 @@
-/* Whose directory it is. Two small files, each replaced as a whole:
+/* Whose directory it is. Small files, each replaced as a whole:
  *
  *   identity   "weir controller 1\ncluster UUID\nid N\n"   written once
  *   boot       "N\n"                                       raised at every start
+ *   rejoin     "BOOT INDEX\n"                              the log is to be set aside
+ *   rejoined   the same file, once that is done
  *   lock       empty; locked while the process lives */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -170,5 +173,85 @@ enum status server_directory_open(const char *path, const uint8_t cluster[CLUSTE
     if (status == STATUS_OK) {
         status = raise_boot(dir, path, out_boot, error);
     }
+    return status;
+}
+
+/* ---- rejoining ---- */
+
+enum status server_rejoin_begin(const char *path, uint64_t boot, uint64_t index,
+                                struct error *error)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text), "%llu %llu\n", (unsigned long long)boot,
+                   (unsigned long long)index);
+    AUTO(close_fd) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return dir < 0 ? failed(error, path, "", "cannot open")
+                   : write_text(dir, path, "rejoin", text, error);
+}
+
+static bool belongs_to_log(const char *name)
+{
+    static const char *const prefixes[] = {"raft.",    "state.db", "snapshot-",
+                                           "restored", "starts",   "own-starts"};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* With the identity, the subdirectory is a whole data directory. */
+static enum status set_aside(int dir, const char *path, uint64_t boot, struct error *error)
+{
+    char name[64], identity[TEXT_BYTES];
+    (void)snprintf(name, sizeof(name), "replaced-%llu", (unsigned long long)boot);
+    if (mkdirat(dir, name, 0700) != 0 && errno != EEXIST) {
+        return failed(error, path, name, "cannot create");
+    }
+    AUTO(close_fd) int aside = openat(dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *listing = aside < 0 ? NULL : opendir(path);
+    if (listing == NULL) {
+        return failed(error, path, name, "cannot open");
+    }
+    enum status status = read_text(dir, path, "identity", identity, error);
+    for (const struct dirent *file; status == STATUS_OK && (file = readdir(listing)) != NULL;) {
+        if (belongs_to_log(file->d_name) && renameat(dir, file->d_name, aside, file->d_name) != 0) {
+            status = failed(error, path, file->d_name, "cannot move");
+        }
+    }
+    (void)closedir(listing);
+    return status == STATUS_OK ? write_text(aside, name, "identity", identity, error) : status;
+}
+
+enum status server_rejoin_finish(const char *path, uint64_t *boot, uint64_t *out_index,
+                                 struct error *error)
+{
+    AUTO(close_fd) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) {
+        return failed(error, path, "", "cannot open");
+    }
+    char text[TEXT_BYTES] = "0 0";
+    unsigned long long new_boot = 0, index = 0;
+    bool is_due = has_file(dir, "rejoin");
+    const char *name = is_due ? "rejoin" : "rejoined";
+    if (read_text(dir, path, name, text, error) == STATUS_IO) {
+        return STATUS_IO;
+    }
+    /* NOLINTNEXTLINE(cert-err34-c): 19 digits always fit */
+    if (sscanf(text, "%19llu %19llu", &new_boot, &index) != 2) {
+        return error_set(error, STATUS_CORRUPT, "%s/%s: cannot be understood", path, name);
+    }
+    *out_index = index;
+    if (!is_due) {
+        return STATUS_OK;
+    }
+    (void)snprintf(text, sizeof(text), "%llu\n", new_boot);
+    enum status status = set_aside(dir, path, new_boot, error);
+    status = status == STATUS_OK ? write_text(dir, path, "boot", text, error) : status;
+    if (status == STATUS_OK && (renameat(dir, name, dir, "rejoined") != 0 || fsync(dir) != 0)) {
+        status = failed(error, path, name, "cannot rename");
+    }
+    *boot = new_boot;
     return status;
 }

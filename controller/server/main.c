@@ -29,11 +29,13 @@ struct server {
     struct secret_ring *secrets; /* NULL: no cluster key was given */
     struct controller *controller;
     uint64_t boot;
+    uint64_t rejoin_index; /* 0: the directory has never rejoined */
     uv_signal_t signal[SIGNALS];
     struct net_reload reload;
     struct raft_node_restored restored;
     struct net_timer retire_timer;
     uint64_t retire_until_ms;
+    bool is_ending; /* otherwise the loop stops for a rejoin */
 };
 
 /* ---- ending ---- */
@@ -67,6 +69,7 @@ static void on_signal(uv_signal_t *handle, int number)
         return;
     }
     trace(TRACE_INFO, "server", "%s: ending", number == SIGTERM ? "SIGTERM" : "SIGINT");
+    server->is_ending = true;
     if (server->retire_until_ms == 0 && controller_retire(server->controller)) {
         server->retire_until_ms = net_now_ms(server->loop) + RETIRE_MS;
         retire_fired(&server->retire_timer);
@@ -81,6 +84,16 @@ static void on_failed(void *data, int exit_code, const struct error *why)
     (void)data;
     trace(TRACE_ERROR, "server", "%s: %s", status_name(why->status), why->text);
     _exit(exit_code);
+}
+
+static void on_rejoin(void *data, uint64_t boot, uint64_t index)
+{
+    struct server *server = data;
+    struct error error;
+    if (server_rejoin_begin(server->config.data_dir, boot, index, &error) != STATUS_OK) {
+        on_failed(server, RAFT_NODE_EXIT_RETRY, &error);
+    }
+    net_loop_stop(server->loop);
 }
 
 static bool start_signals(struct server *server)
@@ -151,7 +164,8 @@ static enum status open_controller(struct server *server, struct error *error)
         .source_handshakes = config->source_handshakes,
         .servers = server->list,
         .server_count = server->list_count,
-        .join = config->join,
+        .join = config->join || server->rejoin_index != 0,
+        .rejoin_index = server->rejoin_index,
         .restored = server->restored,
         .beat_every_ms = (uint32_t)config->beat_every_ms,
         .lease_term_ms = (uint32_t)config->lease_term_ms,
@@ -182,6 +196,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .spec = server_config_spec(),
         .config = config,
         .failed = on_failed,
+        .rejoin = on_rejoin,
         .data = server,
     };
     enum status status = doors_parse(config->endpoints, false, &options.doors, error);
@@ -200,7 +215,7 @@ static enum status open_controller(struct server *server, struct error *error)
     return status;
 }
 
-static enum status start(struct server *server, struct error *error)
+static enum status prepare(struct server *server, struct error *error)
 {
     const struct server_config *config = &server->config;
     enum status status =
@@ -221,14 +236,28 @@ static enum status start(struct server *server, struct error *error)
         status = server_directory_open(config->data_dir, net_tls_identity(server->tls)->cluster,
                                        config->id, &server->boot, error);
     }
-    if (status == STATUS_OK && config->restore_file[0] != '\0') {
-        status =
-            server_restore(config->restore_file, config->restore_from_archive, config->data_dir,
-                           net_tls_identity(server->tls)->cluster, &server->restored, error);
-    }
     if (status == STATUS_OK) {
         status = secret_ring_open(config->cluster_key_file, net_tls_identity(server->tls)->cluster,
                                   &server->secrets, error);
+    }
+    return status;
+}
+
+static enum status start(struct server *server, struct error *error)
+{
+    const struct server_config *config = &server->config;
+    server->restored = (struct raft_node_restored){0};
+    server->reload = (struct net_reload){0};
+    enum status status =
+        server_rejoin_finish(config->data_dir, &server->boot, &server->rejoin_index, error);
+    if (status == STATUS_OK && config->restore_file[0] != '\0' && server->rejoin_index != 0) {
+        trace(
+            TRACE_WARNING, "server",
+            "restore-file is ignored: this controller has rejoined a running cluster. To restore, stop all controllers and empty their directories");
+    } else if (status == STATUS_OK && config->restore_file[0] != '\0') {
+        status =
+            server_restore(config->restore_file, config->restore_from_archive, config->data_dir,
+                           net_tls_identity(server->tls)->cluster, &server->restored, error);
     }
     if (status != STATUS_OK) {
         return status;
@@ -244,16 +273,26 @@ static enum status start(struct server *server, struct error *error)
                                : error_set(error, status, "out of memory");
 }
 
-static void end(struct server *server)
+/* Until a signal or a rejoin. */
+static enum status serve(struct server *server, struct error *error)
 {
-    if (server->controller != NULL) {
-        controller_close(server->controller);
+    enum status status = start(server, error);
+    if (status != STATUS_OK) {
+        return status;
     }
+    if (!start_signals(server)) {
+        return error_set(error, STATUS_INTERNAL, "cannot wait for signals");
+    }
+    net_loop_run(server->loop);
+    net_reload_stop(&server->reload);
+    for (size_t i = 0; i < SIGNALS; i++) {
+        uv_close((uv_handle_t *)&server->signal[i], NULL);
+    }
+    net_timer_stop(server->loop, &server->retire_timer);
+    controller_close(server->controller);
     net_loop_free(server->loop);
     controller_free(server->controller);
-    net_tls_close(server->tls);
-    secret_ring_free(server->secrets);
-    server_config_release(&server->config);
+    return STATUS_OK;
 }
 
 /* An entry with many writes of items takes a megabyte while it is applied. */
@@ -275,22 +314,18 @@ int main(int argc, char **argv)
         status = raft_node_check_library(&error);
     }
     if (status == STATUS_OK) {
-        status = start(&server, &error);
+        status = prepare(&server, &error);
     }
-    if (status == STATUS_OK && !start_signals(&server)) {
-        status = error_set(&error, STATUS_INTERNAL, "cannot wait for signals");
+    while (status == STATUS_OK && !server.is_ending) {
+        status = serve(&server, &error);
     }
     if (status != STATUS_OK) {
         (void)fprintf(stderr, "weir-controller: %s\n", error.text);
         /* No clean-up: whatever failed to start leaves nothing that needs it. */
         _exit(status == STATUS_CORRUPT ? RAFT_NODE_EXIT_REPLACE : EXIT_FAILURE);
     }
-    net_loop_run(server.loop);
-    net_reload_stop(&server.reload);
-    for (size_t i = 0; i < SIGNALS; i++) {
-        uv_close((uv_handle_t *)&server.signal[i], NULL);
-    }
-    net_timer_stop(server.loop, &server.retire_timer);
-    end(&server);
+    net_tls_close(server.tls);
+    secret_ring_free(server.secrets);
+    server_config_release(&server.config);
     return EXIT_SUCCESS;
 }

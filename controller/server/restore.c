@@ -35,19 +35,29 @@ static void marker_of(const struct backup_head *head, bool from_archive, char ou
                    from_archive ? " from-archive" : "");
 }
 
-/* Whether the directory was begun with this backup; its log exists. */
-static bool is_marked(const char *directory, const char *marker)
+/* The file `restored` has the backup's marker, and `restored-from` its path. NULL matches any content. */
+static bool is_marked(const char *directory, const char *name, const char *marker)
 {
-    char path[PATH_MAX], text[MARKER_BYTES] = "";
-    (void)snprintf(path, sizeof(path), "%s/restored", directory);
+    char path[PATH_MAX], text[PATH_MAX] = "";
+    (void)snprintf(path, sizeof(path), "%s/%s", directory, name);
     AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 && strcmp(text, marker) == 0;
+    return fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 &&
+           (marker == NULL || strcmp(text, marker) == 0);
 }
 
-static enum status mark(const char *directory, const char *marker, struct error *error)
+/* Whether the log has begun with whatever `file` was then. Release 1.0 recorded no path. */
+static bool was_restored_from(const char *directory, const char *file)
+{
+    return is_marked(directory, "raft.mark", NULL) && is_marked(directory, "restored", NULL) &&
+           (is_marked(directory, "restored-from", file) ||
+            !is_marked(directory, "restored-from", NULL));
+}
+
+static enum status mark(const char *directory, const char *name, const char *marker,
+                        struct error *error)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/restored", directory);
+    (void)snprintf(path, sizeof(path), "%s/%s", directory, name);
     AUTO(close_fd) int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     size_t size = strlen(marker);
     return fd >= 0 && write(fd, marker, size) == (ssize_t)size && fsync(fd) == 0
@@ -114,13 +124,19 @@ static enum status publish(const char *directory, const char *from, uint64_t ind
                : failed(error, path);
 }
 
+static bool began_with(const char *directory, const struct backup_head *head)
+{
+    char plain[MARKER_BYTES], whole[MARKER_BYTES];
+    marker_of(head, false, plain);
+    marker_of(head, true, whole);
+    return is_marked(directory, "restored", plain) || is_marked(directory, "restored", whole);
+}
+
 /* It has a log that did not begin in this way. */
 static enum status reject_directory(const char *directory, const struct backup_head *head,
                                     bool from_archive, struct error *error)
 {
-    char other[MARKER_BYTES];
-    marker_of(head, !from_archive, other);
-    if (is_marked(directory, other)) {
+    if (began_with(directory, head)) {
         return error_set(error, STATUS_INVALID,
                          "restore-file: %s was restored from this backup %s restore-from-archive: "
                          "start it in the same way, or with an empty directory",
@@ -137,21 +153,26 @@ enum status server_restore(const char *file, bool from_archive, const char *dire
                            struct error *error)
 {
     char log[PATH_MAX], state[PATH_MAX], marker[MARKER_BYTES];
-    struct backup_head head;
+    struct backup_head head = {0};
     uint64_t index = 0;
     (void)snprintf(log, sizeof(log), "%s/raft.db", directory);
     (void)snprintf(state, sizeof(state), "%s/restore.db", directory);
     AUTO(close_fd) int fd = open(file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return failed(error, file);
+    enum status status = fd < 0 ? failed(error, file) : read_head(fd, file, cluster, &head, error);
+    if (was_restored_from(directory, file) &&
+        (status != STATUS_OK || !began_with(directory, &head))) {
+        trace(TRACE_WARNING, "server",
+              "restore-file is ignored: %s has changed or gone since it was restored. Remove the "
+              "key; another restore needs empty directories",
+              file);
+        return STATUS_OK;
     }
-    enum status status = read_head(fd, file, cluster, &head, error);
     if (status != STATUS_OK) {
         return status;
     }
     marker_of(&head, from_archive, marker);
     if (access(log, F_OK) == 0) {
-        if (is_marked(directory, marker)) {
+        if (is_marked(directory, "restored", marker)) {
             /* That start may have been cut off before the log had its first entry: then it still
              * begins with the backup, which lies there, and not with nothing. */
             *out = (struct raft_node_restored){.index = head.index + DB_RENEW_ENTRIES,
@@ -169,7 +190,10 @@ enum status server_restore(const char *file, bool from_archive, const char *dire
         status = db_renew_from_archive(state, error);
     }
     if (status == STATUS_OK) {
-        status = mark(directory, marker, error);
+        status = mark(directory, "restored-from", file, error);
+    }
+    if (status == STATUS_OK) {
+        status = mark(directory, "restored", marker, error);
     }
     if (status == STATUS_OK) {
         status = publish(directory, state, index, error);

@@ -77,12 +77,21 @@ NODISCARD enum status server_directory_open(const char *path,
                                             const uint8_t cluster[CLUSTER_ID_BYTES], uint32_t id,
                                             uint64_t *out_boot, struct error *error);
 
+/* Records durably that the open directory is to start anew (controller/rpc/rejoin.c). IO. */
+NODISCARD enum status server_rejoin_begin(const char *path, uint64_t boot, uint64_t index,
+                                          struct error *error);
+/* While no controller uses the open directory: if a rejoin has begun, moves the log and the state to
+ * PATH/replaced-BOOT, and sets *boot. *out_index is that of the last rejoin, or 0. IO, CORRUPT. */
+NODISCARD enum status server_rejoin_finish(const char *path, uint64_t *boot, uint64_t *out_index,
+                                           struct error *error);
+
 /* ---- a backup comes back ---- */
 
 /* Puts the state of a backup (controller/raft/backup.h) into the directory, which is ours and has
  * no log yet, and says with what Raft begins. Numbers that may have been given out after the backup
  * are jumped over. When the directory was begun with this very backup before, nothing is done but
- * to say it again. `from_archive`: the brokers are lost too, and their shards come from the archive.
+ * to say it again. Once its log has begun, the file may be deleted or overwritten.
+ * `from_archive`: the brokers are lost too, and their shards come from the archive.
  *
  * INVALID        no backup, a newer one than this version understands, or the directory has a log;
  *                or `from_archive`, and the backup has no archive

@@ -74,8 +74,12 @@ static enum status check_hello(const struct session *session, const Weir__Hello 
     return STATUS_OK;
 }
 
-static void keep_hello(struct session *session, const Weir__Hello *hello)
+static void keep_hello(struct session *session, Weir__Hello *hello)
 {
+    if (session->peer.role == RPC_ROLE_CONTROLLER && session->standing == NULL) {
+        session->standing = hello->standing;
+        hello->standing = NULL;
+    }
     session->peer.boot = hello->boot;
     session->peer.process = hello->process;
     session->protocol =
@@ -107,6 +111,11 @@ uint32_t session_commands(const struct session *session)
     return session->commands;
 }
 
+const Weir__Standing *session_standing(const struct session *session)
+{
+    return session->standing;
+}
+
 /* What a HELLO of ours points to: protobuf-c has no const. */
 struct hello_fields {
     uint8_t cluster[CLUSTER_ID_BYTES];
@@ -114,7 +123,7 @@ struct hello_fields {
     char software[SOFTWARE_BYTES];
 };
 
-static void fill_hello(const struct session *session, struct hello_fields *fields, Weir__Hello *out)
+static void fill_hello(struct session *session, struct hello_fields *fields, Weir__Hello *out)
 {
     const struct rpc_identity *own = net_tls_identity(session->options.tls);
     memcpy(fields->cluster, own_cluster(session), CLUSTER_ID_BYTES);
@@ -132,6 +141,9 @@ static void fill_hello(const struct session *session, struct hello_fields *field
     /* A broker tells it since version 5: it follows what those commands set. */
     out->commands =
         own->role == RPC_ROLE_CONTROLLER || own->role == RPC_ROLE_BROKER ? FORMAT_COMMAND : 0;
+    if (session->options.handlers->standing != NULL) {
+        out->standing = session->options.handlers->standing(session);
+    }
 }
 
 void session_opened(struct session *session)

@@ -346,3 +346,8 @@ __attribute__((visibility("default"))) long syscall(long number, ...)
     return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
 #endif
+
+uint64_t net_loop_process(const struct net_loop *loop)
+{
+    return loop->process;
+}

@@ -29,6 +29,8 @@ struct net_loop;
  * SIGPIPE is ignored from then on, unless it has a handler. */
 struct net_loop *net_loop_new(struct uv_loop_s *borrowed);
 struct uv_loop_s *net_loop_uv(struct net_loop *loop);
+/* The random number by which peers tell this loop's sessions from those of another process. */
+uint64_t net_loop_process(const struct net_loop *loop);
 /* Around a request to libuv: the loop is not freed before it has ended. */
 void net_loop_hold(struct net_loop *loop);
 void net_loop_release(struct net_loop *loop);
@@ -136,6 +138,7 @@ struct session;
 struct session_keys;
 struct session_payload;
 struct session_user;
+struct Weir__Standing;
 
 /* A call that came in. Owned by the handler from `called` until it replies for the last time; it
  * stays valid when the session ends meanwhile (a reply then goes nowhere). body and attachment are
@@ -176,6 +179,8 @@ struct session_handlers {
      * with UNAVAILABLE (or UNCERTAIN when they had been sent) before. */
     void (*closed)(struct session *session, const struct error *why);
     const struct session_keys *keys; /* NULL: only certificates are accepted */
+    /* For the HELLO of a controller; borrowed until that is sent. May be NULL. */
+    struct Weir__Standing *(*standing)(struct session *session);
 };
 
 struct session_options {
@@ -202,6 +207,8 @@ uint32_t session_protocol(const struct session *session);
  * at least 1. Of any other process the number means nothing.
  */
 uint32_t session_commands(const struct session *session);
+/* Ditto; lasts as long as the session. NULL: no controller, or one of release 1.0 or older. */
+const struct Weir__Standing *session_standing(const struct session *session);
 /* Ditto: as the dialler's options have it. */
 uint32_t session_disk_gen(const struct session *session);
 struct net_loop *session_loop(const struct session *session);

@@ -436,6 +436,7 @@ void session_end(struct session *session)
     if (session->pipe == NULL) {
         conn_release(&session->conn);
     }
+    weir__standing__free_unpacked(session->standing, NULL);
     free(session->acting.user);
     free(session);
 }

@@ -42,10 +42,11 @@ struct session {
     enum session_state state;
     struct rpc_identity peer;
     struct acting acting;
-    char software[SOFTWARE_BYTES]; /* of its HELLO */
-    uint32_t protocol;             /* both speak it */
-    uint32_t commands;             /* of a controller's HELLO */
-    enum rpc_role want_role;       /* of a dialler */
+    char software[SOFTWARE_BYTES];   /* of its HELLO */
+    uint32_t protocol;               /* both speak it */
+    uint32_t commands;               /* of a controller's HELLO */
+    struct Weir__Standing *standing; /* ditto; owned, or NULL */
+    enum rpc_role want_role;         /* of a dialler */
     uint32_t want_id;
     bool has_signed;           /* a dialler has sent ACT_AS ... */
     uint32_t renewals;         /* ... when net_tls_renewals() was this */

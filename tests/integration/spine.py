@@ -128,35 +128,6 @@ def damaged_row(bin_dir):
         return f"{bad} was active: gone after {made} more commands, the other two went on"
 
 
-def forgetful(bin_dir):
-    """A controller that comes back with an older copy of its directory, or with an empty one, does not take part."""
-    with Cluster(bin_dir) as c:
-        c.create("before", 2)
-        victim = next(name for name in c.names() if name.startswith("controller-") and name != c.active_controller())
-        data, earlier, kept = (os.path.join(c.dir, victim, name) for name in ("data", "earlier", "kept"))
-        c.local("term", victim)
-        shutil.copytree(data, earlier)
-        c.local("start", victim)
-        c.create("meanwhile", 2)
-        for what in ("restored", "emptied"):
-            c.local("term", victim)
-            os.rename(data, kept)
-            shutil.copytree(earlier, data) if what == "restored" else os.mkdir(data)
-            said = len(c.log(victim))
-            c.run(LOCAL, "start", victim, "--dir", c.dir, check=False)
-            wait_for(f"the end of {victim}, whose directory was {what}",
-                     lambda: "has seen a later start of this controller" in c.log(victim)[said:] and  # noqa: B023
-                     c.run(LOCAL, "pid", victim, "--dir", c.dir, check=False).returncode != 0)
-            shutil.rmtree(data)
-            os.rename(kept, data)
-            c.local("start", victim)
-            wait_for(f"{victim} with its own directory", lambda: all(
-                row["state"] in ("active", "follower") for row in c.json("weirctl", "controller", "list")["controllers"]))
-        c.create("after", 2)
-        c.no_reports()
-        return f"{victim} was refused twice, and taken back with its own directory"
-
-
 class DiskOut(PutCampaign):
     """Writes and syncs of one broker fail from some moment on; its process stays, and its connections."""
 
@@ -204,7 +175,6 @@ def main():
     options = arguments_of(__doc__, "--only")
     tests = [("replicas that nobody lists go to quarantine", quarantine),
              ("a controller with a damaged row stops", damaged_row),
-             ("a controller that has forgotten things is refused", forgetful),
              ("a leader whose disk is out gives way", disk_out)]
     return run_all([(name, lambda f=function: f(options.bin)) for name, function in tests if options.only in name])
 

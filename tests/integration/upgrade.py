@@ -184,6 +184,18 @@ def use_queues(cluster, old):
     return f"a queue has the {len(stored)} records of a stream"
 
 
+def empty_controllers_are_refused(c):
+    """The upgrade has given the cluster an origin."""
+    controllers, brokers = c.names()[:c.controllers], c.names()[c.controllers:]
+    for name in c.names():
+        c.local("kill", name)
+    for name in controllers:
+        os.rename(os.path.join(c.dir, name, "data"), os.path.join(c.dir, name, "unmounted"))
+    for name in c.names():
+        c.local("start", name)
+    wait_until(lambda: all("another origin" in c.log(name) for name in brokers), 30, "the brokers refuse empty controllers")
+
+
 def an_older_cluster_is_upgraded_under_load(release):
     old = programs_of(release)
     with Cluster(old) as c:
@@ -217,6 +229,7 @@ def an_older_cluster_is_upgraded_under_load(release):
         back.insert(0, rights.verdict())
         for load in loads:
             load.end()
+        empty_controllers_are_refused(c)
         c.no_reports()
         return (f"upgraded in {took:.1f} s; {'; '.join(back)}\n    " + "\n    ".join(
             f"{load.name} native client: {load.figures()}" for load in loads) + "\n    " + sdk.figures())

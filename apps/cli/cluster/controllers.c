@@ -140,7 +140,7 @@ int run_controller_replace(struct program *program, const char *const *words)
     if (old.id == new.id) {
         return program_fail(
             program, WEIR_INVALID,
-            "the new controller needs a new ID: the old one might come back with outdated state");
+            "the new controller needs a new ID. To keep the ID, start it with an empty directory: it rejoins by itself");
     }
     if (add(program, &new, &error) != WEIR_OK ||
         change(program, WEIR_CONTROLLER_REMOVE, &old, &error) != WEIR_OK) {

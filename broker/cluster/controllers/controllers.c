@@ -4,13 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/cluster/controllers/internal.h"
 
-enum { BEAT_PEERS_MAX = 256, CALL_TIMEOUT_MS = 3000, WAIT_MS_MAX = 60 * 1000 };
+enum { BEAT_PEERS_MAX = 256, CALL_TIMEOUT_MS = 3000, WAIT_MS_MAX = 60 * 1000, REJECTED_MS = 300 };
 
 static uint64_t now(const struct controllers *c)
 {
@@ -95,7 +94,9 @@ bool controllers_ask_keys(struct controllers *c)
 static void on_timer(struct net_timer *timer)
 {
     struct controllers *c = CONTAINER_OF(timer, struct controllers, timer);
+    seen_flush(&c->seen);
     if (c->active == NULL) {
+        addresses_recall(c);
         seek(c);
         start_timer(c, SEEK_EVERY_MS);
         return;
@@ -119,71 +120,38 @@ static void start_timer(struct controllers *c, uint64_t after_ms)
 
 /* ---- the watch ---- */
 
-static bool is_at(const struct controller *at, const Weir__ControllerInfo *info)
+/* Before a registration, nothing has checked that this controller has our metadata. */
+static bool may_apply(const struct controllers *c, const struct controller *from,
+                      const Weir__MetadataUpdate *update)
 {
-    return (strcmp(at->host, info->address->host) == 0 && at->port == info->address->port) ||
-           (at->session != NULL && session_peer(at->session)->id == info->id);
+    const Weir__Standing *standing = from->session == NULL ? NULL : session_standing(from->session);
+    struct origin origin = origin_from_message(standing == NULL ? NULL : standing->origin);
+    return from == c->active ||
+           (c->rejection.status == STATUS_OK && update->version >= c->seen.version &&
+            (standing == NULL || origin_equal(c->seen.origin, origin)));
 }
 
-static bool is_listed(const struct controller *at, const Weir__MetadataUpdate *update)
-{
-    for (size_t i = 0; i < update->n_controllers; i++) {
-        if (update->controllers[i]->address != NULL && is_at(at, update->controllers[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool open_link(struct controllers *c, struct controller *at);
-
-/* The set of controllers may be another one than in our configuration: who has joined is dialled,
- * in the place of one that is not listed any more when there are too many. */
-static void learn_controllers(struct controllers *c, const Weir__MetadataUpdate *update)
-{
-    for (size_t i = 0; i < update->n_controllers; i++) {
-        const Weir__ControllerInfo *info = update->controllers[i];
-        bool known = info->address == NULL || info->address->host[0] == '\0' ||
-                     strlen(info->address->host) >= HOST_BYTES || info->address->port == 0 ||
-                     info->address->port > UINT16_MAX;
-        for (uint32_t j = 0; !known && j < c->count; j++) {
-            known = is_at(&c->controller[j], info);
-        }
-        if (known) {
-            continue;
-        }
-        uint32_t slot = c->count;
-        for (uint32_t j = 0; slot == CONTROLLERS_MAX && j < c->count; j++) {
-            const struct controller *at = &c->controller[j];
-            slot = at->session == NULL && !is_listed(at, update) ? j : slot;
-        }
-        if (slot == CONTROLLERS_MAX) {
-            return;
-        }
-        struct controller *at = &c->controller[slot];
-        (void)snprintf(at->host, sizeof(at->host), "%s", info->address->host);
-        at->port = (uint16_t)info->address->port;
-        trace(TRACE_INFO, "controllers", "controller-%u is at %s:%u", info->id, at->host, at->port);
-        if (slot < c->count) {
-            net_link_move(at->link, at->host, at->port);
-        } else if (open_link(c, at)) {
-            c->count++;
-        }
-    }
-}
-
-static void take_update(struct controllers *c, struct bytes body)
+static void take_update(struct controllers *c, const struct controller *from, struct bytes body)
 {
     Weir__MetadataUpdate *update = weir__metadata_update__unpack(NULL, body.size, body.data);
     struct error error = {.status = STATUS_INVALID, .text = "the update cannot be decoded"};
     enum status status = STATUS_INVALID;
     uint32_t active = 0;
+    if (update != NULL && (c->has_skipped || !may_apply(c, from, update))) {
+        c->has_skipped = true;
+        addresses_learn(c, update);
+        weir__metadata_update__free_unpacked(update, NULL);
+        return;
+    }
     if (update != NULL) {
         const struct view_update change = {VIEW_METADATA, .metadata = update};
         status = c->options.writer.write(c->options.writer.context, &change, &error);
         active = update->active_controller;
         if (status == STATUS_OK) {
-            learn_controllers(c, update);
+            addresses_learn(c, update);
+        }
+        if (status == STATUS_OK && from == c->active && !update->partial) {
+            seen_note(&c->seen, c->options.view.route);
         }
         weir__metadata_update__free_unpacked(update, NULL);
     }
@@ -211,6 +179,7 @@ static void take_update(struct controllers *c, struct bytes body)
 static void watch_done(struct session_request *request, const struct session_reply *reply)
 {
     struct controllers *c = CONTAINER_OF(request, struct controllers, watch);
+    const struct controller *from = c->watched;
     if (!reply->more) {
         c->watched = NULL; /* before a callback that may watch again */
     }
@@ -219,7 +188,7 @@ static void watch_done(struct session_request *request, const struct session_rep
     }
     if (reply->status == STATUS_OK) {
         if (reply->body.size > 0) {
-            take_update(c, reply->body);
+            take_update(c, from, reply->body);
         }
     } else {
         trace(TRACE_DEBUG, "controllers", "watch: %s", reply->error.text);
@@ -236,6 +205,7 @@ static void watch_at(struct controllers *c, struct controller *at)
     if (session_call(at->session, RPC_WATCH, (struct session_payload){.body = &message.base}, 0,
                      &c->watch, watch_done) == STATUS_OK) {
         c->watched = at;
+        c->has_skipped = false;
     }
 }
 
@@ -253,6 +223,16 @@ static bool is_final(enum status status)
            status == STATUS_EXISTS || status == STATUS_UNSUPPORTED;
 }
 
+/* The broker serves on with what it has: the right controllers may come back. */
+static void wait_rejected(struct controllers *c, const char *why)
+{
+    if (strcmp(c->rejection.text, why) != 0) {
+        trace(TRACE_WARNING, "controllers", "not registered: %s", why);
+    }
+    (void)error_set(&c->rejection, STATUS_BUSY, "%s", why);
+    c->again_ms = now(c) + REJECTED_MS;
+}
+
 static void take_registration(struct controllers *c, struct controller *at, struct bytes body)
 {
     Weir__RegisterBrokerReply *reply =
@@ -260,18 +240,23 @@ static void take_registration(struct controllers *c, struct controller *at, stru
     struct error error;
     if (reply == NULL || reply->disk_gen == 0) {
         trace(TRACE_WARNING, "controllers", "the reply to our registration cannot be decoded");
+    } else if (session_standing(at->session) == NULL && reply->version < c->seen.version) {
+        /* Controllers up to release 1.0 do not check this. */
+        wait_rejected(c, "the controllers lack changes that this broker has seen: start them on "
+                         "their newest directories, or restore a backup");
     } else if (disks_take_registration(c->options.disks, reply, &error) != STATUS_OK) {
         c->options.refused(c->options.context, &error);
     } else {
         c->beat_every_ms = reply->beat_every_ms == 0 ? BEAT_EVERY_MS : reply->beat_every_ms;
         c->active = at;
+        c->rejection = (struct error){0};
         c->none_is_active = false;
         c->floor_version = c->floor_version == 0 ? reply->version : c->floor_version;
         trace(TRACE_INFO, "controllers", "registered with %s: disk generation %u",
               session_peer(at->session)->name, reply->disk_gen);
         c->options.registered(c->options.context);
         beat(c);
-        if (c->watched != NULL && c->watched != at) {
+        if (c->watched != NULL && (c->watched != at || c->has_skipped)) {
             session_cancel(&c->watch); /* the timer watches here when that has ended */
         }
         watch(c);
@@ -305,6 +290,11 @@ static void wait_for_turn(struct controllers *c, const struct session_reply *rep
     }
 }
 
+static bool has_hint(const struct session_reply *reply, const char *prefix)
+{
+    return reply->hint != NULL && strncmp(reply->hint, prefix, strlen(prefix)) == 0;
+}
+
 static void registration_done(struct session_request *request, const struct session_reply *reply)
 {
     struct controllers *c = CONTAINER_OF(request, struct controllers, registration);
@@ -315,9 +305,16 @@ static void registration_done(struct session_request *request, const struct sess
     }
     if (reply->status == STATUS_OK && at->session != NULL) {
         take_registration(c, at, reply->body);
+    } else if (has_hint(reply, "origin") ||
+               (has_hint(reply, "duplicate") && reply->status == STATUS_BUSY)) {
+        wait_rejected(c, reply->error.text);
     } else if (is_final(reply->status)) {
         disks_on_rejected(c->options.disks, reply->hint);
-        c->options.refused(c->options.context, &reply->error);
+        struct error why = reply->error;
+        if (has_hint(reply, "restored-")) {
+            why.status = STATUS_CORRUPT; /* the next start leaves those disks out */
+        }
+        c->options.refused(c->options.context, &why);
     } else {
         trace(TRACE_DEBUG, "controllers", "%s:%u: %s", at->host, at->port, reply->error.text);
         if (reply->status == STATUS_NOT_ACTIVE && follow_hint(c, reply->hint)) {
@@ -349,6 +346,11 @@ static void ask(struct controllers *c, struct controller *at)
     message.software = software;
     message.knows_rights = true;
     message.knows_queues = true;
+    Weir__Origin origin = origin_to_message(c->seen.origin);
+    Weir__SeenMetadata seen = WEIR__SEEN_METADATA__INIT;
+    seen.origin = &origin;
+    seen.version = c->seen.version;
+    message.seen = &seen;
     if (session_call(at->session, RPC_REGISTER_BROKER,
                      (struct session_payload){.body = &message.base}, CALL_TIMEOUT_MS,
                      &c->registration, registration_done) == STATUS_OK) {
@@ -433,6 +435,12 @@ static void closed(struct session *session, const struct error *why)
     }
 }
 
+/* Controllers after release 1.0 give orders only to brokers whose metadata they have checked. */
+static bool may_order(const struct controllers *c, const struct session *session)
+{
+    return c->rejection.status == STATUS_OK || session_standing(session) != NULL;
+}
+
 static void messaged(struct session *session, enum rpc_method method, struct bytes body,
                      struct bytes attachment)
 {
@@ -444,7 +452,7 @@ static void messaged(struct session *session, enum rpc_method method, struct byt
     }
     if (method == RPC_FENCE && is_summons(body)) {
         on_summoned(c, at);
-    } else if (method != RPC_DROP_SHARDS || at == c->active) {
+    } else if (at == c->active || (method != RPC_DROP_SHARDS && may_order(c, session))) {
         /* A deposed controller may not know that a dropped replica is wanted again. */
         c->options.on_order(c->options.context, method, body);
     }
@@ -463,29 +471,7 @@ static const struct session_handlers handlers = {.opened = opened,
 
 /* ---- life ---- */
 
-NODISCARD static enum status take_addresses(struct controllers *c, const char *text,
-                                            struct error *error)
-{
-    for (;;) {
-        struct address address;
-        struct error why;
-        if (address_next(&text, &address, &why) != STATUS_OK) {
-            return error_set(error, STATUS_INVALID, "controllers: %s", why.text);
-        }
-        if (address.host[0] == '\0') {
-            return c->count > 0 ? STATUS_OK
-                                : error_set(error, STATUS_INVALID, "controllers: no address given");
-        }
-        if (c->count == CONTROLLERS_MAX) {
-            return error_set(error, STATUS_INVALID, "controllers: more than %d", CONTROLLERS_MAX);
-        }
-        struct controller *to = &c->controller[c->count++];
-        memcpy(to->host, address.host, sizeof(to->host));
-        to->port = address.port;
-    }
-}
-
-static bool open_link(struct controllers *c, struct controller *at)
+bool controllers_open_link(struct controllers *c, struct controller *at)
 {
     at->all = c;
     const struct session_options options = {.loop = c->options.loop,
@@ -500,7 +486,7 @@ static bool open_link(struct controllers *c, struct controller *at)
 static bool open_links(struct controllers *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
-        if (!open_link(c, &c->controller[i])) {
+        if (!controllers_open_link(c, &c->controller[i])) {
             return false;
         }
     }
@@ -538,7 +524,10 @@ enum status controllers_open(const struct controllers_options *options, const ch
                                       .writer = options->writer,
                                       .taken = rights_taken};
     c->beat_every_ms = BEAT_EVERY_MS;
-    enum status status = take_addresses(c, addresses, error);
+    c->opened_ms = now(c);
+    enum status status = addresses_parse(c, addresses, error);
+    status =
+        status == STATUS_OK ? seen_open(&c->seen, options->loop, options->disks, error) : status;
     if (status != STATUS_OK) {
         free(c);
         return status;

@@ -5,9 +5,11 @@
  * committed (R1), and what is late is void (R17). Without controllers everything else goes on with
  * the last image.
  *
+ *     addresses.c      where the controllers are
  *     clocks.c         what time it is at the controllers
  *     controllers.c    links, registration, beats, the watch
  *     orders.h         the part of each group
+ *     seen.h           the origin of the metadata, on every disk
  *
  * One home thread, that of the loop. */
 #pragma once
@@ -52,7 +54,8 @@ struct controllers_options {
     void (*before_beat)(void *context);
     /* A registration is done, and `disks` has the disk generations. */
     void (*registered)(void *context);
-    /* The controllers refuse this broker for good: the process must end with this sentence. */
+    /* The controllers refuse this broker for good: the process must end with this sentence.
+ * STALE: another start would be refused too. */
     void (*refused)(void *context, const struct error *why);
 };
 

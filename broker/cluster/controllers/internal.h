@@ -5,6 +5,7 @@
 #include "broker/cluster/controllers/escrow.h"
 #include "broker/cluster/controllers/queues.h"
 #include "broker/cluster/controllers/rights.h"
+#include "broker/cluster/controllers/seen.h"
 #include "broker/cluster/controllers/signing.h"
 
 struct controller {
@@ -23,6 +24,9 @@ struct controllers {
     struct controller controller[CONTROLLERS_MAX];
     uint32_t count;
     bool closing;
+    uint64_t opened_ms;
+    struct seen seen;
+    struct error rejection; /* why we wait for other controllers, or for another process to end */
 
     struct controller *active; /* we are registered with it */
     uint64_t beat_sequence;
@@ -35,6 +39,7 @@ struct controllers {
 
     struct session_request watch;
     struct controller *watched; /* where the watch runs */
+    bool has_skipped;           /* an update of that watch was not applied */
 
     struct signing signing;
     struct rights_fetch rights;
@@ -49,6 +54,16 @@ struct controllers {
     uint64_t gap_ms;         /* BrokerBeat.controller_gap_ms */
     uint64_t gap_until_ms;   /* for so long it stays, unless it grows */
 };
+
+/* False: out of memory. */
+bool controllers_open_link(struct controllers *c, struct controller *at);
+
+/* addresses.c: takes the configured list. INVALID with a sentence. */
+NODISCARD enum status addresses_parse(struct controllers *c, const char *text, struct error *error);
+/* Dials the controllers that have joined. */
+void addresses_learn(struct controllers *c, const Weir__MetadataUpdate *update);
+/* Dials those of the last run, if none responds after a start. */
+void addresses_recall(struct controllers *c);
 
 /* clocks.c: asks all controllers what time it is, from now on; one that was just connected, now. */
 NODISCARD enum status clocks_start(struct controllers *c);

@@ -21,12 +21,12 @@ struct disks_options {
 
 struct group_disk {
     char path[DISK_PATH_BYTES];
-    struct store *store; /* the caller closes it */
-    uint32_t disk_gen;   /* before the registration that of its replicas, or 0 */
+    struct store *store;    /* the caller closes it */
+    uint32_t disk_gen;      /* before the registration that of its replicas, or 0 */
+    uint64_t previous_boot; /* 0: it was empty */
 
     /* Private. */
     uint8_t id[DISK_ID_BYTES];
-    uint64_t previous_boot;
     uint64_t filesystem;   /* its device number */
     struct error error;    /* why it is unusable */
     Weir__BrokerBeat beat; /* the last one of its group */
@@ -35,9 +35,10 @@ struct group_disk {
 };
 
 struct disks {
-    uint64_t boot;  /* of the process, and of every open store */
-    uint32_t count; /* the first so many are open: at least 1 */
-    uint32_t total; /* the rest are unusable */
+    uint64_t boot;           /* of the process, and of every open store */
+    uint32_t count;          /* the first so many are open: at least 1 */
+    uint32_t total;          /* the rest are unusable */
+    uint32_t highest_stream; /* ID among the replicas at the start; 0: there were none */
     struct group_disk disk[DISKS_MAX];
 
     /* Private. */
@@ -62,7 +63,7 @@ NODISCARD enum status disks_take_registration(struct disks *disks,
                                               struct error *error);
 
 /* The registration was rejected with this hint, which may be NULL. Marks the directories that it
- * names as restored, so that no later start uses them. Blocks. */
+ * names as restored or as those of a duplicate, so that no later start uses them. Blocks. */
 void disks_on_rejected(const struct disks *disks, const char *hint);
 
 /* After the first registration, on the thread of the group. */

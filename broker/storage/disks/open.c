@@ -179,10 +179,16 @@ NODISCARD static enum status open_group(const struct disks *disks, struct group_
                                         struct store_options options, const struct roster *roster)
 {
     if (disk->previous_boot < roster_boot_of(roster, disk->id) ||
-        restored_is_marked(disks->files, disk->path)) {
+        rejection_is_marked(disks->files, disk->path, "restored")) {
         return error_set(&disk->error, STATUS_STALE,
                          "%s was restored from a copy: empty it, and restart the broker",
                          disk->path);
+    }
+    if (rejection_is_marked(disks->files, disk->path, "duplicate")) {
+        return error_set(&disk->error, STATUS_STALE,
+                         "%s was started while another broker-%u ran: empty it, and give this "
+                         "machine its own ID or stop the other one",
+                         disk->path, options.broker);
     }
     if (lacks_space(disks, disk, JOURNAL_FILES_MIN * options.journal_file_bytes)) {
         return error_set(
@@ -295,6 +301,17 @@ static void write_rosters(const struct disks *disks, struct roster *roster)
     }
 }
 
+static void find_highest_stream(struct disks *disks)
+{
+    for (uint32_t i = 0; i < disks->count; i++) {
+        struct store *store = disks->disk[i].store;
+        for (struct shard_log *log = NULL; (log = store_next_shard(store, log)) != NULL;) {
+            disks->highest_stream =
+                (uint32_t)max_u64(disks->highest_stream, shard_log_id(log) >> 32);
+        }
+    }
+}
+
 enum status disks_open(const struct disks_options *options, struct disks **out, struct error *error)
 {
     CHECK(options->groups_per_dir >= 1);
@@ -316,6 +333,7 @@ enum status disks_open(const struct disks_options *options, struct disks **out, 
     }
     warn_of_missing_disks(disks, &roster);
     write_rosters(disks, &roster);
+    find_highest_stream(disks);
     *out = disks;
     return STATUS_OK;
 }

@@ -26,8 +26,10 @@ void disks_fill_registration(struct disks *disks, Weir__RegisterBroker *message)
         disk->registered.previous_boot = disk->previous_boot;
         disk->registered.disk_gen = disk->disk_gen;
         disks->registered[i] = &disk->registered;
+        message->has_replicas |= disks->highest_stream != 0 || disk->beat.replicas > 0;
     }
     message->boot = disks->boot;
+    message->highest_stream = disks->highest_stream;
     message->knows_groups = true;
     message->knows_archive = true;
     message->disk = disks->disk[0].registered.id;
@@ -53,15 +55,17 @@ enum status disks_take_registration(struct disks *disks, const Weir__RegisterBro
 void disks_on_rejected(const struct disks *disks, const char *hint)
 {
     static const char prefix[] = "restored-";
-    if (hint == NULL || strncmp(hint, prefix, strlen(prefix)) != 0) {
+    bool is_duplicate = hint != NULL && strcmp(hint, "duplicate") == 0;
+    if (!is_duplicate && (hint == NULL || strncmp(hint, prefix, strlen(prefix)) != 0)) {
         return;
     }
-    uint64_t restored = strtoull(hint + strlen(prefix), NULL, 16);
+    uint64_t rejected = is_duplicate ? UINT64_MAX : strtoull(hint + strlen(prefix), NULL, 16);
     for (uint32_t i = 0; i < disks->count; i++) {
-        if ((restored >> i & 1) != 0) {
-            enum status status = restored_mark(disks->files, disks->disk[i].path);
-            trace(TRACE_ERROR, "disks", "marking %s as restored from a copy: %s",
-                  disks->disk[i].path, status_text(status));
+        if ((rejected >> i & 1) != 0) {
+            enum status status = rejection_mark(disks->files, disks->disk[i].path,
+                                                is_duplicate ? "duplicate" : "restored");
+            trace(TRACE_ERROR, "disks", "marking %s as %s: %s", disks->disk[i].path,
+                  is_duplicate ? "a duplicate" : "restored from a copy", status_text(status));
         }
     }
 }

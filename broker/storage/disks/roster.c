@@ -96,16 +96,16 @@ enum status roster_write(const struct roster *roster, const struct disk *files, 
     return disk_replace_file(files, dir, path_of(path, dir, "roster"), file, size);
 }
 
-enum status restored_mark(const struct disk *files, const char *dir)
+enum status rejection_mark(const struct disk *files, const char *dir, const char *name)
 {
     char path[FILE_PATH_BYTES];
-    return disk_replace_file(files, dir, path_of(path, dir, "restored"), "", 0);
+    return disk_replace_file(files, dir, path_of(path, dir, name), "", 0);
 }
 
-bool restored_is_marked(const struct disk *files, const char *dir)
+bool rejection_is_marked(const struct disk *files, const char *dir, const char *name)
 {
     char path[FILE_PATH_BYTES];
-    int fd = files->open(files->context, path_of(path, dir, "restored"), O_RDONLY);
+    int fd = files->open(files->context, path_of(path, dir, name), O_RDONLY);
     if (fd >= 0) {
         (void)files->close(files->context, fd);
     }

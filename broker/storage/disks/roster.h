@@ -5,7 +5,8 @@
  * `directory` format, and is ignored if it is damaged:
  *   0 u32 magic "WROS"   4 u32 crc of the rest   8 entries: 16 B disk id, u64 boot id
  *
- * The empty file `restored` records the same finding of the controllers. */
+ * The empty file `restored` records the same finding of the controllers, and `duplicate` that
+ * the directory was started beside a running broker with its ID. */
 #pragma once
 
 #include "broker/storage/disks/disks.h"
@@ -31,5 +32,5 @@ void roster_merge(struct roster *roster, const struct disk *files, const char *d
 NODISCARD enum status roster_write(const struct roster *roster, const struct disk *files,
                                    const char *dir);
 
-NODISCARD enum status restored_mark(const struct disk *files, const char *dir);
-bool restored_is_marked(const struct disk *files, const char *dir);
+NODISCARD enum status rejection_mark(const struct disk *files, const char *dir, const char *name);
+bool rejection_is_marked(const struct disk *files, const char *dir, const char *name);

@@ -118,6 +118,7 @@ void archive_renew(struct db *db)
         /* A backup from the middle of a restore may have no brokers to judge by. */
         archive->fewer_zones = was_restoring ? archive->fewer_zones : place_has_few_zones(db);
         remove_brokers(db);
+        origin_found_anew(db, settings);
         db_shard_each(db, 0, lose_shard, db);
         pause_definitions(db);
         settings->definitions_revision++;

@@ -16,6 +16,7 @@
 #include "controller/state/command/lease_start.h"
 #include "controller/state/db/db.h"
 #include "proto/schema/command.pb-c.h"
+#include "proto/schema/origin.h"
 #include "proto/schema/queue_rows.pb-c.h"
 
 enum {
@@ -129,3 +130,7 @@ struct archive_plan {
 NODISCARD bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms,
                             struct arena *arena, struct archive_plan *out,
                             struct db_result *result);
+
+/* The recorded origin, or an estimate: `settings` may have none yet, or still that of a backup. */
+struct origin origin_of_state(const struct db *db, const Weir__ClusterSettings *settings);
+bool origin_has_disk_ahead(const Weir__ClusterSettings *settings, uint64_t disk);

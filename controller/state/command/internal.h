@@ -55,6 +55,7 @@
     X(low_disks, LOW_DISKS)                   \
     X(reseal, RESEAL)                         \
     X(noted, NOTED)                           \
+    X(origin, ORIGIN)                         \
     X(version_reached, VERSION_REACHED)
 
 #define X(name, kind) \
@@ -131,3 +132,8 @@ void command_finish_deletions(struct db *db);
 /* Whether the log has recorded that all controllers know this version of commands. From then on an
  * older command may have a further effect. */
 bool command_has_reached(struct db *db, uint32_t version);
+
+/* For the restore of a whole cluster: no disk carries over, and in a drill the original lives on. */
+void origin_found_anew(const struct db *db, Weir__ClusterSettings *settings);
+/* The last step of the first entry after a restore. */
+void origin_renew(struct db *db);

@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "controller/state/command/internal.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/control.pb-c.h"
 
 static bool zone_is_good(const char *zone)
@@ -223,7 +224,9 @@ void command_register_broker(struct db *db, const Weir__Command *command, struct
     if (known) {
         /* Whoever is back is not replaced any more; whoever was removed begins anew. */
         row.mode = before.mode == DB_BROKER_DRAINING ? DB_BROKER_DRAINING : DB_BROKER_NORMAL;
-        memcpy(row.label, before.label, sizeof(row.label));
+        if (before.mode != DB_BROKER_REMOVED || !command_has_reached(db, COMMAND_VERSION_6)) {
+            memcpy(row.label, before.label, sizeof(row.label));
+        }
         row.replicas = before.replicas;
         row.preferred = before.preferred;
     }

@@ -81,6 +81,7 @@ void command_renew(struct db *db)
     command_renew_rights(db);
     db_queues_renew(db);
     archive_renew(db);
+    origin_renew(db);
 }
 
 /* ---- replicas that have moved ---- */

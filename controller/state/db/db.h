@@ -134,6 +134,8 @@ bool db_is_to_be_renewed(const struct db *db);
  * election of each shard, 2^26 producers and 2^20 versions. So they are new also when the same
  * backup is restored a second time. */
 void db_renew_numbers(struct db *db);
+/* When that last happened, in cluster time, estimated from the metadata's version; 0: never. */
+uint64_t db_restored_about_ms(const struct db *db);
 uint32_t db_renewed_epoch(const struct db *db, uint32_t epoch); /* after `epoch` */
 /* The same for db_lease_number_take(), 2^16 for every second; before db_escrow_take_due(). False, and
  * nothing is done: a release up to bc0af23f has restored the backup, and its entry applies as it did. */

@@ -42,6 +42,15 @@ void db_renew_numbers(struct db *db)
     db->changed = db->changes.renewed = true;
 }
 
+uint64_t db_restored_about_ms(const struct db *db)
+{
+    if (db->meta.applied_index < DB_RENEW_ENTRIES) {
+        return 0;
+    }
+    uint64_t ms = SINCE_MS + (db->meta.version >> 20) * 1000;
+    return ms < db->meta.time_ms ? ms : db->meta.time_ms;
+}
+
 bool db_renew_lease_numbers(struct db *db)
 {
     uint64_t version;

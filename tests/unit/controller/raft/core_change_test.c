@@ -92,6 +92,33 @@ TEST(a_new_controller_learns_and_then_votes)
     end(sim);
 }
 
+TEST(a_leader_whose_disk_hangs_hands_over)
+{
+    struct sim *sim = begin(3, 0);
+    uint32_t first = sim_active(sim);
+    sim_hang_disk(sim, first, 60000);
+    put(sim, 1);
+    sim_run(sim, RAFT_NODE_STALL_MS / 2);
+    assert_int_equal(sim_active(sim), first);
+    sim_run(sim, RAFT_NODE_STALL_MS);
+    assert_int_not_equal(sim_active(sim), first);
+    put(sim, 5);
+    assert_true(sim_counters(sim)->acknowledged >= 5);
+    end(sim);
+}
+
+TEST(one_that_rejoins_neither_votes_nor_stands)
+{
+    struct sim *sim = begin(3, 0);
+    uint32_t first = sim_active(sim);
+    put(sim, 1);
+    sim_core(sim, first % 3 + 1)->options.rejoin_index = 1000;
+    sim_cut(sim, first, true);
+    sim_run(sim, 5000);
+    assert_int_equal(sim_active(sim), 0);
+    end(sim);
+}
+
 TEST(one_that_learns_does_not_count)
 {
     struct sim *sim = begin(3, 2);

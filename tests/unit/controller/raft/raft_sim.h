@@ -43,6 +43,7 @@ void sim_heal(struct sim *sim); /* everybody up and connected, no loss */
 void sim_crash(struct sim *sim, uint32_t id);
 void sim_restart(struct sim *sim, uint32_t id);
 void sim_cut(struct sim *sim, uint32_t id, bool cut); /* from everybody */
+void sim_hang_disk(struct sim *sim, uint32_t id, uint64_t ms);
 void sim_wipe_log_behind_back(struct sim *sim, uint32_t id);
 void sim_raise_term(struct sim *sim, uint32_t id, uint64_t by); /* of one that is down */
 

@@ -95,6 +95,7 @@ static struct disk_write *disk_queue(struct node *node, enum raft_write_kind kin
     write->kind = kind;
     write->id = ++node->next_write;
     write->due_ms = node->sim->now + rng_below(&node->sim->rng, node->sim->options.write_ms + 1);
+    write->due_ms = write->due_ms > node->disk_hangs_until ? write->due_ms : node->disk_hangs_until;
     if (!list_empty(&node->writes)) {
         uint64_t before = CONTAINER_OF(node->writes.prev, struct disk_write, node)->due_ms;
         write->due_ms = write->due_ms > before ? write->due_ms : before;
@@ -104,6 +105,11 @@ static struct disk_write *disk_queue(struct node *node, enum raft_write_kind kin
         *out_write = write->id;
     }
     return write;
+}
+
+void sim_hang_disk(struct sim *sim, uint32_t id, uint64_t ms)
+{
+    sim->nodes[id - 1].disk_hangs_until = sim->now + ms;
 }
 
 enum status sim_op_save_vote(void *data, uint64_t term, uint64_t voted_for)

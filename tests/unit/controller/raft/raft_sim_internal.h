@@ -48,6 +48,7 @@ struct node {
     struct buf snapshot;
     struct list writes;
     uint64_t next_write;
+    uint64_t disk_hangs_until;
     struct buf incoming, taken;
     bool taking;
     uint64_t taken_ms;

@@ -52,20 +52,20 @@ TEST(they_are_kept_in_a_file)
     char kept[STARTS_TEXT_BYTES], found[STARTS_TEXT_BYTES];
     struct starts starts = {.count = 0}, loaded;
     assert_non_null(mkdtemp(dir));
-    starts_load(dir, &loaded);
+    starts_load(dir, "starts", &loaded);
     assert_int_equal(loaded.count, 0);
     for (uint32_t id = 1; id <= STARTS_MAX; id++) {
         (void)note(&starts, 99999999 + id, INT64_MAX, UINT64_MAX - id);
     }
-    assert_int_equal(starts_save(dir, &starts), STATUS_OK);
-    starts_load(dir, &loaded);
+    assert_int_equal(starts_save(dir, "starts", &starts), STATUS_OK);
+    starts_load(dir, "starts", &loaded);
     assert_int_equal(loaded.count, STARTS_MAX);
     starts_print(&starts, kept);
     starts_print(&loaded, found);
     assert_string_equal(found, kept);
     (void)snprintf(path, sizeof(path), "%s/starts", dir);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(starts_save("/nowhere", &starts), STATUS_IO);
+    assert_int_equal(starts_save("/nowhere", "starts", &starts), STATUS_IO);
     starts_parse("garbage\n3 4 00000000000000ff\n\n5 x\n6-1 0000000000000001\n", &loaded);
     assert_int_equal(loaded.count, 1);
     assert_int_equal(loaded.start[0].process, 255);

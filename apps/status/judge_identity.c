@@ -1,0 +1,65 @@
+/* Findings from a controller's metrics: the processes that it rejects, and disks that hang. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/status/prom.h"
+#include "apps/status/rules.h"
+
+static const struct rule {
+    const char *reason, *code;
+    enum severity severity;
+    const char *what, *todo;
+} rules[] = {
+    {"origin", "other_origin", PROBLEM,
+     "its disks belong to other metadata than the controllers have",
+     "keep the brokers' disks. Check the mounts and start the controllers on their former "
+     "directories, or restore a backup"},
+    {"outdated", "metadata_outdated", PROBLEM,
+     "it has seen changes that the controllers' directories lack",
+     "keep the brokers' disks. Start the controllers on their newest directories; if those are "
+     "lost, restore a backup, which 'weirctl controller backup' can take now"},
+    {"duplicate", "duplicate_process", WARNING, "two processes run with this ID",
+     "stop the copy, or give its machine its own ID with 'weirctl certificates'"},
+    {"foreign", "controller_foreign", WARNING,
+     "their directories are of different foundings or restores",
+     "wait for it to rejoin. Otherwise check the mounts, and move aside the directory that the "
+     "brokers do not belong to"},
+    {"forgetful", "controller_forgetful", WARNING,
+     "its directory was emptied or restored from a copy",
+     "it rejoins by itself while a majority of the controllers is intact. Otherwise start them on "
+     "their newest directories, or restore a backup"},
+};
+
+/* Several controllers report the same. */
+static bool is_new(const struct judge *judge, const struct about *about)
+{
+    struct judge_finding like = {.code = about->code, .kind = about->kind};
+    (void)snprintf(like.name, sizeof(like.name), "%s", about->name);
+    return judge_find(judge, &like) == judge->count;
+}
+
+void judge_identity(struct judge *judge, const char *name, const char *metrics)
+{
+    char peer[PROM_LABEL_BYTES], reason[PROM_LABEL_BYTES];
+    const char *at = metrics, *reason_at = metrics;
+    double value = 0;
+    while (prom_next(&at, "weir_controller_rejected", "peer", peer, &value) &&
+           prom_next(&reason_at, "weir_controller_rejected", "reason", reason, &value)) {
+        const char *kind = strstr(peer, "broker-") == peer ? "broker" : "controller";
+        for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+            const struct about *about = ABOUT(rules[i].code, kind, peer);
+            if (strcmp(reason, rules[i].reason) == 0 && is_new(judge, about)) {
+                judge_add(judge, about, rules[i].severity, rules[i].todo, "%s rejects %s: %s", name,
+                          peer, rules[i].what);
+            }
+        }
+    }
+    at = metrics;
+    while (prom_next(&at, "weir_controller_disk_stalled_seconds", "peer", peer, &value)) {
+        const struct about *about = ABOUT("controller_disk_hangs", "controller", peer);
+        if (value > 0 && is_new(judge, about)) {
+            judge_add(judge, about, WARNING, "check the disk and the file system of its data-dir",
+                      "the disk of %s hangs: it cannot store changes", peer);
+        }
+    }
+}

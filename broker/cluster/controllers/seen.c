@@ -1,0 +1,157 @@
+#include "broker/cluster/controllers/seen.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+
+enum { CRC_BYTES = 4, PATH_BYTES = DISK_PATH_BYTES + 8, WRITE_EVERY_MS = 2000 };
+
+/* Returns whether that is a change. */
+static bool set_controller(struct seen *seen, uint32_t at, const char *host, uint32_t port)
+{
+    struct seen_controller *to = &seen->controller[at];
+    bool differs = to->port != port || strcmp(to->host, host) != 0;
+    (void)snprintf(to->host, sizeof(to->host), "%s", host);
+    to->port = (uint16_t)port;
+    return differs;
+}
+
+/* ---- reading ---- */
+
+static Weir__SeenMetadata *read_file(const char *dir)
+{
+    const struct disk *files = disk_os();
+    char path[PATH_BYTES];
+    uint8_t file[SEEN_FILE_BYTES];
+    size_t size = 0;
+    (void)snprintf(path, sizeof(path), "%s/origin", dir);
+    int fd = files->open(files->context, path, O_RDONLY);
+    if (fd < 0) {
+        return NULL;
+    }
+    bool is_sound = disk_read_all(files, fd, file, sizeof(file), 0, &size) == STATUS_OK &&
+                    size >= CRC_BYTES &&
+                    get_u32(file) == crc32c(0, file + CRC_BYTES, size - CRC_BYTES);
+    (void)files->close(files->context, fd);
+    return is_sound ? weir__seen_metadata__unpack(NULL, size - CRC_BYTES, file + CRC_BYTES) : NULL;
+}
+
+static void take_stored(struct seen *seen, const Weir__SeenMetadata *stored)
+{
+    seen->origin = origin_from_message(stored->origin);
+    seen->version = stored->version;
+    for (uint32_t i = 0; i < stored->n_controllers && i < SEEN_CONTROLLERS_MAX; i++) {
+        (void)set_controller(seen, i, stored->controllers[i]->host, stored->controllers[i]->port);
+        seen->controller_count = i + 1;
+    }
+}
+
+enum status seen_open(struct seen *seen, struct net_loop *loop, const struct disks *disks,
+                      struct error *error)
+{
+    const char *newest = "";
+    *seen = (struct seen){.loop = loop, .disks = disks};
+    for (uint32_t i = 0; i < disks->count; i++) {
+        const struct group_disk *disk = &disks->disk[i];
+        Weir__SeenMetadata *stored = disk->previous_boot == 0 ? NULL : read_file(disk->path);
+        if (stored == NULL) {
+            continue;
+        }
+        struct origin origin = origin_from_message(stored->origin);
+        if (origin_equal(seen->origin, origin) ? stored->version > seen->version
+                                               : origin_accepts(seen->origin, origin)) {
+            take_stored(seen, stored);
+            newest = disk->path;
+        }
+        weir__seen_metadata__free_unpacked(stored, NULL);
+        if (!origin_accepts(origin, seen->origin)) {
+            return error_set(error, STATUS_WRONG_CLUSTER,
+                             "%s and %s are from clusters of different origins: check the mounts, "
+                             "or take one out of data-dir",
+                             newest, disk->path);
+        }
+    }
+    return STATUS_OK;
+}
+
+/* ---- writing ---- */
+
+static void write_files(uv_work_t *work)
+{
+    struct seen_write *write = CONTAINER_OF(work, struct seen_write, work);
+    for (size_t i = 0; i < DISKS_MAX; i++) {
+        if (write->dirs[i] != NULL) {
+            char path[PATH_BYTES];
+            (void)snprintf(path, sizeof(path), "%s/origin", write->dirs[i]);
+            write->has_failed |= disk_replace_file(disk_os(), write->dirs[i], path, write->file,
+                                                   write->size) != STATUS_OK;
+        }
+    }
+}
+
+static void on_written(uv_work_t *work, int code)
+{
+    (void)code; /* it is never cancelled */
+    struct seen *seen = CONTAINER_OF(work, struct seen, write.work);
+    seen->is_writing = false;
+    seen->is_dirty |= seen->write.has_failed;
+    net_loop_release(seen->loop);
+}
+
+static size_t pack(struct seen *seen, uint8_t file[SEEN_FILE_BYTES])
+{
+    Weir__Origin origin = origin_to_message(seen->origin);
+    Weir__Address address[SEEN_CONTROLLERS_MAX], *addresses[SEEN_CONTROLLERS_MAX];
+    for (uint32_t i = 0; i < seen->controller_count; i++) {
+        weir__address__init(&address[i]);
+        address[i].host = seen->controller[i].host;
+        address[i].port = seen->controller[i].port;
+        addresses[i] = &address[i];
+    }
+    Weir__SeenMetadata message = WEIR__SEEN_METADATA__INIT;
+    message.origin = &origin;
+    message.version = seen->version;
+    message.controllers = addresses;
+    message.n_controllers = seen->controller_count;
+    CHECK(weir__seen_metadata__get_packed_size(&message) <= SEEN_FILE_BYTES - CRC_BYTES);
+    size_t size = weir__seen_metadata__pack(&message, file + CRC_BYTES);
+    put_u32(file, crc32c(0, file + CRC_BYTES, size));
+    return CRC_BYTES + size;
+}
+
+void seen_flush(struct seen *seen)
+{
+    if (!seen->is_dirty || seen->is_writing || net_now_ms(seen->loop) < seen->not_before_ms) {
+        return;
+    }
+    seen->write.size = pack(seen, seen->write.file);
+    seen->write.has_failed = false;
+    for (uint32_t i = 0; i < seen->disks->count; i++) {
+        seen->write.dirs[i] = disks_is_out(seen->disks, i) ? NULL : seen->disks->disk[i].path;
+    }
+    int code = uv_queue_work(net_loop_uv(seen->loop), &seen->write.work, write_files, on_written);
+    CHECK(code == 0);
+    net_loop_hold(seen->loop);
+    seen->is_dirty = false;
+    seen->is_writing = true;
+    seen->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
+}
+
+void seen_note(struct seen *seen, const struct route *route)
+{
+    struct origin origin = origin_from_message(route_settings(route)->origin);
+    bool is_urgent = origin_is_set(origin) && !origin_equal(origin, seen->origin);
+    seen->origin = is_urgent ? origin : seen->origin;
+    for (uint32_t i = 0; i < route_controller_count(route) && i < SEEN_CONTROLLERS_MAX; i++) {
+        const struct route_controller *row = route_controller_at(route, i);
+        is_urgent |= set_controller(seen, i, row->host, row->port);
+        seen->controller_count = i + 1;
+    }
+    seen->is_dirty |= is_urgent || seen->version != route_version(route);
+    seen->version = route_version(route);
+    seen->not_before_ms = is_urgent ? 0 : seen->not_before_ms;
+    seen_flush(seen);
+}

@@ -1,0 +1,48 @@
+/* What a broker remembers of the metadata across restarts: its origin and version, by which
+ * controllers with other or older directories are recognized, and the controllers' addresses.
+ *
+ * Every disk has the file `origin`: a CRC-32C (u32, little-endian) and a packed SeenMetadata. It is
+ * ignored if it is damaged, and by releases up to 1.0.
+ *
+ * One home thread, that of the link to the controllers. */
+#pragma once
+
+#include <uv.h>
+
+#include "broker/storage/disks/disks.h"
+#include "proto/net/net.h"
+#include "proto/route/route.h"
+#include "proto/schema/origin.h"
+
+enum { SEEN_CONTROLLERS_MAX = 9, SEEN_FILE_BYTES = 4096 };
+
+struct seen {
+    struct origin origin;
+    uint64_t version;
+    struct seen_controller {
+        char host[HOST_BYTES];
+        uint16_t port;
+    } controller[SEEN_CONTROLLERS_MAX];
+    uint32_t controller_count;
+
+    /* Private. */
+    struct net_loop *loop;
+    const struct disks *disks;
+    bool is_dirty, is_writing;
+    uint64_t not_before_ms;
+    struct seen_write { /* another thread's, while is_writing */
+        uv_work_t work;
+        const char *dirs[DISKS_MAX];
+        uint8_t file[SEEN_FILE_BYTES];
+        size_t size;
+        bool has_failed;
+    } write;
+};
+
+/* Reads all disks; blocks. WRONG_CLUSTER: two of them have different origins. */
+NODISCARD enum status seen_open(struct seen *seen, struct net_loop *loop, const struct disks *disks,
+                                struct error *error);
+/* Takes note of metadata from controllers that have registered this broker. */
+void seen_note(struct seen *seen, const struct route *route);
+/* Writes changes in the background. Call it regularly: most of them wait for up to 2 s. */
+void seen_flush(struct seen *seen);

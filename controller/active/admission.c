@@ -1,0 +1,157 @@
+#include "controller/active/admission.h"
+
+#include <string.h>
+
+#include "base/random.h"
+#include "controller/active/duty.h"
+#include "proto/schema/command_version.h"
+
+enum {
+    RECORD_EVERY_MS = 250,
+    DUPLICATE_PROOF_MS = 3000, /* a process that sends heartbeats for so long is not just ending */
+};
+
+/* ---- recording the origin ---- */
+
+static void propose(struct controller *c, uint64_t disk_ahead)
+{
+    if (command_version_is_known(c, COMMAND_VERSION_6)) {
+        Weir__CmdOrigin origin = WEIR__CMD_ORIGIN__INIT;
+        origin.founding = random_u64() | 1;
+        origin.disk_ahead = disk_ahead;
+        command_of_ours(c, &COMMAND(ORIGIN, origin, &origin), 1);
+    }
+}
+
+static uint64_t tick(struct controller *c)
+{
+    if (watch_settings(c->watch)->origin != NULL) {
+        return 0;
+    }
+    propose(c, 0);
+    return controller_now(c) + RECORD_EVERY_MS;
+}
+
+const struct duty admission_duty = {.begin = tick, .tick = tick};
+
+/* ---- disks of other metadata ---- */
+
+static const char *reject_origin(struct controller *c, struct session_call *call,
+                                 const Weir__CmdRegisterBroker *command, struct origin theirs,
+                                 struct origin ours)
+{
+    struct db_result result = {0};
+    if (theirs.founding == ours.founding && theirs.founding != 0) {
+        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
+                            "the controllers run on directories from before the last restore: "
+                            "start them on the restored ones, or restore a backup again");
+        return "outdated";
+    }
+    if (command_restored_disks(c->db, command, &result) != 0) {
+        /* Without the hint that marks the disks: this cluster may be a drill. */
+        session_reply_error(call, STATUS_STALE, NULL, "%s", result.text);
+    } else {
+        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
+                            "the controllers' metadata has another origin than the disks of "
+                            "broker-%u: start the controllers on their former directories, or "
+                            "restore a backup",
+                            command->broker);
+    }
+    return "origin";
+}
+
+/* The active controller has all that was ever committed, unless its directory is an old copy. The
+ * finding is recorded, because the copy's numbers catch up. */
+static bool is_ahead(struct controller *c, const Weir__RegisterBroker *in, struct origin ours)
+{
+    const struct db_meta *meta = db_meta(c->db);
+    uint64_t disk = get_u64(in->disk.data);
+    if (origin_has_disk_ahead(watch_settings(c->watch), disk)) {
+        return true;
+    }
+    /* After a restore, disks rightly have streams that the metadata lacks. */
+    if (in->seen->version > meta->version ||
+        (ours.restore == 0 && in->highest_stream >= meta->next_stream)) {
+        propose(c, disk);
+        return true;
+    }
+    return false;
+}
+
+static const char *check_metadata(struct controller *c, struct session_call *call,
+                                  const Weir__RegisterBroker *in,
+                                  const Weir__CmdRegisterBroker *command)
+{
+    struct origin ours = origin_of_state(c->db, watch_settings(c->watch));
+    struct origin theirs = origin_from_message(in->seen->origin);
+    bool is_unused = !in->has_replicas && ours.restore > theirs.restore;
+    if (!origin_accepts(theirs, ours) && !is_unused) {
+        return reject_origin(c, call, command, theirs, ours);
+    }
+    if (theirs.restore == ours.restore && is_ahead(c, in, ours)) {
+        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
+                            "the controllers lack changes that broker-%u has seen: start them on "
+                            "their newest directories, or restore a backup",
+                            in->broker);
+        return "outdated";
+    }
+    return NULL;
+}
+
+/* ---- a second process ---- */
+
+/* A new active controller has no sessions yet, and keeps the place for the machine that had it. */
+static bool is_another_process(const struct session_call *call, const Weir__RegisterBroker *in,
+                               const struct client *holder, const struct db_broker *row)
+{
+    if (holder != NULL) {
+        return session_peer(holder->session)->process != session_peer(call->session)->process;
+    }
+    return memcmp(row->disk, in->disk.data, sizeof(row->disk)) != 0 ||
+           strcmp(row->host, in->address->host) != 0 || row->port != in->address->port;
+}
+
+static const char *check_process(struct controller *c, struct session_call *call,
+                                 const Weir__RegisterBroker *in)
+{
+    struct client *client = session_data(call->session);
+    const struct liveness_broker *live = liveness_get(&c->liveness, in->broker);
+    const struct db_broker *row = watch_broker(c->watch, in->broker);
+    if (live == NULL || row == NULL || live->dead || live->lost ||
+        controller_now(c) > live->beat_ms + c->options.broker_timeout_ms ||
+        !is_another_process(call, in, brokers_client(c, in->broker), row)) {
+        client->duplicate_ms = 0;
+        return NULL;
+    }
+    client->duplicate_ms = client->duplicate_ms == 0 ? controller_now(c) : client->duplicate_ms;
+    /* One with replicas of its own may be the true broker, so it only waits. */
+    bool is_dispensable = (in->seen != NULL && !in->has_replicas) ||
+                          memcmp(row->disk, in->disk.data, sizeof(row->disk)) == 0;
+    bool is_final =
+        is_dispensable && live->here && live->beat_ms > client->duplicate_ms + DUPLICATE_PROOF_MS;
+    if (is_final) {
+        command_note(c, "a second broker-%u at %.64s:%u was rejected", in->broker,
+                     in->address->host, in->address->port);
+    }
+    session_reply_error(call, is_final ? STATUS_STALE : STATUS_BUSY, "duplicate",
+                        "broker-%u already runs at %.64s:%u: give this machine its own ID and "
+                        "certificate, or stop the other one first",
+                        in->broker, row->host, (unsigned)row->port);
+    return "duplicate";
+}
+
+bool admission_rejects(struct controller *c, struct session_call *call,
+                       const Weir__RegisterBroker *in, const Weir__CmdRegisterBroker *command)
+{
+    struct client *client = session_data(call->session);
+    if (!c->active || in->disk.len != DB_DISK_ID_BYTES || in->address == NULL) {
+        return false; /* the command fails */
+    }
+    if (db_is_to_be_renewed(c->db) && watch_settings(c->watch)->origin != NULL) {
+        session_reply_error(call, STATUS_BUSY, NULL, "the restore has not been committed yet");
+        return true;
+    }
+    const char *rejection = in->seen == NULL ? NULL : check_metadata(c, call, in, command);
+    client->rejection = rejection != NULL ? rejection : check_process(c, call, in);
+    return client->rejection != NULL;
+}

@@ -1,0 +1,275 @@
+"""Controllers and brokers that start with empty, old and copied directories."""
+import contextlib
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import wait_for
+from harness.base import LOCAL, TREE, patient
+
+CONTROLLERS, BROKERS = ([f"{kind}-{i}" for i in (1, 2, 3)] for kind in ("controller", "broker"))
+
+
+@pytest.fixture
+def c(own_cluster):
+    own_cluster.create("kept", 1)
+    own_cluster.run("weir", "put", "kept", stdin="record\n")
+    return own_cluster
+
+
+def each(c, action, names):
+    for name in names:
+        c.local(action, name)
+
+
+def data(c, name, which="data"):
+    return Path(c.dir, name, which)
+
+
+def swap(c, names, save_as, take=None):
+    """Restarts the processes on the directories `take`, or on empty ones."""
+    each(c, "kill", names)
+    for name in names:
+        data(c, name).rename(data(c, name, save_as))
+        if take:
+            data(c, name, take).rename(data(c, name))
+    each(c, "start", names)
+
+
+def snapshot(c, names):
+    each(c, "stop", names)
+    for name in names:
+        shutil.copytree(data(c, name), data(c, name, "copy"))
+    each(c, "cont", names)
+
+
+def ask(c, *words):
+    """{} while no controller responds."""
+    return json.loads(c.run("weirctl", *words, "--json", "--timeout", "5s", check=False).stdout or "{}")
+
+
+def wait_finding(c, code):
+    wait_for(f"health reports {code}", 30, lambda: f'"{code}"' in json.dumps(ask(c, "health")))
+
+
+def wait_whole(c):
+    def all_vote():
+        rows = ask(c, "controller", "list").get("controllers", [])
+        return rows and all(row["voter"] and row["state"] in ("active", "follower") for row in rows)
+    wait_for("all controllers vote", 30, all_vote)
+    wait_for("health is green", 60, lambda: c.run("weirctl", "health", check=False).returncode == 0)
+    assert c.run("weir", "get", "kept").stdout == "record\n"
+
+
+def rejoins(c, name):
+    return len(list(data(c, name).glob("replaced-*/raft.db")))
+
+
+def restore(c, names):
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/backup")
+    for name in names:
+        with data(c, name, "config").open("a") as config:
+            config.write(f"restore-file = {c.dir}/backup\n")
+    each(c, "kill", [name for name in CONTROLLERS[:c.controllers] if name not in names])
+    swap(c, names, "unrestored")
+
+
+def address(c, name):
+    return "127.0.0.1:" + re.search(r"^listen-port = (\d+)", data(c, name, "config").read_text(), re.M)[1]
+
+
+def like(c, name, *flags):
+    return [f"{c.bin}/weir-{name.split('-')[0]}", "--config", data(c, name, "config"), "--metrics-listen", "", *flags]
+
+
+@contextlib.contextmanager
+def running(command, **options):
+    with subprocess.Popen(command, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.main
+@pytest.mark.cluster(controllers=1, analysts=1)
+def test_brokers_and_workers_wait_for_their_own_controllers(c):
+    wait_whole(c)
+    swap(c, CONTROLLERS[:1], "true")
+    each(c, "kill", BROKERS[:2])
+    each(c, "start", BROKERS[:2])
+    wait_for("all refuse", 30, lambda: all("another origin" in c.log(name) for name in (*BROKERS, "analyst-1")))
+    wait_finding(c, "other_origin")
+    assert ask(c, "broker", "list")["brokers"] == []
+    swap(c, CONTROLLERS[:1], "false", "true")
+    wait_whole(c)
+
+
+@pytest.mark.cluster(controllers=1)
+def test_an_old_copy_of_all_controllers_needs_a_restore(c):
+    snapshot(c, CONTROLLERS[:1])
+    c.create("later", 1)
+    c.run("weir", "put", "later", stdin="later\n")
+    c.wait_in_sync("later")
+    swap(c, CONTROLLERS[:1], "true", "copy")
+    wait_for("all are rejected", 30, lambda: all("lack changes" in c.log(name) for name in BROKERS))
+    for i in range(20):  # the copy's version overtakes that of the brokers
+        c.run("weirctl", "stream", "retention", "kept", f"{25 + i}h")
+    each(c, "kill", CONTROLLERS[:1])
+    each(c, "start", CONTROLLERS[:1])
+    wait_finding(c, "metadata_outdated")
+    assert not any(row["session"] for row in ask(c, "broker", "list")["brokers"])
+    restore(c, CONTROLLERS[:1])
+    c.wait_in_sync("kept")
+    c.create("new", 1)
+    assert c.run("weir", "get", "new").stdout == ""
+    swap(c, CONTROLLERS[:1], "restored", "true")
+    wait_for("the restore is not undone", 30, lambda: all("before the last restore" in c.log(name) for name in BROKERS))
+
+
+@pytest.mark.parametrize("settings", [pytest.param("log", marks=pytest.mark.main), pytest.param("snapshots", marks=pytest.mark.cluster(
+    controller_settings=("snapshot-entries=4", "trailing-entries=2")))])
+def test_each_controller_in_turn_rejoins_with_an_empty_directory(c, settings):
+    for name in CONTROLLERS:
+        wait_whole(c)
+        swap(c, [name], "lost")
+        wait_for(f"{name} rejoins from the {settings}", 30, lambda name=name: rejoins(c, name) == 1)
+    wait_whole(c)
+    c.create("after", 1)
+
+
+def test_a_controller_rejoins_from_a_copy_and_from_its_former_directory(c):
+    name = next(name for name in CONTROLLERS if name != c.active_controller())
+    snapshot(c, [name])
+    c.create("later", 1)
+    for save_as, take in (("former", "copy"), ("rejoined", "former")):
+        swap(c, [name], save_as, take)
+        wait_for(f"{name} rejoins from {take}", 30, lambda: rejoins(c, name) == 1)
+        wait_whole(c)
+
+
+def test_two_empty_controllers_neither_vote_nor_end_the_third(c):
+    wait_whole(c)
+    swap(c, CONTROLLERS[:2], "true")
+    for _ in range(3):
+        wait_finding(c, "controller_forgetful")
+        assert c.run("weirctl", "stream", "create", "trial", "--timeout", "2s", check=False).returncode != 0
+        each(c, "kill", CONTROLLERS[:2])
+        each(c, "start", CONTROLLERS[:2])
+    swap(c, CONTROLLERS[:1], "false", "true")
+    wait_whole(c)
+    assert [rejoins(c, name) for name in CONTROLLERS] == [0, 1, 0]
+
+
+def test_a_controller_from_before_a_restore_joins_the_restored_ones(c):
+    restore(c, CONTROLLERS[:2])
+    c.wait_in_sync("kept")
+    c.local("start", "controller-3")
+    wait_whole(c)
+    assert [rejoins(c, name) for name in CONTROLLERS] == [0, 0, 1]
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/backup")
+    c.local("restart", "controller-1")
+    swap(c, ["controller-2"], "lost")  # and restores the newer backup alone
+    wait_whole(c)
+    assert rejoins(c, "controller-2") == 1
+    Path(c.dir, "backup").unlink()
+    c.local("restart", "controller-1")
+
+
+@pytest.mark.cluster(controllers=1)
+@pytest.mark.parametrize("has_disk", [False, True])
+def test_a_second_broker_is_rejected_for_good(c, has_disk):
+    if has_disk:
+        snapshot(c, ["broker-1"])
+    port = int(address(c, "broker-3").split(":")[1]) + 1
+    copy = like(c, "broker-1", "--data-dir", data(c, "broker-1", "copy"), "--listen-port", str(port), "--kinesis-listen-port", "0")
+    first = c.run(*copy, check=False)
+    assert first.returncode == 76 and "broker-1 already runs at" in first.stderr
+    events = c.run("weirctl", "events").stdout
+    assert "a second broker-1" in events and "is back" not in events and "was restarted" not in events
+    c.local("term", "broker-1")
+    again = c.run(*copy, check=False)
+    assert again.returncode == 76 and "while another broker-1 ran" in again.stderr
+    c.local("start", "broker-1")
+    wait_whole(c)
+
+
+def test_a_second_controller_does_not_displace_the_first(c):
+    wait_whole(c)
+    snapshot(c, ["controller-3"])
+    port = int(address(c, "controller-3").split(":")[1]) + 1
+    with running(like(c, "controller-3", "--data-dir", data(c, "controller-3", "copy"), "--listen-port", str(port))):
+        wait_finding(c, "duplicate_process")
+    c.local("restart", "controller-3")
+    wait_whole(c)
+    assert rejoins(c, "controller-3") == 0
+
+
+@pytest.mark.parametrize("join", ["true", "false"])
+def test_a_new_id_takes_a_lost_controllers_address_and_learns_the_others(c, join):
+    place, certs = address(c, "controller-2"), f"{c.dir}/certs"
+    uuid = re.search(r"uuid=(.*)", Path(c.dir, "cluster").read_text())[1]
+    c.run("openssl", "req", "-x509", "-config", "/dev/null", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-noenc", "-subj", "/CN=controller-4",
+          "-keyout", f"{certs}/4.key", "-out", f"{certs}/4.crt", "-CA", f"{certs}/ca.crt", "-CAkey", f"{certs}/ca.key",
+          "-addext", f"subjectAltName=URI:spiffe://{uuid}/controller/controller-4,IP:127.0.0.1")
+    c.local("kill", "controller-2")
+    c.env["WEIR_BOOTSTRAP"] = address(c, "controller-1")
+    wait_for("a controller is active", 30, lambda: ask(c, "cluster", "status").get("active_controller"))
+    typo = c.run("weirctl", "controller", "add", f"4={address(c, 'broker-1')}", "--timeout", f"{patient(2):.0f}s", check=False)
+    assert "controller-4 does not respond at" in typo.stderr
+    with running(like(c, "controller-2", "--id", "4", f"--join={join}", "--controllers", f"4={place}", "--data-dir", data(c, "controller-2", "new"),
+                      "--cert-file", f"{certs}/4.crt", "--key-file", f"{certs}/4.key")):
+        c.run("weirctl", "controller", "replace", "2", f"4={place}")
+        wait_whole(c)
+        each(c, "kill", ["controller-1", "controller-3"])
+        c.env["WEIR_BOOTSTRAP"] = place
+        rows = wait_for("controller-4 responds", 30, lambda: ask(c, "controller", "list").get("controllers"))
+        assert [f"{row['host']}:{row['port']}" for row in rows] == [address(c, "controller-1"), address(c, "controller-3"), place]
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_broker_remembers_the_controllers(c):
+    c.configure("broker-1", f"controllers = {address(c, 'broker-2')}")
+    wait_whole(c)
+    assert "Update the key controllers" in c.log("broker-1")
+
+
+@pytest.mark.cluster(controllers=1, brokers=4)
+def test_a_removed_broker_leaves_no_label(own_cluster):
+    own_cluster.may_exit.add("broker-4")
+    own_cluster.run("weirctl", "broker", "label", "broker-4", "zone=old")
+    own_cluster.run("weirctl", "broker", "drain", "broker-4")
+    own_cluster.run("weirctl", "broker", "remove", "broker-4")
+    wait_for("it exits for good", 30, lambda: data(own_cluster, "broker-4", "exits").read_text().endswith(" 76\n"))
+    shutil.rmtree(data(own_cluster, "broker-4"))
+    own_cluster.local("start", "broker-4")
+    rows = wait_for("it joins anew", 30, lambda: ask(own_cluster, "broker", "list")["brokers"][3:])
+    assert rows[0]["zone"] != "old"
+
+
+def test_a_container_with_a_new_volume_gets_ready_as_a_voter(c, tmp_path):
+    """The image's scripts, with the variables that Compose and the chart set."""
+    wait_whole(c)
+    config = dict(re.findall(r"^([\w-]+) = (.*)$", data(c, "controller-2", "config").read_text(), re.M))
+    env = {f"WEIR_{key.upper().replace('-', '_')}": config[key] for key in ("controllers", "listen-host", "listen-port", "metrics-listen", "cluster-key-file")}
+    env |= {"PATH": c.env["PATH"], "WEIR_HOSTNAME": "controller-2", "WEIR_CERTS": f"{c.dir}/certs", "WEIR_RUN_DIR": tmp_path, "WEIR_DATA_DIR": tmp_path / "data"}
+    c.local("term", "controller-2")
+    with running([f"{TREE}/deploy/docker/entrypoint", "controller"], env=env):
+        wait_for("it is configured", 30, (tmp_path / "controller.conf").exists)
+        wait_for("it is ready", 30, lambda: c.run(f"{TREE}/deploy/docker/healthcheck", "--ready", env=env, check=False).returncode == 0)
+        c.local("kill", "controller-1")
+        c.create("after", 1)
+
+
+@pytest.mark.cluster(controllers=1, brokers=1, deliveries=1)
+def test_weir_local_reports_a_worker_that_cannot_start(own_cluster):
+    own_cluster.may_exit.add("delivery-1")
+    own_cluster.local("term", "delivery-1")
+    data(own_cluster, "delivery-1", "config").write_text("no-such-key = 1\n")
+    for command in (["start", "delivery-1"], ["up"]):
+        result = own_cluster.run(LOCAL, *command, "--dir", own_cluster.dir, check=False)
+        assert result.returncode != 0 and "delivery-1 exited immediately" in result.stderr
