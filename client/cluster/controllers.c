@@ -105,12 +105,26 @@ static void wake_waiters(struct controller_peer *peer, bool open)
     }
 }
 
+/* One that has founded a cluster of its own at a member's address would confirm any change. */
+static bool is_usable(const struct cluster *cluster, const struct session *session)
+{
+    const Weir__Standing *standing = session_standing(session);
+    if (standing == NULL) {
+        return true;
+    }
+    if (cluster_guard != NULL) {
+        return cluster_guard->admits(session_peer(session)->name, standing);
+    }
+    return standing->has_brokers || !cluster_has_controller(cluster) ||
+           route_broker_count(cluster->metadata) == 0;
+}
+
 static void opened(struct session *session)
 {
     struct controller_peer *peer = session_data(session);
-    if (cluster_guard != NULL && session_standing(session) != NULL &&
-        !cluster_guard->admits(session_peer(session)->name, session_standing(session))) {
-        session_close(session, STATUS_UNAVAILABLE, "the controller's metadata has another origin");
+    if (!is_usable(peer->cluster, session)) {
+        session_close(session, STATUS_UNAVAILABLE,
+                      "the controller's metadata is empty, or has another origin");
         return;
     }
     client_log_opened(session, &peer->is_failing);

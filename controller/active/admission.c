@@ -11,6 +11,10 @@ enum {
     DUPLICATE_PROOF_MS = 3000, /* a process that sends heartbeats for so long is not just ending */
 };
 
+struct admission {
+    uint64_t first_version; /* of the metadata when this controller became active */
+};
+
 /* ---- recording the origin ---- */
 
 static void propose(struct controller *c, uint64_t disk_ahead)
@@ -32,7 +36,16 @@ static uint64_t tick(struct controller *c)
     return controller_now(c) + RECORD_EVERY_MS;
 }
 
-const struct duty admission_duty = {.begin = tick, .tick = tick};
+static uint64_t begin(struct controller *c)
+{
+    struct admission *admission = duty_state(c, DUTY_ADMISSION);
+    admission->first_version = db_meta(c->db)->version;
+    return tick(c);
+}
+
+const struct duty admission_duty = {.state_bytes = sizeof(struct admission),
+                                    .begin = begin,
+                                    .tick = tick};
 
 /* ---- disks of other metadata ---- */
 
@@ -60,6 +73,15 @@ static const char *reject_origin(struct controller *c, struct session_call *call
     return "origin";
 }
 
+/* A broker reports only versions from an active controller that has registered it. */
+static uint64_t newest_version_for(const struct controller *c, uint32_t broker)
+{
+    const struct admission *admission = duty_state(c, DUTY_ADMISSION);
+    const struct liveness_broker *live = liveness_get(&c->liveness, broker);
+    bool is_first_visit = c->counts.activations == 1 && (live == NULL || live->up_ms == 0);
+    return is_first_visit ? admission->first_version : db_meta(c->db)->version;
+}
+
 /* The active controller has all that was ever committed, unless its directory is an old copy. The
  * finding is recorded, because the copy's numbers catch up. */
 static bool is_ahead(struct controller *c, const Weir__RegisterBroker *in, struct origin ours)
@@ -70,7 +92,7 @@ static bool is_ahead(struct controller *c, const Weir__RegisterBroker *in, struc
         return true;
     }
     /* After a restore, disks rightly have streams that the metadata lacks. */
-    if (in->seen->version > meta->version ||
+    if (in->seen->version > newest_version_for(c, in->broker) ||
         (ours.restore == 0 && in->highest_stream >= meta->next_stream)) {
         propose(c, disk);
         return true;

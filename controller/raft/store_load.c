@@ -232,10 +232,11 @@ static enum status ask(sqlite3 *db, const char *sql, sqlite3_int64 *out_number, 
 
 static enum status damaged(struct error *error, const char *what)
 {
-    return error_set(error, STATUS_CORRUPT,
-                     "raft.db: %s: this controller must not vote any more, start it with an "
-                     "empty directory while the others run",
-                     what);
+    return error_set(
+        error, STATUS_CORRUPT,
+        "raft.db: %s: this controller must not vote any more, replace it or start it with an "
+        "empty directory while the others run",
+        what);
 }
 
 static enum status check_identity(struct raft_store *store, struct error *error)

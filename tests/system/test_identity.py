@@ -215,7 +215,7 @@ def test_a_new_id_takes_a_lost_controllers_address_and_learns_the_others(c, join
     uuid = re.search(r"uuid=(.*)", Path(c.dir, "cluster").read_text())[1]
     c.run("openssl", "req", "-x509", "-config", "/dev/null", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-noenc", "-subj", "/CN=controller-4",
           "-keyout", f"{certs}/4.key", "-out", f"{certs}/4.crt", "-CA", f"{certs}/ca.crt", "-CAkey", f"{certs}/ca.key",
-          "-addext", f"subjectAltName=URI:spiffe://{uuid}/controller/controller-4,IP:127.0.0.1")
+          "-days", "365", "-addext", f"subjectAltName=URI:spiffe://{uuid}/controller/controller-4,IP:127.0.0.1")
     c.local("kill", "controller-2")
     c.env["WEIR_BOOTSTRAP"] = address(c, "controller-1")
     wait_for("a controller is active", 30, lambda: ask(c, "cluster", "status").get("active_controller"))

@@ -150,8 +150,9 @@ static void take_update(struct controllers *c, const struct controller *from, st
         if (status == STATUS_OK) {
             addresses_learn(c, update);
         }
-        if (status == STATUS_OK && from == c->active && !update->partial) {
-            seen_note(&c->seen, c->options.view.route);
+        if (status == STATUS_OK && from == c->active && from->session != NULL &&
+            session_peer(from->session)->id == active) {
+            seen_note(&c->seen, c->options.view.route, update);
         }
         weir__metadata_update__free_unpacked(update, NULL);
     }
@@ -351,6 +352,7 @@ static void ask(struct controllers *c, struct controller *at)
     seen.origin = &origin;
     seen.version = c->seen.version;
     message.seen = &seen;
+    message.highest_stream = c->seen.highest_stream;
     if (session_call(at->session, RPC_REGISTER_BROKER,
                      (struct session_payload){.body = &message.base}, CALL_TIMEOUT_MS,
                      &c->registration, registration_done) == STATUS_OK) {

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 
 enum { CRC_BYTES = 4, PATH_BYTES = DISK_PATH_BYTES + 8, WRITE_EVERY_MS = 2000 };
 
@@ -53,7 +54,7 @@ enum status seen_open(struct seen *seen, struct net_loop *loop, const struct dis
                       struct error *error)
 {
     const char *newest = "";
-    *seen = (struct seen){.loop = loop, .disks = disks};
+    *seen = (struct seen){.loop = loop, .disks = disks, .highest_stream = disks->highest_stream};
     for (uint32_t i = 0; i < disks->count; i++) {
         const struct group_disk *disk = &disks->disk[i];
         Weir__SeenMetadata *stored = disk->previous_boot == 0 ? NULL : read_file(disk->path);
@@ -140,8 +141,14 @@ void seen_flush(struct seen *seen)
     seen->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
 }
 
-void seen_note(struct seen *seen, const struct route *route)
+void seen_note(struct seen *seen, const struct route *route, const Weir__MetadataUpdate *update)
 {
+    for (size_t i = 0; i < update->n_streams; i++) {
+        seen->highest_stream = (uint32_t)max_u64(seen->highest_stream, update->streams[i]->id);
+    }
+    if (update->partial) {
+        return;
+    }
     struct origin origin = origin_from_message(route_settings(route)->origin);
     bool is_urgent = origin_is_set(origin) && !origin_equal(origin, seen->origin);
     seen->origin = is_urgent ? origin : seen->origin;

@@ -19,6 +19,7 @@ enum { SEEN_CONTROLLERS_MAX = 9, SEEN_FILE_BYTES = 4096 };
 struct seen {
     struct origin origin;
     uint64_t version;
+    uint32_t highest_stream; /* ID on the disks at the start, or in the metadata since */
     struct seen_controller {
         char host[HOST_BYTES];
         uint16_t port;
@@ -42,7 +43,7 @@ struct seen {
 /* Reads all disks; blocks. WRONG_CLUSTER: two of them have different origins. */
 NODISCARD enum status seen_open(struct seen *seen, struct net_loop *loop, const struct disks *disks,
                                 struct error *error);
-/* Takes note of metadata from controllers that have registered this broker. */
-void seen_note(struct seen *seen, const struct route *route);
+/* `route` has taken an update from the active controller, which has registered this broker. */
+void seen_note(struct seen *seen, const struct route *route, const Weir__MetadataUpdate *update);
 /* Writes changes in the background. Call it regularly: most of them wait for up to 2 s. */
 void seen_flush(struct seen *seen);

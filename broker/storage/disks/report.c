@@ -29,7 +29,6 @@ void disks_fill_registration(struct disks *disks, Weir__RegisterBroker *message)
         message->has_replicas |= disks->highest_stream != 0 || disk->beat.replicas > 0;
     }
     message->boot = disks->boot;
-    message->highest_stream = disks->highest_stream;
     message->knows_groups = true;
     message->knows_archive = true;
     message->disk = disks->disk[0].registered.id;
