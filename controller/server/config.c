@@ -304,11 +304,15 @@ enum status server_list_read(const char *text, struct raft_node_server out[RAFT_
             return error_set(error, STATUS_INVALID, "controllers: more than %d",
                              RAFT_NODE_SERVERS_MAX);
         }
-        if (count > 0 && address.id <= out[count - 1].id) {
-            return error_set(error, STATUS_INVALID, "controllers: ids must rise along the list");
+        uint32_t at = count++; /* sorted, so that all founders write the same first entry */
+        for (; at > 0 && out[at - 1].id > address.id; at--) {
+            out[at] = out[at - 1];
         }
-        out[count] = (struct raft_node_server){.id = address.id, .port = address.port};
-        memcpy(out[count++].host, address.host, sizeof(address.host));
+        if (at > 0 && out[at - 1].id == address.id) {
+            return error_set(error, STATUS_INVALID, "controllers: %u is named twice", address.id);
+        }
+        out[at] = (struct raft_node_server){.id = address.id, .port = address.port};
+        memcpy(out[at].host, address.host, sizeof(address.host));
     }
     if (count == 0) {
         return error_set(error, STATUS_INVALID,

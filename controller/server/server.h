@@ -56,7 +56,7 @@ NODISCARD enum status server_list_read(const char *text,
                                        struct raft_node_server out[RAFT_NODE_SERVERS_MAX],
                                        uint32_t *out_count, struct error *error);
 
-/* "1=host:port,2=host:port,3=host:port": one, three or five, ids ascending from any number. INVALID
+/* "1=host:port,2=host:port,3=host:port": one, three or five, which come out sorted by ID. INVALID
  * with a sentence. */
 NODISCARD enum status server_list_parse(const char *text,
                                         struct raft_node_server out[RAFT_NODE_SERVERS_MAX],

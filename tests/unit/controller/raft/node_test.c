@@ -355,7 +355,18 @@ TEST(a_link_that_a_node_has_dialled_serves_no_calls)
     cluster_free(cluster);
 }
 
-TEST(a_follower_ends_when_told_that_it_was_removed_or_has_lost_its_directory)
+static bool is_distrusted(struct cluster *cluster, const void *unused)
+{
+    (void)cluster;
+    (void)unused;
+    bool is_told = false;
+    for (uint32_t id = 1; id <= 3; id++) {
+        is_told = is_told || raft_node_peer(accepted.follower->node, id).distrusts_us;
+    }
+    return is_told;
+}
+
+TEST(a_follower_ends_when_it_was_removed_but_not_when_one_peer_distrusts_it)
 {
     for (int forgetful = 0; forgetful < 2; forgetful++) {
         struct cluster *cluster = cluster_with_accepted_link();
@@ -365,9 +376,15 @@ TEST(a_follower_ends_when_told_that_it_was_removed_or_has_lost_its_directory)
         assert_int_equal(session_send(accepted.session, RPC_REMOVED,
                                       (struct session_payload){.body = &removed.base}),
                          STATUS_OK);
-        assert_true(wait_until(cluster, is_error, &accepted.follower->failure));
-        assert_int_equal(raft_node_exit_code(accepted.follower->failure), RAFT_NODE_EXIT_REPLACE);
-        accepted.follower->failures = 0;
+        if (forgetful) {
+            assert_true(wait_until(cluster, is_distrusted, NULL));
+            assert_int_equal(accepted.follower->failure, STATUS_OK);
+        } else {
+            assert_true(wait_until(cluster, is_error, &accepted.follower->failure));
+            assert_int_equal(raft_node_exit_code(accepted.follower->failure),
+                             RAFT_NODE_EXIT_REPLACE);
+            accepted.follower->failures = 0;
+        }
         cluster_free(cluster);
     }
 }

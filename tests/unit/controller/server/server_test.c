@@ -12,7 +12,7 @@ TEST(a_list_of_controllers_is_read)
     struct raft_node_server list[RAFT_NODE_SERVERS_MAX];
     uint32_t count = 0;
     assert_int_equal(
-        server_list_parse("1=a.example:7301, 2=[::1]:7302,7=127.0.0.1:65535", list, &count, NULL),
+        server_list_parse("1=a.example:7301,7=127.0.0.1:65535, 2=[::1]:7302", list, &count, NULL),
         STATUS_OK);
     assert_int_equal(count, 3);
     assert_int_equal(list[0].id, 1);
@@ -33,8 +33,8 @@ TEST(a_bad_list_is_refused_with_a_sentence)
         {"", "must have 1, 3 or 5 controllers, not 0"},
         {"1=a:1,2=b:2", "not 2"},
         {"1=a:1,2=b:2,3=c:3,4=d:4", "not 4"},
-        {"1=a:1,1=b:2,3=c:3", "ids must rise"},
-        {"2=a:1,1=b:2,3=c:3", "ids must rise"},
+        {"1=a:1,1=b:2,3=c:3", "named twice"},
+        {"2=a:1,3=b:2,2=c:3", "named twice"},
         {"a:1", "'a:1' is not ID=HOST:PORT"},
         {"1=a", "is not host:port"},
         {"1=:5", "is not host:port"},
