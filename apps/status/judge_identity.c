@@ -12,8 +12,8 @@ static const struct rule {
 } rules[] = {
     {"origin", "other_origin", PROBLEM,
      "its disks belong to other metadata than the controllers have",
-     "keep the brokers' disks. Check the mounts and start the controllers on their former "
-     "directories, or restore a backup"},
+     "check all mounts. If streams are missing, keep the brokers' disks, and start the controllers "
+     "on their former directories or restore a backup. If none is, move this broker's directories aside"},
     {"outdated", "metadata_outdated", PROBLEM,
      "it has seen changes that the controllers' directories lack",
      "keep the brokers' disks. Start the controllers on their newest directories; if those are "

@@ -90,10 +90,11 @@ enum trust_verdict trust_judge(struct controller *c, const struct session *sessi
     return verdict == STARTS_AGAIN ? TRUST_FORGETFUL : TRUST_OK;
 }
 
-/* Emptied controllers must not found a cluster beside one that still has the metadata. */
+/* Emptied controllers must not found a cluster beside one that still has the metadata, nor repeat
+ * a restore from a restore-file that was left in their configuration. */
 static bool must_wait(struct controller *c)
 {
-    if (trust_standing(c)->has_brokers) {
+    if (trust_standing(c)->has_brokers && !db_is_to_be_renewed(c->db)) {
         return false;
     }
     for (uint32_t i = 0; i < c->options.server_count; i++) {

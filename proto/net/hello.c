@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <netinet/tcp.h>
+
 #include "base/check.h"
 #include "proto/net/session.h"
 #include "proto/schema/common.pb-c.h"
@@ -146,6 +148,17 @@ static void fill_hello(struct session *session, struct hello_fields *fields, Wei
     }
 }
 
+/* Raft has no pings, and its heartbeats keep TCP's keepalive from running. A link to a machine that
+ * has vanished would stay open for many minutes, and its successor would count as a duplicate. */
+static void limit_silence(struct session *session)
+{
+    static const unsigned silence_ms = 10000;
+    uv_os_fd_t fd;
+    if (uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
+    }
+}
+
 void session_opened(struct session *session)
 {
     if (session->listener != NULL && listener_send_home(session->listener, session)) {
@@ -157,6 +170,10 @@ void session_opened(struct session *session)
     if (session_peer(session)->role == RPC_ROLE_BROKER &&
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
+    }
+    if (session->link != NULL &&
+        net_tls_identity(session->options.tls)->role == RPC_ROLE_CONTROLLER) {
+        limit_silence(session);
     }
     if (session->link != NULL) {
         link_session_opened(session->link, session);

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import wait_for
+from harness import wait_for, wait_until
 from harness.base import LOCAL, TREE, patient
 
 CONTROLLERS, BROKERS = ([f"{kind}-{i}" for i in (1, 2, 3)] for kind in ("controller", "broker"))
@@ -49,7 +49,7 @@ def snapshot(c, names):
 
 def ask(c, *words):
     """{} while no controller responds."""
-    return json.loads(c.run("weirctl", *words, "--json", "--timeout", "5s", check=False).stdout or "{}")
+    return json.loads(c.run("weirctl", *words, "--json", "--timeout", f"{patient(5):.0f}s", check=False).stdout or "{}")
 
 
 def wait_finding(c, code):
@@ -61,7 +61,8 @@ def wait_whole(c):
         rows = ask(c, "controller", "list").get("controllers", [])
         return rows and all(row["voter"] and row["state"] in ("active", "follower") for row in rows)
     wait_for("all controllers vote", 30, all_vote)
-    wait_for("health is green", 60, lambda: c.run("weirctl", "health", check=False).returncode == 0)
+    health = "weirctl", "health", "--timeout", f"{patient(10):.0f}s"
+    wait_until(lambda: c.run(*health, check=False).returncode == 0, 60, lambda: c.run(*health, check=False).stdout, every=0.5)
     assert c.run("weir", "get", "kept").stdout == "record\n"
 
 
@@ -127,6 +128,7 @@ def test_an_old_copy_of_all_controllers_needs_a_restore(c):
     c.wait_in_sync("kept")
     c.create("new", 1)
     assert c.run("weir", "get", "new").stdout == ""
+    c.configure("controller-1", "restore-file =")
     swap(c, CONTROLLERS[:1], "restored", "true")
     wait_for("the restore is not undone", 30, lambda: all("before the last restore" in c.log(name) for name in BROKERS))
 
