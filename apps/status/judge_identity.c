@@ -1,9 +1,11 @@
-/* Findings from a controller's metrics: the processes that it rejects, and disks that hang. */
+/* Findings from a controller's metrics: the processes that it rejects, disks that hang, and a restore-file that was left. */
 #include <stdio.h>
 #include <string.h>
 
 #include "apps/status/prom.h"
 #include "apps/status/rules.h"
+
+enum { RESTORE_FILE_GRACE_S = 3600 };
 
 static const struct rule {
     const char *reason, *code;
@@ -53,6 +55,13 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
                           peer, rules[i].what);
             }
         }
+    }
+    if (prom_max(metrics, "weir_controller_restore_file_seconds") > RESTORE_FILE_GRACE_S) {
+        judge_add(
+            judge, ABOUT("restore_file_left", "controller", name), WARNING,
+            "remove the key. To restore again, stop all controllers and empty their directories",
+            "%s has a restore-file that it does not use now, but would restore after a failed mount",
+            name);
     }
     at = metrics;
     while (prom_next(&at, "weir_controller_disk_stalled_seconds", "peer", peer, &value)) {

@@ -72,8 +72,9 @@ struct controller_options {
     } topics;                   /* shards 0: the defaults */
     const char *metrics_listen; /* as pages_open(); NULL or empty: none */
     const struct config_spec *spec;
-    const void *config;            /* and the values: what is told of them to operators; or NULL */
-    struct scaling_config scaling; /* window_ms 0: the defaults above */
+    const void *config;             /* and the values: what is told of them to operators; or NULL */
+    struct scaling_config scaling;  /* window_ms 0: the defaults above */
+    bool (*has_restore_file)(void); /* in its configuration, by now; may be NULL */
     /* The controller cannot go on: the process must end soon, with this code. */
     void (*failed)(void *data, int exit_code, const struct error *why);
     /* It must be closed, and opened with an empty log, this boot ID and this rejoin_index. May be

@@ -167,12 +167,22 @@ static void write_stalls(struct controller *c, struct metrics *m)
     }
 }
 
+static void write_restore_file(struct controller *c, struct metrics *m)
+{
+    uint64_t restore_ms = trust_standing(c)->origin->restore, now_ms = controller_clock_ms(c);
+    bool is_set = c->options.has_restore_file != NULL && c->options.has_restore_file();
+    metrics_one(m, "weir_controller_restore_file_seconds", METRIC_GAUGE,
+                "Time since the last restore, while restore-file is still configured.",
+                is_set && now_ms > restore_ms ? (double)(now_ms - restore_ms) / 1000 : 0);
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
     struct controller *c = context;
     if (!c->engine->closing) {
         write_raft(c, m);
         write_stalls(c, m);
+        write_restore_file(c, m);
         trust_metrics(c, m);
         write_shards(c, m);
         write_brokers(c, m);

@@ -160,9 +160,17 @@ NODISCARD static enum status check_topics(const struct server_config *c, struct 
     return STATUS_OK;
 }
 
+static _Atomic bool has_restore_file;
+
+bool server_config_has_restore_file(void)
+{
+    return has_restore_file;
+}
+
 static enum status check(const void *config, struct error *error)
 {
     const struct server_config *c = config;
+    has_restore_file = c->restore_file[0] != '\0';
     const struct {
         const char *name;
         uint64_t value, least;

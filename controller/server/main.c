@@ -197,6 +197,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .config = config,
         .failed = on_failed,
         .rejoin = on_rejoin,
+        .has_restore_file = server_config_has_restore_file,
         .data = server,
     };
     enum status status = doors_parse(config->endpoints, false, &options.doors, error);

@@ -44,6 +44,9 @@ NODISCARD enum status server_config_load(int argc, char **argv, struct server_co
                                          bool *out_exit, struct error *error);
 void server_config_release(struct server_config *config);
 
+/* As of the last reading; each check of readiness reads the configuration again. */
+bool server_config_has_restore_file(void);
+
 /* What keys there are. */
 struct config_spec;
 const struct config_spec *server_config_spec(void);

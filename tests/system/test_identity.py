@@ -233,6 +233,17 @@ def test_a_new_id_takes_a_lost_controllers_address_and_learns_the_others(c, join
         assert [f"{row['host']}:{row['port']}" for row in rows] == [address(c, "controller-1"), address(c, "controller-3"), place]
 
 
+def test_a_stray_restore_file_is_reported_until_it_is_removed(c):
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/backup")
+    config = data(c, "controller-2", "config")
+    plain = config.read_text()
+    config.write_text(f"{plain}restore-file = {c.dir}/backup\n")
+    swap(c, ["controller-2"], "lost")
+    wait_finding(c, "restore_file_left")
+    config.write_text(plain)
+    wait_whole(c)
+
+
 @pytest.mark.cluster(controllers=1)
 def test_a_broker_remembers_the_controllers(c):
     c.configure("broker-1", f"controllers = {address(c, 'broker-2')}")

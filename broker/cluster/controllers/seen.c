@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/minmax.h"
+#include "base/trace.h"
 
 enum { CRC_BYTES = 4, PATH_BYTES = DISK_PATH_BYTES + 8, WRITE_EVERY_MS = 2000 };
 
@@ -54,7 +55,10 @@ enum status seen_open(struct seen *seen, struct net_loop *loop, const struct dis
                       struct error *error)
 {
     const char *newest = "";
-    *seen = (struct seen){.loop = loop, .disks = disks, .highest_stream = disks->highest_stream};
+    memset(seen, 0, sizeof(*seen));
+    seen->loop = loop;
+    seen->disks = disks;
+    seen->highest_stream = disks->highest_stream;
     for (uint32_t i = 0; i < disks->count; i++) {
         const struct group_disk *disk = &disks->disk[i];
         Weir__SeenMetadata *stored = disk->previous_boot == 0 ? NULL : read_file(disk->path);
@@ -80,26 +84,26 @@ enum status seen_open(struct seen *seen, struct net_loop *loop, const struct dis
 
 /* ---- writing ---- */
 
-static void write_files(uv_work_t *work)
+static void write_file(uv_work_t *work)
 {
     struct seen_write *write = CONTAINER_OF(work, struct seen_write, work);
-    for (size_t i = 0; i < DISKS_MAX; i++) {
-        if (write->dirs[i] != NULL) {
-            char path[PATH_BYTES];
-            (void)snprintf(path, sizeof(path), "%s/origin", write->dirs[i]);
-            write->has_failed |= disk_replace_file(disk_os(), write->dirs[i], path, write->file,
-                                                   write->size) != STATUS_OK;
-        }
-    }
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%s/origin", write->dir);
+    write->status = disk_replace_file(disk_os(), write->dir, path, write->file, write->size);
 }
 
-static void on_written(uv_work_t *work, int code)
+static void on_file_written(uv_work_t *work, int code)
 {
     (void)code; /* it is never cancelled */
-    struct seen *seen = CONTAINER_OF(work, struct seen, write.work);
-    seen->is_writing = false;
-    seen->is_dirty |= seen->write.has_failed;
-    net_loop_release(seen->loop);
+    struct seen_write *write = CONTAINER_OF(work, struct seen_write, work);
+    if (write->status != STATUS_OK && !write->is_failing) {
+        trace(TRACE_WARNING, "controllers", "cannot write %s/origin: %s", write->dir,
+              status_text(write->status));
+    }
+    write->is_writing = false;
+    write->is_failing = write->status != STATUS_OK;
+    write->is_dirty |= write->is_failing;
+    net_loop_release(write->loop);
 }
 
 static size_t pack(struct seen *seen, uint8_t file[SEEN_FILE_BYTES])
@@ -125,20 +129,23 @@ static size_t pack(struct seen *seen, uint8_t file[SEEN_FILE_BYTES])
 
 void seen_flush(struct seen *seen)
 {
-    if (!seen->is_dirty || seen->is_writing || net_now_ms(seen->loop) < seen->not_before_ms) {
-        return;
-    }
-    seen->write.size = pack(seen, seen->write.file);
-    seen->write.has_failed = false;
     for (uint32_t i = 0; i < seen->disks->count; i++) {
-        seen->write.dirs[i] = disks_is_out(seen->disks, i) ? NULL : seen->disks->disk[i].path;
+        struct seen_write *write = &seen->write[i];
+        if (!write->is_dirty || write->is_writing || disks_is_out(seen->disks, i) ||
+            net_now_ms(seen->loop) < write->not_before_ms) {
+            continue;
+        }
+        write->loop = seen->loop;
+        write->dir = seen->disks->disk[i].path;
+        write->size = pack(seen, write->file);
+        write->is_dirty = false;
+        write->is_writing = true;
+        write->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
+        int code =
+            uv_queue_work(net_loop_uv(seen->loop), &write->work, write_file, on_file_written);
+        CHECK(code == 0);
+        net_loop_hold(seen->loop);
     }
-    int code = uv_queue_work(net_loop_uv(seen->loop), &seen->write.work, write_files, on_written);
-    CHECK(code == 0);
-    net_loop_hold(seen->loop);
-    seen->is_dirty = false;
-    seen->is_writing = true;
-    seen->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
 }
 
 void seen_note(struct seen *seen, const struct route *route, const Weir__MetadataUpdate *update)
@@ -157,8 +164,10 @@ void seen_note(struct seen *seen, const struct route *route, const Weir__Metadat
         is_urgent |= set_controller(seen, i, row->host, row->port);
         seen->controller_count = i + 1;
     }
-    seen->is_dirty |= is_urgent || seen->version != route_version(route);
+    for (uint32_t i = 0; i < seen->disks->count; i++) {
+        seen->write[i].is_dirty |= is_urgent || seen->version != route_version(route);
+        seen->write[i].not_before_ms = is_urgent ? 0 : seen->write[i].not_before_ms;
+    }
     seen->version = route_version(route);
-    seen->not_before_ms = is_urgent ? 0 : seen->not_before_ms;
     seen_flush(seen);
 }

@@ -29,15 +29,17 @@ struct seen {
     /* Private. */
     struct net_loop *loop;
     const struct disks *disks;
-    bool is_dirty, is_writing;
-    uint64_t not_before_ms;
-    struct seen_write { /* another thread's, while is_writing */
+    struct seen_write { /* one for each disk, so that a hanging one holds up no other */
+        struct net_loop *loop;
+        bool is_dirty, is_writing, is_failing;
+        uint64_t not_before_ms;
+        /* Another thread's, while is_writing. */
         uv_work_t work;
-        const char *dirs[DISKS_MAX];
+        const char *dir;
         uint8_t file[SEEN_FILE_BYTES];
         size_t size;
-        bool has_failed;
-    } write;
+        enum status status;
+    } write[DISKS_MAX];
 };
 
 /* Reads all disks; blocks. WRONG_CLUSTER: two of them have different origins. */
