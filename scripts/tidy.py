@@ -90,8 +90,8 @@ LAYERS = {
     "controller/state/secret": "",
     "controller/state/db": "lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
-    "controller/state/command": "lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/state/db controller/core/lease "
-                                "controller/core/moves controller/core controller/state",
+    "controller/state/command": "lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/state/db "
+                                "controller/core/lease controller/core/moves controller/core controller/state",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
@@ -102,7 +102,7 @@ LAYERS = {
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
-                          "controller/gateway/kms controller/state/db controller/state/secret",
+                          "controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
     "controller/rpc": "lib/risk controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
@@ -154,7 +154,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/sql/record/nested.h", "broker/stream/shard/due.h",
-          "controller/state/db/indexes.h", "proto/route/search.h")
+          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "proto/route/search.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/worker/probes", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",

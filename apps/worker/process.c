@@ -129,6 +129,7 @@ static enum status open_process(struct program *p, struct error *error)
     if (weir_client_open(&process->client_options, &process->client, &why) != WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
     }
+    rpc_cluster_id_format(net_tls_identity(process->client->tls)->cluster, process->cluster);
     const struct daemon_options daemon = {.program = &p->loader,
                                           .config = config,
                                           .scratch = p->scratch,

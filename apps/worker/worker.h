@@ -8,6 +8,7 @@
 #include <weir/client.h>
 
 #include "base/config.h"
+#include "base/hex.h"
 #include "base/metrics.h"
 
 enum { WORKER_ID_BYTES = 33, WORKER_CALL_MS = 5000 };
@@ -22,7 +23,8 @@ struct worker_config {
 struct worker_process {
     const char *name;         /* configured, or from the host, the process ID and `nonce` */
     char id[WORKER_ID_BYTES]; /* random hex digits: differs after a restart */
-    uint64_t nonce;           /* random, never 0 */
+    char cluster[UUID_TEXT_BYTES];
+    uint64_t nonce; /* random, never 0 */
     struct weir_options client_options;
     struct weir_client *client;
     atomic_bool is_stopping;

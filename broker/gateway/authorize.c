@@ -141,12 +141,13 @@ static enum access_verdict decide(struct gateway_request *r, enum access_role ro
         return ACCESS_DENIED;
     }
     enum access_verdict verdict = access_decide(&caller, r->rule, role, resource, why);
-    bool is_other_stream = role != ACCESS_OWN && resource->kind == ARN_STREAM;
+    bool has_key_error =
+        resource->kind != ARN_DELIVERY && (role == ACCESS_OWN || resource->kind != ARN_STREAM);
     if (verdict == ACCESS_ALLOWED) {
         r->undecided &= ~(1U << role);
     } else if (verdict == ACCESS_UNAVAILABLE) {
         gateway_sync_catalog(r);
-    } else if (verdict == ACCESS_KEY_DENIED && !is_other_stream) {
+    } else if (verdict == ACCESS_KEY_DENIED && has_key_error) {
         gateway_fail(r, STATUS_KEY_DENIED, why);
     } else if (verdict != ACCESS_NEEDS_FACTS || !is_partial || role != ACCESS_OWN) {
         gateway_reject_denied(r, why);
@@ -195,6 +196,19 @@ bool gateway_authorize_target(struct gateway_request *r, const char *name)
     }
     return gateway_authorize(r, ACCESS_TARGET, gateway_resource(r, ARN_TARGET, name, NULL)) &&
            gateway_authorize(r, ACCESS_TARGET, gateway_resource(r, ARN_ROLE, name, NULL));
+}
+
+bool gateway_authorize_also(struct gateway_request *r, enum access_rule rule, enum access_role role,
+                            struct access_resource resource, const char *hint)
+{
+    char why[RIGHTS_TEXT_BYTES];
+    const struct access_caller caller = gateway_caller(r);
+    if (access_decide(&caller, rule, role, &resource, why) == ACCESS_ALLOWED) {
+        return true;
+    }
+    (void)snprintf(why + strlen(why), sizeof(why) - strlen(why), ". %s", hint);
+    gateway_reject_denied(r, why);
+    return false;
 }
 
 bool gateway_is_authorized(const struct gateway_request *r)

@@ -25,6 +25,11 @@ bool gateway_authorize_queue(struct gateway_request *r, enum access_role role, c
 /* The same for a target and the role that stands for it. */
 bool gateway_authorize_target(struct gateway_request *r, const char *name);
 
+/* For what only some requests of an operation do: decides a resource by a further rule. False: the
+ * request has been rejected, with `hint` after the reason. */
+bool gateway_authorize_also(struct gateway_request *r, enum access_rule rule, enum access_role role,
+                            struct access_resource resource, const char *hint);
+
 /* These two neither respond nor leave a trace in the audit log. */
 
 /* Whether the caller would be allowed another operation. */

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/gateway/authorize.h"
 #include "lib/delivery/spec/match.h"
+#include "lib/delivery/spec/sharing.h"
 
 void gateway_list_targets(struct gateway_request *r, gateway_reply *on_reply)
 {
@@ -58,4 +60,14 @@ bool gateway_choose_function(const Weir__DefinitionReply *targets, char name[SPE
         (void)snprintf(name, SPEC_NAME_BYTES, "%s", chosen);
     }
     return chosen != NULL;
+}
+
+bool gateway_authorize_prefixes(struct gateway_request *r, const struct spec *spec)
+{
+    const Weir__ArchiveSettings *archive = route_settings(r->options->route)->archive;
+    return archive == NULL ||
+           !sharing_writes_into(
+               spec, (struct store_area){archive->target, archive->bucket, archive->prefix}) ||
+           gateway_authorize_also(r, ACCESS_weir_OperateCluster, ACCESS_OWN, access_cluster,
+                                  ARCHIVE_HINT);
 }

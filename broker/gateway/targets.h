@@ -20,3 +20,6 @@ bool gateway_choose_store(const Weir__DefinitionReply *targets, char name[SPEC_N
 /* The same for a function. `out_function` gets what a spec's function_name must be. */
 bool gateway_choose_function(const Weir__DefinitionReply *targets, char name[SPEC_NAME_BYTES],
                              char out_function[SPEC_NAME_BYTES]);
+
+/* Only operators let a delivery write into the archive. False: the request has been rejected. */
+bool gateway_authorize_prefixes(struct gateway_request *r, const struct spec *spec);

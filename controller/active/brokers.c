@@ -6,6 +6,8 @@
 #include "controller/active/admission.h"
 #include "controller/active/duty.h"
 #include "controller/core/zone.h"
+#include "lib/iam/rights/survey.h"
+#include "proto/schema/command_version.h"
 
 enum {
     DOWN_AGAIN_MS = 2000, /* a death that is not in the rows by then is proposed again */
@@ -146,6 +148,12 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             "this cluster has key policies or grants, which the older version of "
                             "broker-%u would ignore",
                             in->broker);
+    } else if (session_commands(call->session) < COMMAND_VERSION_6 &&
+               rights_have_least_privilege(rights_now(c))) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster has least privilege on, which the older version of broker-%u cannot enforce",
+            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
         ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;

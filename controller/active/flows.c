@@ -101,6 +101,23 @@ bool flows_show(struct controller *c, const struct session_call *call, const cha
     return flow != NULL && is_visible(c, call, &flow->facts);
 }
 
+/* The kinds of which the caller may not see every name, as a set of bits. */
+static uint32_t hidden_kinds(struct controller *c, const struct session_call *call)
+{
+    static const Weir__Flow__Kind kinds[] = {FLOW_KIND(DELIVERY), FLOW_KIND(SQL),
+                                             FLOW_KIND(SUBSCRIPTION), FLOW_KIND(QUEUE),
+                                             FLOW_KIND(ARCHIVE)};
+    char all[] = "*";
+    Weir__Flow any = WEIR__FLOW__INIT;
+    uint32_t hidden = 0;
+    any.name = all;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+        any.kind = kinds[i];
+        hidden |= is_visible(c, call, &any) ? 0 : 1U << kinds[i];
+    }
+    return hidden;
+}
+
 /* ---- FLOWS ---- */
 
 void handle_flows(struct controller *c, struct session_call *call, Weir__GetFlows *in)
@@ -112,12 +129,14 @@ void handle_flows(struct controller *c, struct session_call *call, Weir__GetFlow
     reply.is_incomplete = tracker->is_incomplete;
     reply.sees_all_applications =
         rights_probe(c, call, ACCESS_weir_ListApplications, access_cluster);
+    reply.hidden_kinds = hidden_kinds(c, call);
     for (int pass = 0; pass < (in->with_backlogs ? 2 : 1); pass++) {
         IDMAP_FOR_EACH (node, &tracker->flows) {
             Weir__Flow *flow = &flow_of(node)->facts;
             bool is_wanted =
                 flow_has_finding(flow) ? pass == 0 : pass == 1 && flow_has_unread_records(flow);
             if (!is_wanted || !is_visible(c, call, flow)) {
+                reply.hidden_kinds |= is_wanted && pass == 0 ? 1U << flow->kind : 0;
                 continue;
             }
             if (reply.n_flows < LISTED_MAX) {

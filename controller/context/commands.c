@@ -49,11 +49,20 @@ bool controller_awaits_escrow(const struct controller *c)
     return db_is_to_be_renewed(c->db) || (settings != NULL && settings->escrow_above != 0);
 }
 
+/* That changes the policies of keys, queues and topics. */
+static bool deletes_principal(const Weir__CmdRights *in)
+{
+    return in->n_rows > 0 && in->rows[0]->gone &&
+           (in->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__USER ||
+            in->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__ROLE);
+}
+
 static bool changes_escrowed_rows(const Weir__Command *command)
 {
     Weir__Command__KindCase kind = command->kind_case;
     return kind == WEIR__COMMAND__KIND_RING || kind == WEIR__COMMAND__KIND_DATA_KEY ||
            kind == WEIR__COMMAND__KIND_RESHARD || kind == WEIR__COMMAND__KIND_SCALE ||
+           (kind == WEIR__COMMAND__KIND_RIGHTS && deletes_principal(command->rights)) ||
            (kind == WEIR__COMMAND__KIND_ARCHIVE && command->archive->change != NULL) ||
            (kind == WEIR__COMMAND__KIND_QUEUE && command->queue->escrow == NULL) ||
            (kind == WEIR__COMMAND__KIND_STREAM_CONTROL &&

@@ -66,14 +66,19 @@ static const struct node *parse(struct bytes text, struct arena *arena)
 }
 
 /* The AWS APIs keep [{"Key": ..., "Value": ...}] in the body's member "api". That of a delivery is an
- * object with "tags"; that of an SQL application is a string of JSON with "Tags". */
+ * object with "tags"; that of an SQL application is a string of JSON with "Tags". A mapping has an object "Tags" in the member "mapping". */
 void definition_add_tags(struct access_resource *resource, struct bytes body, struct arena *arena)
 {
-    bool has_api = body.size > 0 && strstr((const char *)body.data, "\"api\"") != NULL;
-    const struct node *api = has_api ? node_get(parse(body, arena), "api") : NULL;
-    const struct node *list = api != NULL && api->kind == NODE_STRING
+    const char *text = body.size > 0 ? (const char *)body.data : "";
+    bool has_view = strstr(text, "\"api\"") != NULL || strstr(text, "\"mapping\"") != NULL;
+    const struct node *tree = has_view ? parse(body, arena) : NULL;
+    const struct node *api = node_get(tree, "api"), *mapping = node_get(tree, "mapping");
+    const struct node *function = node_get(mapping, "FunctionArn");
+    const struct node *list = mapping != NULL ? node_get(mapping, "Tags")
+                              : api != NULL && api->kind == NODE_STRING
                                   ? node_get(parse(api->text, arena), "Tags")
                                   : node_get(api, "tags");
+    resource->function_arn = function == NULL ? (struct bytes){0} : function->text;
     size_t count = list == NULL ? 0 : list->count;
     Weir__Tag *tag = arena_take(arena, (count + 1) * sizeof(*tag));
     Weir__Tag **tags = arena_take(arena, (count + 1) * sizeof(Weir__Tag *));
@@ -84,8 +89,9 @@ void definition_add_tags(struct access_resource *resource, struct bytes body, st
     NODE_FOR_EACH(one, list)
     {
         weir__tag__init(tag);
-        tag->key = text_of(node_get(one, "Key"), arena);
-        tag->value = text_of(node_get(one, "Value"), arena);
+        tag->key = mapping != NULL ? (char *)(uintptr_t)arena_copy(arena, one->name).data
+                                   : text_of(node_get(one, "Key"), arena);
+        tag->value = text_of(mapping != NULL ? one : node_get(one, "Value"), arena);
         tags[resource->tag_count++] = tag++;
     }
 }

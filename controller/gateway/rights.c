@@ -10,9 +10,11 @@
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"
 #include "controller/gateway/roles.h"
+#include "controller/gateway/stored_grants.h"
 #include "controller/state/db/indexes.h"
 #include "controller/state/secret/secret.h"
 #include "lib/aws/xml.h"
+#include "proto/schema/command_version.h"
 
 #define NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
@@ -309,58 +311,6 @@ static struct key_list find_keys(struct controller *c, const struct rights_ask *
     return list;
 }
 
-/* ---- policies of streams ---- */
-
-struct shared_list {
-    struct controller *c;
-    struct arena *arena;
-    struct iam_shared *shared;
-    size_t count, capacity;
-};
-
-/* Those that were deleted are stored as a blank. */
-static void add_shared(struct shared_list *list, const char *stream, const Weir__Consumer *consumer,
-                       const char *policy, bool binds)
-{
-    const Weir__ClusterSettings *settings = watch_settings(list->c->watch);
-    if (policy[0] == '\0' || strcmp(policy, " ") == 0) {
-        return;
-    }
-    if (list->count == list->capacity) {
-        size_t capacity = 2 * list->capacity + 16;
-        struct iam_shared *grown = arena_take(list->arena, capacity * sizeof(*grown));
-        if (grown == NULL) {
-            return;
-        }
-        if (list->count > 0) {
-            memcpy(grown, list->shared, list->count * sizeof(*grown));
-        }
-        list->shared = grown;
-        list->capacity = capacity;
-    }
-    struct bytes arn = arena_format(
-        list->arena, "arn:aws:kinesis:%s:%s:stream/%s%s%s", settings->region, settings->account_id,
-        stream, consumer == NULL ? "" : "/consumer/", consumer == NULL ? "" : consumer->name);
-    list->shared[list->count++] = (struct iam_shared){
-        .arn = arn.data == NULL ? "" : (const char *)arn.data,
-        .text = (const char *)arena_copy(list->arena, bytes_of_string(policy)).data,
-        .binds = binds};
-}
-
-static void add_stream(const struct db_stream *stream, void *context)
-{
-    struct shared_list *list = context;
-    Weir__StreamAttributes *a = db_attributes_get(list->c->db, stream->id);
-    if (a != NULL) {
-        add_shared(list, stream->name, NULL, a->policy, a->policy_binds);
-        for (size_t i = 0; i < a->n_consumers; i++) {
-            const Weir__Consumer *consumer = a->consumers[i];
-            add_shared(list, stream->name, consumer, consumer->policy, consumer->policy_binds);
-        }
-    }
-    weir__stream_attributes__free_unpacked(a, NULL);
-}
-
 /* A command that another change came before is found out again, under the next id. */
 static void skip_overtaken(struct controller *c, uint8_t token[DB_REQUEST_BYTES])
 {
@@ -406,6 +356,21 @@ static struct under_way *under_way_new(struct controller *c, const struct rights
     return u;
 }
 
+/* Servers of 1.0.0 do not know settings. A broker that is down cannot register afterwards. */
+static bool all_know_settings(const struct controller *c)
+{
+    size_t count = 0;
+    const struct db_broker *brokers = watch_brokers(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct client *client = brokers_client(c, brokers[i].id);
+        if (client == NULL ? brokers[i].alive
+                           : session_commands(client->session) < COMMAND_VERSION_6) {
+            return false;
+        }
+    }
+    return watch_settings(c->watch)->command_version >= COMMAND_VERSION_6;
+}
+
 static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     if (call->answer.is_json) {
@@ -414,6 +379,13 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
     iam_operate(call, ask->operation);
     if (call->http != 0) {
         refuse(ask->call, ask->id, call->http, call->code, call->text);
+        return;
+    }
+    if (call->row_count > 0 && call->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__SETTING &&
+        !call->rows[0]->gone && !all_know_settings(c)) {
+        refuse(
+            ask->call, ask->id, 503, "ServiceUnavailable",
+            "A broker or controller runs 1.0.0 or older, or has yet to report its version: see weirctl upgrade check.");
         return;
     }
     if (call->row_count > 0 && c->engine->is_changing_rights) {
@@ -496,13 +468,9 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
                             .form = ask->form,
                             .keys = list.keys,
                             .key_count = list.count,
+                            .each_stored = stored_grants_each,
+                            .cluster = c,
                             .answer = {.is_json = ask->id == NULL}};
-    struct shared_list shared = {.c = c, .arena = ask->arena};
-    if (bytes_equal(ask->operation, bytes_of_string("CheckPolicies"))) {
-        db_stream_each(c->db, add_stream, &shared);
-        call.shared = shared.shared;
-        call.shared_count = shared.count;
-    }
     add_explained(c, ask, &call);
     call.by.id = ask->id;
     call.by.account = settings->account_id;

@@ -6,6 +6,7 @@
 #include "controller/gateway/requests.h"
 #include "controller/gateway/rights.h"
 #include "lib/iam/rights/size.h"
+#include "proto/schema/command_version.h"
 
 enum { PART_BYTES = 1024 * 1024, PART_ROWS = 4096 };
 _Static_assert((int)RIGHTS_BYTES_MAX < (int)SESSION_QUEUE_MAX, "all parts are queued at once");
@@ -53,7 +54,10 @@ static void add_to_part(const Weir__RightsRow *row, void *context)
 {
     struct part *part = context;
     size_t bytes = 0;
-    if (part->status != STATUS_OK || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+    /* An older broker would fail on it. None is registered while a setting is on. */
+    bool is_unknown = row->kind == WEIR__RIGHTS_ROW__KIND__SETTING && row->gone &&
+                      session_commands(part->call->session) < COMMAND_VERSION_6;
+    if (part->status != STATUS_OK || is_unknown || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
         return;
     }
     Weir__RightsRow *copy = copy_for_brokers(row, &bytes);

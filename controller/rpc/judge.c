@@ -47,10 +47,12 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
     case WEIR__APP_CONTROL__ACTION__RESET:
         return judge_rule(j, ACCESS_weir_ResetApplication, own);
     case WEIR__APP_CONTROL__ACTION__DELETE:
-        return judge_rule(j, ACCESS_weir_DeleteApplication, own);
+        return judge_rule(j, ACCESS_weir_DeleteApplication, own) &&
+               judge_checkpoints(j, in->application);
     case WEIR__APP_CONTROL__ACTION__ADOPT:
         return judge_rule(j, ACCESS_weir_AdoptApplication, own) &&
-               judge_resource(j, ACCESS_SOURCE, application(in->adopted));
+               judge_resource(j, ACCESS_SOURCE, application(in->adopted)) &&
+               judge_checkpoints(j, in->application);
     case WEIR__APP_CONTROL__ACTION__NONE:
     case _WEIR__APP_CONTROL__ACTION_IS_INT_SIZE:
         break;

@@ -9,6 +9,7 @@
 #include "controller/rpc/judgment.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/sharing.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"
@@ -20,6 +21,7 @@ struct asking {
     struct bytes stored;                /* the newest body of its resource; empty: none */
     uint64_t stored_id;
     struct spec *spec;
+    bool rewinds;
 };
 
 static bool allows_using(const struct asking *a, const char *name)
@@ -38,14 +40,14 @@ static bool allows_source(const struct asking *a)
     return judge_resource(a->j, ACCESS_SOURCE, source);
 }
 
-/* As in the Firehose API, the stream that a DirectPut delivery owns is part of that delivery. */
+/* As in the Firehose API, the stream that a DirectPut delivery owns is part of that delivery. A rewind gives out its old records again, which takes the permissions of a reader. */
 static bool allows_stored_source(const struct asking *a)
 {
     const Weir__StreamAttributes *stream = rights_stream(a->j->c, a->spec->source).stream;
     const char *owner = strchr(a->spec->source, '.');
     bool is_own = a->spec->has_api && stream != NULL && stream->for_firehose && owner != NULL &&
                   strcmp(owner + 1, a->definition->name) == 0;
-    return is_own ? judge_no_more(a->j, ACCESS_SOURCE) : allows_source(a);
+    return is_own && !a->rewinds ? judge_no_more(a->j, ACCESS_SOURCE) : allows_source(a);
 }
 
 static bool allows_invoking(const struct asking *a, const char *target)
@@ -60,14 +62,6 @@ static bool allows_targets(const struct asking *a)
     return (a->spec->own_target || allows_using(a, a->spec->target)) &&
            allows_using(a, a->spec->backup) && allows_using(a, a->spec->function) &&
            allows_invoking(a, a->spec->invokes ? a->spec->target : a->spec->function);
-}
-
-/* Redshift's COPY is given the credentials of the staging store, as in the Firehose API. */
-static bool allows_staging(const struct asking *a, enum target_type type)
-{
-    const struct access_resource role = {.kind = ARN_ROLE, .name = a->spec->backup};
-    return type == TARGET_REDSHIFT ? judge_resource(a->j, ACCESS_STAGING, role)
-                                   : judge_no_more(a->j, ACCESS_STAGING);
 }
 
 /* Into a->spec, with the workers' parser. */
@@ -88,6 +82,40 @@ static const struct target *read_target(const struct asking *a, struct bytes bod
     return is_good ? target : NULL;
 }
 
+/* Whether the server at `url` may get the credentials of the target `name`. */
+static bool allows_sharing(const struct asking *a, const char *name, const char *url)
+{
+    struct target store;
+    struct error error;
+    struct bytes body = definition_body(a->j->c, TARGET_KIND, name, a->j->arena, NULL);
+    if (target_parse(body, &store, &error) != STATUS_OK || store.share_with[0] == '\0') {
+        return judge_also(a->j, ACCESS_weir_ShareTarget,
+                          (struct access_resource){.kind = ARN_TARGET, .name = name}, SHARING_HINT);
+    }
+    return sharing_check(&store, url, &error) == STATUS_OK ||
+           judge_reject(a->j, STATUS_DENIED, error.text);
+}
+
+/* Redshift's COPY is given the credentials of the staging store, as in the Firehose API. `is_new`: this
+ * server has not got them so far. */
+static bool allows_staging(const struct asking *a, const struct target *target, bool is_new)
+{
+    const struct access_resource role = {.kind = ARN_ROLE, .name = a->spec->backup};
+    if (target->type != TARGET_REDSHIFT) {
+        return judge_no_more(a->j, ACCESS_STAGING);
+    }
+    return judge_resource(a->j, ACCESS_STAGING, role) &&
+           (!is_new || allows_sharing(a, a->spec->backup, target->url));
+}
+
+static bool writes_into_archive(const struct asking *a, const struct spec *spec)
+{
+    const Weir__ArchiveSettings *archive = watch_settings(a->j->c->watch)->archive;
+    return archive != NULL &&
+           sharing_writes_into(
+               spec, (struct store_area){archive->target, archive->bucket, archive->prefix});
+}
+
 /* Those APIs trust what they have stored, and delete the streams that it names. */
 static bool is_native(const struct asking *a)
 {
@@ -98,9 +126,14 @@ static bool is_native(const struct asking *a)
                "users change a delivery of the Firehose, Kinesis or Lambda API through that API");
 }
 
-static bool allows_new_targets(const struct asking *a)
+/* `before` is the stored version, or zeroed. */
+static bool allows_new_targets(const struct asking *a, const struct spec *before)
 {
-    if (!allows_targets(a)) {
+    bool is_new_pair = strcmp(before->target, a->spec->target) != 0 ||
+                       strcmp(before->backup, a->spec->backup) != 0;
+    bool enters_archive = writes_into_archive(a, a->spec) && !writes_into_archive(a, before);
+    if (!allows_targets(a) || (enters_archive && !judge_also(a->j, ACCESS_weir_OperateCluster,
+                                                             access_cluster, ARCHIVE_HINT))) {
         return false;
     }
     struct bytes body = definition_body(a->j->c, TARGET_KIND, a->spec->target, a->j->arena, NULL);
@@ -108,7 +141,7 @@ static bool allows_new_targets(const struct asking *a)
         return judge_reject(a->j, STATUS_NOT_FOUND, "the delivery's target does not exist");
     }
     const struct target *target = read_target(a, body);
-    return target != NULL && allows_staging(a, target->type) &&
+    return target != NULL && allows_staging(a, target, is_new_pair) &&
            (target->type != TARGET_FUNCTION || a->spec->invokes ||
             allows_invoking(a, a->spec->target));
 }
@@ -132,13 +165,20 @@ static bool allows_delivery(const struct asking *a)
     if (!has_body) {
         return allows_targets(a) && judge_no_more(a->j, ACCESS_STAGING);
     }
-    return read_spec(a, a->body) && is_native(a) && allows_source(a) && allows_new_targets(a);
+    struct spec *before = arena_take(a->j->arena, sizeof(*before));
+    if (before == NULL) {
+        return judge_reject(a->j, STATUS_NO_MEMORY, "out of memory");
+    }
+    *before = *a->spec;
+    return read_spec(a, a->body) && is_native(a) && allows_source(a) &&
+           allows_new_targets(a, before);
 }
 
 /* ---- targets ---- */
 
 /* Whoever defines a target gets the records of the deliveries that name it. */
-static bool allows_receiving(const struct asking *a, enum target_type type)
+static bool allows_receiving(const struct asking *a, const struct target *target,
+                             bool is_new_server)
 {
     const char *name = a->definition->name;
     bool is_allowed = true;
@@ -151,7 +191,8 @@ static bool allows_receiving(const struct asking *a, enum target_type type)
             bool is_main = !a->spec->own_target && strcmp(a->spec->target, name) == 0;
             bool is_named = is_main || strcmp(a->spec->backup, name) == 0 ||
                             strcmp(a->spec->function, name) == 0;
-            is_allowed = !is_named || (allows_source(a) && (!is_main || allows_staging(a, type)));
+            is_allowed = !is_named || (allows_source(a) &&
+                                       (!is_main || allows_staging(a, target, is_new_server)));
         } else {
             is_allowed =
                 judge_reject(a->j, STATUS_UNSUPPORTED,
@@ -214,32 +255,47 @@ static bool overrides_function(const struct asking *a)
     return overrides;
 }
 
-static bool had_patterns(const struct asking *a)
-{
-    struct target stored;
-    return a->stored.size > 0 &&
-           target_parse(a->stored, &stored, &(struct error){0}) == STATUS_OK &&
-           target_has_patterns(&stored);
-}
-
 /* A target with patterns gets the records of other users, who never name it. So does a function that
  * overrides a pattern: existing subscriptions move to it. */
-static bool allows_patterns(const struct asking *a, const struct target *target, bool is_changed)
+static bool allows_patterns(const struct asking *a, const struct target *target,
+                            const struct target *before, bool is_changed)
 {
-    bool affects_others = target_has_patterns(target) || had_patterns(a) ||
+    bool affects_others = target_has_patterns(target) || target_has_patterns(before) ||
                           (target->type == TARGET_FUNCTION && overrides_function(a));
     return !is_changed || !affects_others ||
            judge_rule(a->j, ACCESS_weir_OperateCluster, access_cluster);
 }
 
+/* Where its own credentials go, and those of the store that signs for it. */
+static bool allows_credentials(const struct asking *a, const struct target *target,
+                               const struct target *before, bool is_new_server)
+{
+    const struct access_resource own = {.kind = ARN_TARGET, .name = a->definition->name};
+    bool has_new_signer =
+        target->role[0] != '\0' && (is_new_server || strcmp(target->role, before->role) != 0);
+    return (!has_new_signer || allows_sharing(a, target->role, target->url)) &&
+           (strcmp(target->share_with, before->share_with) == 0 ||
+            judge_also(a->j, ACCESS_weir_ShareTarget, own, "It changes the target's --share-with"));
+}
+
 static bool allows_target(const struct asking *a, bool is_update)
 {
+    struct target before;
     const struct target *target = read_target(a, a->body.size > 0 ? a->body : a->stored);
+    if (target == NULL) {
+        return false;
+    }
+    if (target_parse(a->stored, &before, &(struct error){0}) != STATUS_OK) {
+        memset(&before, 0, sizeof(before));
+    }
     bool moves =
         is_update && a->stored.size > 0 && a->body.size > 0 && !bytes_equal(a->body, a->stored);
-    return target != NULL && allows_using(a, target->role) && (!moves || replaces_secrets(a)) &&
-           allows_receiving(a, target->type) && allows_moving_archive(a, moves) &&
-           allows_patterns(a, target, moves || !is_update);
+    bool is_new_server =
+        target->type != before.type || !sharing_is_same_server(target->url, before.url);
+    return allows_using(a, target->role) && (!moves || replaces_secrets(a)) &&
+           allows_credentials(a, target, &before, is_new_server) &&
+           allows_receiving(a, target, is_new_server) && allows_moving_archive(a, moves) &&
+           allows_patterns(a, target, &before, moves || !is_update);
 }
 
 /* ---- SQL applications ---- */
@@ -373,6 +429,7 @@ bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl 
     struct asking a = {.j = j, .definition = in->definition};
     a.body = bytes_of(in->definition->body.data, in->definition->body.len);
     a.stored = definition_body(j->c, kind->resource, name, j->arena, &a.stored_id);
+    a.rewinds = in->action == WEIR__DEFINITION_CONTROL__ACTION__REWIND;
     a.spec = arena_take(j->arena, sizeof(*a.spec));
     if (!judge_rule(j, rule, own)) {
         return false;
@@ -383,4 +440,20 @@ bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl 
     return own.kind == ARN_TARGET     ? allows_target(&a, rule == ACCESS_weir_UpdateTarget)
            : own.kind == ARN_DELIVERY ? allows_delivery(&a)
                                       : allows_sql(&a, own);
+}
+
+bool judge_checkpoints(struct judgment *j, const char *application)
+{
+    char kind[] = SPEC_KIND;
+    Weir__Definition delivery = WEIR__DEFINITION__INIT;
+    Weir__DefinitionControl control = WEIR__DEFINITION_CONTROL__INIT;
+    if (strncmp(application, SPEC_APPLICATION, strlen(SPEC_APPLICATION)) != 0) {
+        return true;
+    }
+    delivery.kind = kind;
+    delivery.name = (char *)(uintptr_t)(application + strlen(SPEC_APPLICATION));
+    control.action = WEIR__DEFINITION_CONTROL__ACTION__REWIND;
+    control.definition = &delivery;
+    return definition_body(j->c, kind, delivery.name, j->arena, NULL).size == 0 ||
+           judge_definition_control(j, &control);
 }

@@ -196,8 +196,11 @@ bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in)
         }
         return allows_on_stream(j, ACCESS_weir_ArchiveStream, in->stream);
     case WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD:
-    case WEIR__ARCHIVE_CONTROL__ACTION__SKIP:
+        return judge_reject(j, STATUS_DENIED,
+                            "forcing a recovery takes a certificate of the role admin");
     case WEIR__ARCHIVE_CONTROL__ACTION__SKIP_BEFORE:
+        return allows_on_stream(j, ACCESS_weir_DeleteArchivedRecords, in->stream);
+    case WEIR__ARCHIVE_CONTROL__ACTION__SKIP:
     case WEIR__ARCHIVE_CONTROL__ACTION__COUNT_SKIP:
         return allows_on_stream(j, ACCESS_weir_ReduceArchive, in->stream);
     case WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE:

@@ -29,6 +29,17 @@ bool judge_rule(struct judgment *j, enum access_rule rule, struct access_resourc
     return judge_resource(j, ACCESS_OWN, own);
 }
 
+bool judge_also(struct judgment *j, enum access_rule rule, struct access_resource own,
+                const char *hint)
+{
+    if (access_decide(&j->caller, rule, ACCESS_OWN, &own, NULL) == ACCESS_ALLOWED) {
+        return true;
+    }
+    session_reply_error(j->call, STATUS_DENIED, NULL, "this needs %s. %s", access_action(rule),
+                        hint);
+    return false;
+}
+
 bool judge_tags(struct judgment *j, struct tag_change change, struct access_resource own)
 {
     struct rights_request *by = &j->caller.by;

@@ -19,6 +19,10 @@ struct judgment {
 /* Picks a rule, or a further one, and decides its own resource. */
 bool judge_rule(struct judgment *j, enum access_rule rule, struct access_resource own);
 bool judge_resource(struct judgment *j, enum access_role role, struct access_resource resource);
+/* For what only some requests do: decides a resource by a further rule, which has no other roles. The
+ * call's rule stays. A rejection has `hint` as its reason. */
+bool judge_also(struct judgment *j, enum access_rule rule, struct access_resource own,
+                const char *hint);
 /* The request has no resource in this role, or no more. Returns true. */
 bool judge_no_more(struct judgment *j, enum access_role role);
 bool judge_reject(const struct judgment *j, enum status status, const char *text);
@@ -40,5 +44,7 @@ bool judge_reshard(struct judgment *j, const Weir__Reshard *in);
 bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in);
 bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in);
 bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl *in);
+/* Replacing or deleting the checkpoints of a delivery's application rewinds that delivery. */
+bool judge_checkpoints(struct judgment *j, const char *application);
 bool judge_queue_control(struct judgment *j, const Weir__QueueControl *in);
 bool judge_topic_control(struct judgment *j, const Weir__TopicControl *in);

@@ -20,7 +20,7 @@ _weir() {
         @STREAM) word=$(_weir_names "$1" stream) ;;
         @QUEUE) word=$(_weir_names weir queue) ;;
         @TOPIC) word=$(_weir_names weirctl topic) ;;
-        @VERB) word="put read manage send receive manage-queue publish subscribe manage-topic" ;;
+        @VERB) word="put read manage send receive manage-queue publish subscribe manage-topic use invoke" ;;
         @BROKER) word=$(_weir_names weirctl broker) ;;
         @APP) word=$(_weir_names weirctl app) ;;
         @POSITION) word="trim-horizon latest at-timestamp" ;;

@@ -43,13 +43,14 @@ struct access_resource {
     const char *name; /* for a consumer its stream's; "*" in lists; none for ARN_CLUSTER */
     const char *part; /* the name of a consumer that does not exist, or of a table's index */
     const char *arn;  /* replaces the one that follows from the rest; or NULL */
-    /* The stream itself; a consumer's; or the one that stores the messages of a queue or topic. */
+    /* The stream itself; a consumer's; or the one that stores the data of a queue, a topic or a Firehose stream. */
     const Weir__StreamAttributes *stream;
     const Weir__Consumer *consumer;
     const Weir__QueueRow *queue;
     const Weir__TopicRow *topic;
     Weir__Tag *const *tags; /* of the other kinds; those of a role are looked up */
     size_t tag_count;
+    struct bytes function_arn; /* of a mapping or its delivery, for lambda:FunctionArn */
 };
 
 enum access_verdict {
@@ -80,6 +81,16 @@ const char *access_action(enum access_rule rule); /* its first, such as "sqs:Sen
 enum arn_kind access_kind(enum access_rule rule); /* of its first resource */
 /* Whether the policy of a stream, a consumer or a queue over a stream can grant it. Ignores case. */
 bool access_action_is_shared(const char *action);
+
+/* An action that an operation needs an Allow of only with least privilege. The texts are static. */
+struct access_implied {
+    const char *operation; /* its own action */
+    const char *when;      /* "with tags"; may be empty */
+    const char *action;
+};
+/* Some come more than once. */
+void access_each_implied(void (*visit)(void *context, const struct access_implied *implied),
+                         void *context);
 
 /* ---- resources; `row` and `stream` may be NULL ---- */
 

@@ -5,6 +5,7 @@
 #include "base/stream_name.h"
 #include "lib/access/keys.h"
 #include "lib/access/private.h"
+#include "lib/iam/rights/survey.h"
 
 /* One need on one resource. */
 struct check {
@@ -125,7 +126,8 @@ static enum access_verdict decide(const struct check *c, const struct rights_req
     unsigned flags = c->need->flags;
     bool needs_allow =
         (flags & NEED_NOT_DENIED) == 0 && ((flags & NEED_NATIVE) == 0 || c->caller->is_native);
-    if (!needs_allow) { /* only a denial belongs in the audit log */
+    if (!needs_allow && !rights_have_least_privilege(c->caller->rights)) {
+        /* Only a denial belongs in the audit log. */
         enum iam_why why = probe(c, *request).why;
         if (why == IAM_ALLOWED || why == IAM_MISSING) {
             return ACCESS_ALLOWED;
@@ -223,6 +225,7 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
     struct rights_request request;
     request_init(c, arn_format(scope_of(c->caller), ARN_KEY, use->id, key), &request);
     request.fact_count = 0;
+    request.is_partial = false; /* a key's tags are always at hand */
     request.via_key = use->name;
     request.via_stream = use->queue[0] == '\0'
                              ? c->arn
@@ -278,40 +281,44 @@ static enum access_verdict decide_need(const struct check *c)
     struct rights_request request;
     request_init(c, c->arn, &request);
     add_resource(c, &request);
+    const struct iam_fact function = {
+        .key = IAM_FUNCTION_ARN, .values = &r->function_arn, .count = 1};
+    if (r->function_arn.size > 0) {
+        request.facts = &function;
+        request.fact_count = 1;
+    }
     return r->kind == ARN_CONSUMER                   ? decide_consumer(c, &request)
            : r->kind == ARN_FUNCTION                 ? decide_function(c, &request)
            : r->kind == ARN_TABLE && r->part != NULL ? decide_index(c, &request)
                                                      : decide(c, &request);
 }
 
-/* A Firehose stream owns the stream "firehose.NAME", and a mapping the delivery "mapping.UUID". */
-static bool has_owner(const struct access_resource *r)
+static bool is_delivery_of(const struct access_resource *r, const char *prefix)
 {
-    static const char mapping[] = "mapping.";
-    return r->kind == ARN_STREAM ? r->stream != NULL && r->stream->for_firehose
-                                 : r->kind == ARN_DELIVERY && r->name != NULL &&
-                                       strncmp(r->name, mapping, strlen(mapping)) == 0;
+    return r->kind == ARN_DELIVERY && r->name != NULL &&
+           strncmp(r->name, prefix, strlen(prefix)) == 0;
+}
+
+/* A Firehose stream owns the stream "firehose.NAME", a mapping the delivery "mapping.UUID", and a
+ * channel the delivery "channel.ID". ARN_KINDS: nothing owns it. */
+static enum arn_kind owner_of(const struct access_resource *r)
+{
+    return r->kind == ARN_STREAM && r->stream != NULL && r->stream->for_firehose ? ARN_DELIVERY
+           : is_delivery_of(r, "mapping.")                                       ? ARN_MAPPING
+           : is_delivery_of(r, "channel.")                                       ? ARN_CHANNEL
+                                                                                 : ARN_KINDS;
 }
 
 /* A Deny on the owner also holds for the same operation on what it owns. */
 static enum access_verdict decide_as_owner(const struct check *c)
 {
-    static const struct {
-        const char *own, *of_owner;
-    } actions[] = {{"kinesis:PutRecord", "firehose:PutRecord"},
-                   {"kinesis:PutRecords", "firehose:PutRecordBatch"},
-                   {"kinesis:DeleteStream", "firehose:DeleteDeliveryStream"},
-                   {"kinesis:StartStreamEncryption", "firehose:StartDeliveryStreamEncryption"},
-                   {"kinesis:StopStreamEncryption", "firehose:StopDeliveryStreamEncryption"},
-                   {"firehose:DescribeDeliveryStream", "lambda:GetEventSourceMapping"},
-                   {"firehose:UpdateDestination", "lambda:UpdateEventSourceMapping"},
-                   {"firehose:DeleteDeliveryStream", "lambda:DeleteEventSourceMapping"}};
-    const char *name = strchr(c->resource->name, '.');
-    enum arn_kind kind = c->resource->kind == ARN_STREAM ? ARN_DELIVERY : ARN_MAPPING;
-    for (size_t i = 0; name != NULL && i < sizeof(actions) / sizeof(actions[0]); i++) {
-        if (strcmp(c->need->action, actions[i].own) == 0) {
+    enum arn_kind kind = owner_of(c->resource);
+    const char *name = kind == ARN_KINDS ? NULL : strchr(c->resource->name, '.');
+    for (const struct owner_action *pair = access_owner_actions; name != NULL && pair->own != NULL;
+         pair++) {
+        if (pair->owner == kind && strcmp(c->need->action, pair->own) == 0) {
             char arn[ARN_BYTES];
-            const struct need need = {actions[i].of_owner, c->need->role, kind, NEED_NOT_DENIED};
+            const struct need need = {pair->of_owner, c->need->role, kind, NEED_NOT_DENIED};
             struct check owner = *c;
             owner.need = &need;
             owner.arn = arn_format(scope_of(c->caller), kind, name + 1, arn);
@@ -341,7 +348,7 @@ static enum access_verdict decide_rule(struct check c, enum access_rule rule, en
     for (c.need = access_rules[rule].needs; c.need->action != NULL; c.need++) {
         if (c.need->role == role && c.need->kind == c.resource->kind) {
             verdict = decide_need(&c);
-            if (verdict == ACCESS_ALLOWED && has_owner(c.resource)) {
+            if (verdict == ACCESS_ALLOWED) {
                 verdict = decide_as_owner(&c);
             }
             if (verdict != ACCESS_ALLOWED) {

@@ -26,6 +26,13 @@ struct rule {
 
 extern const struct rule access_rules[ACCESS_RULES];
 
+/* The same operation on a resource and on what owns it. */
+struct owner_action {
+    enum arn_kind owner;
+    const char *own, *of_owner; /* NULL ends the list */
+};
+extern const struct owner_action access_owner_actions[];
+
 /* Whether policies allow one need, as a probe. */
 bool need_is_met(const struct access_caller *caller, const struct need *need,
                  const struct access_resource *resource);

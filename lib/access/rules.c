@@ -12,6 +12,10 @@
 #define NATIVE(role, kind, action)     LINE(action, ACCESS_##role, ARN_##kind, NEED_NATIVE)
 #define KEY_NOT_DENIED(role, kind, action) \
     LINE(action, ACCESS_##role, ARN_##kind, NEED_ON_KEY | NEED_NOT_DENIED)
+#define SHARED_NOT_DENIED(role, kind, action) \
+    LINE(action, ACCESS_##role, ARN_##kind, NEED_SHARED | NEED_NOT_DENIED)
+#define TAGS_NOT_DENIED(role, kind, action) \
+    LINE(action, ACCESS_##role, ARN_##kind, NEED_IF_TAGS | NEED_NOT_DENIED)
 #define ALL_KEYS(role, kind, action) \
     LINE(action, ACCESS_##role, ARN_##kind, NEED_ON_KEY | NEED_FORMER_KEYS)
 #define LINE(...)   \
@@ -24,6 +28,42 @@ const struct rule access_rules[ACCESS_RULES] = {
     [ACCESS_NO_RULE] = {"", (const struct need[]){{0}}},
 #include "lib/access/operations.def"
 };
+
+const struct owner_action access_owner_actions[] = {
+    {ARN_DELIVERY, "kinesis:PutRecord", "firehose:PutRecord"},
+    {ARN_DELIVERY, "kinesis:PutRecords", "firehose:PutRecordBatch"},
+    {ARN_DELIVERY, "kinesis:DeleteStream", "firehose:DeleteDeliveryStream"},
+    {ARN_DELIVERY, "kinesis:StartStreamEncryption", "firehose:StartDeliveryStreamEncryption"},
+    {ARN_DELIVERY, "kinesis:StopStreamEncryption", "firehose:StopDeliveryStreamEncryption"},
+    {ARN_MAPPING, "firehose:DescribeDeliveryStream", "lambda:GetEventSourceMapping"},
+    {ARN_MAPPING, "firehose:UpdateDestination", "lambda:UpdateEventSourceMapping"},
+    {ARN_MAPPING, "firehose:DeleteDeliveryStream", "lambda:DeleteEventSourceMapping"},
+    {ARN_CHANNEL, "firehose:DescribeDeliveryStream", "kinesis:DescribeChannel"},
+    {ARN_CHANNEL, "firehose:UpdateDestination", "kinesis:UpdateChannel"},
+    {ARN_CHANNEL, "firehose:DeleteDeliveryStream", "kinesis:DeleteChannel"},
+    {0},
+};
+
+void access_each_implied(void (*visit)(void *context, const struct access_implied *implied),
+                         void *context)
+{
+    for (const struct rule *rule = access_rules; rule < access_rules + ACCESS_RULES; rule++) {
+        for (const struct need *need = rule->needs; need->action != NULL; need++) {
+            const char *when = (need->flags & NEED_IF_TAGS) != 0  ? "with tags"
+                               : (need->flags & NEED_ON_KEY) != 0 ? "with a customer managed key"
+                                                                  : "";
+            if ((need->flags & (NEED_NOT_DENIED | NEED_NATIVE)) != 0) {
+                visit(context, &(struct access_implied){rule->needs->action, when, need->action});
+            }
+        }
+    }
+    for (const struct owner_action *pair = access_owner_actions; pair->own != NULL; pair++) {
+        const char *when = pair->owner == ARN_DELIVERY  ? "on a stream firehose.*"
+                           : pair->owner == ARN_MAPPING ? "on a delivery mapping.*"
+                                                        : "on a delivery channel.*";
+        visit(context, &(struct access_implied){pair->own, when, pair->of_owner});
+    }
+}
 
 unsigned access_roles(enum access_rule rule)
 {

@@ -1,5 +1,6 @@
 /* What a policy says and its author hardly means. */
 #include <stdio.h>
+#include <strings.h>
 
 #include "lib/iam/internal.h"
 
@@ -30,8 +31,33 @@ static bool holds_without(const struct statement *statement, enum iam_key key)
     return asks;
 }
 
+/* Whether all of its principals are accounts: the ARNs of users and roles have a slash. */
+static bool names_only_accounts(const struct statement *statement)
+{
+    for (uint32_t i = 0; i < statement->principal_count; i++) {
+        struct bytes one = statement->principals[i];
+        if (one.size == 1 || memchr(one.data, '/', one.size) != NULL) {
+            return false;
+        }
+    }
+    return statement->principal_count > 0;
+}
+
+/* A topic that sends into a queue has aws:SourceOwner. */
+static bool is_never_present(const struct condition *condition)
+{
+    static const char owner[] = "aws:SourceOwner";
+    return condition->key >= IAM_OTHER &&
+           !(condition->tag.size == strlen(owner) &&
+             strncasecmp((const char *)condition->tag.data, owner, strlen(owner)) == 0);
+}
+
 static void look_at(const struct advising *a, const struct statement *statement)
 {
+    if (statement->names_others && names_only_accounts(statement)) {
+        say(a, "it denies all users and roles, because an account in ", "NotPrincipal",
+            " exempts only its root; if that is not meant, list them too");
+    }
     if (statement->denies && holds_without(statement, IAM_SOURCE_IP)) {
         say(a, "it also denies requests through a VPC endpoint, which have no ", "aws:SourceIp",
             "; if that is not meant, add \"Null\": {\"aws:SourceIp\": \"false\"}");
@@ -42,7 +68,7 @@ static void look_at(const struct advising *a, const struct statement *statement)
         if (condition->key == IAM_USER_AGENT || condition->key == IAM_REFERER) {
             say(a, "", name, " is set by the client, so it does not restrict access");
         }
-        if (condition->key >= IAM_OTHER) {
+        if (is_never_present(condition)) {
             char key[80];
             (void)snprintf(key, sizeof(key), "%s%.*s", condition->key == IAM_OTHER ? "" : name,
                            PRINT_BYTES(condition->tag));

@@ -16,6 +16,7 @@ static const struct kind {
     [IAM_TRUST] = {"trust", 4096, true, false, false},
     [IAM_ENDPOINT] = {"endpoint", 20480, true, true, false},
     [IAM_STORED] = {"stored", 65536, true, false, true},
+    [IAM_KEY_POLICY] = {"key", 32768, true, false, false},
 };
 
 struct compiling {
@@ -36,6 +37,11 @@ bool iam_kind_find(struct bytes name, enum iam_kind *out)
         }
     }
     return false;
+}
+
+static bool is_of_resource(const struct compiling *c)
+{
+    return c->kind == &kinds[IAM_RESOURCE] || c->kind == &kinds[IAM_KEY_POLICY];
 }
 
 #define INVALID(c, ...) error_set((c)->error, STATUS_INVALID, __VA_ARGS__)
@@ -85,7 +91,7 @@ static struct bytes complete_arn(const struct compiling *c, struct bytes text)
 {
     enum { ACCOUNT_DIGITS = 12, NAME_AT = ACCOUNT_DIGITS + 2 };
     size_t colons = count_colons(text);
-    if (c->kind == &kinds[IAM_RESOURCE] && text.size > NAME_AT && text.data[0] == '/' &&
+    if (is_of_resource(c) && text.size > NAME_AT && text.data[0] == '/' &&
         text.data[NAME_AT - 1] == '/') {
         const char *path = (const char *)text.data;
         return arena_format(c->arena, "arn:aws:sqs:*:%.*s:%.*s", ACCOUNT_DIGITS, path + 1,
@@ -351,7 +357,7 @@ NODISCARD static enum status compile_statement(struct compiling *c, const struct
         status = conditions_compile(c->arena, node_get(node, "Condition"), c->has_variables, out,
                                     c->error);
     }
-    bool may_be_old = out->is_new && c->kind != &kinds[IAM_RESOURCE];
+    bool may_be_old = out->is_new && !is_of_resource(c);
     return status == STATUS_INVALID && may_be_old ? fail_closed(c, node, out) : status;
 }
 
@@ -430,9 +436,8 @@ NODISCARD static enum status compile_root(struct compiling *c, const struct node
     /* SQS leaves such a policy when its last statement is removed, and clients write it back. */
     const struct node *list = node_get(root, "Statement");
     bool is_empty = list == NULL || (list->kind == NODE_LIST && list->count == 0);
-    return is_empty && version != NULL && c->kind == &kinds[IAM_RESOURCE]
-               ? STATUS_OK
-               : compile_statements(c, list);
+    return is_empty && version != NULL && is_of_resource(c) ? STATUS_OK
+                                                            : compile_statements(c, list);
 }
 
 NODISCARD static enum status compile(struct bytes document, enum iam_kind kind, bool is_whole,

@@ -109,6 +109,31 @@ static enum naming naming_of_service(const struct statement *statement, struct b
     return is_named ? NAMED_CALLER : NAMED_NOT;
 }
 
+/* Whether a statement names any session of the caller's role. */
+static bool names_a_session(const struct statement *statement, const struct iam_caller *caller)
+{
+    size_t size = caller->arn.size; /* of "...:assumed-role/ROLE/" */
+    while (size > 0 && caller->arn.data[size - 1] != '/') {
+        size--;
+    }
+    for (uint32_t i = 0; i < statement->principal_count; i++) {
+        struct bytes one = statement->principals[i];
+        if (one.size > size && memcmp(one.data, caller->arn.data, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* IAM's guide has NotPrincipal list the account beside a user, and the role beside a session. That
+ * exempts neither the account's other users nor the role's other sessions. */
+static bool is_exempt(const struct statement *statement, const struct iam_caller *caller,
+                      enum naming how)
+{
+    return how == NAMED_CALLER || (how == NAMED_ACCOUNT && caller->kind == IAM_ROOT) ||
+           (how == NAMED_ROLE && !names_a_session(statement, caller));
+}
+
 /* NAMED_NOT: the statement does not apply. */
 static enum naming applies(struct judge *judge, const struct statement *statement)
 {
@@ -122,7 +147,7 @@ static enum naming applies(struct judge *judge, const struct statement *statemen
         how = caller->kind == IAM_SERVICE ? naming_of_service(statement, caller->name)
                                           : naming_of(statement, caller);
         if (statement->names_others) {
-            how = how == NAMED_NOT ? NAMED_CALLER : NAMED_NOT;
+            how = is_exempt(statement, caller, how) ? NAMED_NOT : NAMED_CALLER;
         }
     }
     if (how == NAMED_NOT ||

@@ -77,6 +77,15 @@ static bool describe_principal(struct bytes principal, const struct iam_place *p
         memmem(principal.data, principal.size, place->account, strlen(place->account)) != NULL) {
         return false;
     }
+    size_t size = strlen(IAM_DELETED_PRINCIPAL);
+    if (principal.size > size && principal.data[size] != ':' &&
+        memcmp(principal.data, IAM_DELETED_PRINCIPAL, size) == 0) {
+        (void)snprintf(out, IAM_ADVICE_BYTES,
+                       "the principal %.*s is a deleted user or role, and matches no caller",
+                       (int)(principal.size < 120 ? principal.size : 120),
+                       (const char *)principal.data);
+        return true;
+    }
     (void)snprintf(
         out, IAM_ADVICE_BYTES,
         "the principal %.*s is of another account, and matches no caller: this cluster's "
@@ -84,21 +93,6 @@ static bool describe_principal(struct bytes principal, const struct iam_place *p
         (int)(principal.size < 120 ? principal.size : 120), (const char *)principal.data,
         place->account);
     return true;
-}
-
-static bool is_about(const struct statement *statement, const char *action)
-{
-    struct subject subject;
-    bool is_named = false;
-    if (action == NULL || strlen(action) > TEMPLATE_TEXT_MAX) {
-        return action == NULL;
-    }
-    subject_set(&subject, bytes_of_string(action), true);
-    for (uint32_t i = 0; i < statement->actions.count && !is_named; i++) {
-        const struct template *pattern = &statement->actions.patterns[i];
-        is_named = template_matches(pattern->tokens, pattern->count, &subject);
-    }
-    return is_named != statement->actions.is_negated;
 }
 
 void iam_find_foreign(const struct iam_policy *policy, const struct iam_place *place,
@@ -109,7 +103,8 @@ void iam_find_foreign(const struct iam_policy *policy, const struct iam_place *p
         const struct statement *statement = &policy->statements[s];
         char text[IAM_ADVICE_BYTES];
         bool is_found = false;
-        if (!statement->is_ours || !is_about(statement, place->action)) {
+        if (!statement->is_ours ||
+            (place->action != NULL && !statement_has_action(statement, place->action))) {
             continue;
         }
         for (uint32_t i = 0; i < statement->resources.count && !is_found; i++) {

@@ -18,6 +18,7 @@ enum iam_kind {
     IAM_ENDPOINT, /* what may pass a door */
     IAM_STORED, /* of a stream, from before there were rights: what it denies counts as it did, and
                      what only allows need not be understood */
+    IAM_KEY_POLICY, /* as IAM_RESOURCE, but it may be longer */
     IAM_KINDS,
 };
 
@@ -59,6 +60,28 @@ struct iam_place {
 void iam_find_foreign(const struct iam_policy *policy, const struct iam_place *place,
                       void (*tell)(void *context, uint32_t statement, const char *text),
                       void *context);
+
+/* What replaces the ARN of a deleted user or role in a policy, followed by its unique ID. AWS has the
+ * bare ID there, which brokers of 1.0.0 could not read. It is no longer than any such ARN. */
+#define IAM_DELETED_PRINCIPAL "arn:aws:iam:"
+
+/* Visits the principals that a policy allows, or exempts from a Deny. */
+void iam_each_grantee(const struct iam_policy *policy,
+                      void (*visit)(void *context, uint32_t statement, struct bytes principal),
+                      void *context);
+
+/* On how much a policy's Allow and Deny statements have an action, without a request to decide. */
+enum iam_extent {
+    IAM_NOWHERE,
+    IAM_SOMEWHERE, /* on some resources, or under a condition */
+    IAM_EVERYWHERE
+};
+struct iam_extents {
+    enum iam_extent allowed, denied;
+};
+/* Raises *in_out to those of this policy. */
+void iam_add_extents(const struct iam_policy *policy, const char *action,
+                     struct iam_extents *in_out);
 
 /* Whether an operation that is served has this action. */
 bool iam_action_is_known(struct bytes action);

@@ -77,6 +77,8 @@ struct iam_policy {
     uint32_t count;
 };
 
+bool statement_has_action(const struct statement *statement, const char *action);
+
 /* A whole Condition. INVALID with *error. */
 NODISCARD enum status conditions_compile(struct arena *arena, const struct node *node,
                                          bool has_variables, struct statement *out,

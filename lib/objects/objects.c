@@ -1,8 +1,12 @@
 #include "lib/objects/objects.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/hex.h"
 #include "base/url.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/objects/connector.h"
@@ -50,6 +54,35 @@ static bool may_use(const struct target *target, const char *bucket, struct erro
     return target_check_bucket(target, bucket, error) == STATUS_OK;
 }
 
+static char protected_cluster[UUID_TEXT_BYTES];
+
+void objects_protect_archive(const char *cluster)
+{
+    (void)snprintf(protected_cluster, sizeof(protected_cluster), "%s", cluster);
+}
+
+/* The archive's names have "CLUSTER-UUID/LINE/" in them. Directories and some stores skip "//" and
+ * "/./", and ignore case, so any later part that looks like a line counts. */
+static enum status check_name(const struct object *object, struct error *error)
+{
+    enum { LINE_DIGITS = 16 };
+    char path[PATH_MAX], *rest = path;
+    bool is_below = false;
+    (void)snprintf(path, sizeof(path), "%s/%.*s", object->bucket, (int)object->key.size,
+                   (const char *)object->key.data);
+    while (protected_cluster[0] != '\0' && rest != NULL) {
+        const char *part = strsep(&rest, "/");
+        if (is_below && strlen(part) == LINE_DIGITS &&
+            strspn(part, "0123456789abcdefABCDEF") == LINE_DIGITS) {
+            return error_set(error, STATUS_VALIDATION,
+                             "object names below %s/%s/ are reserved for the archive",
+                             protected_cluster, part);
+        }
+        is_below = is_below || strcasecmp(part, protected_cluster) == 0;
+    }
+    return STATUS_OK;
+}
+
 static enum objects_failure failure_of(enum status status, unsigned requests)
 {
     if (status == STATUS_NOT_FOUND || status == STATUS_VALIDATION) {
@@ -72,6 +105,10 @@ enum objects_failure objects_last_failure(const struct objects *objects)
 enum status objects_put(struct objects *objects, const struct target *target,
                         const struct object *object, struct error *error)
 {
+    if (check_name(object, error) != STATUS_OK) {
+        objects->failure = OBJECTS_IMPOSSIBLE;
+        return STATUS_VALIDATION;
+    }
     if (target->type == TARGET_FOLDER) {
         enum status written = may_use(target, object->bucket, error)
                                   ? folder_put(target, object, error)
@@ -100,6 +137,9 @@ bool objects_lacks(struct objects *objects, const struct target *target,
 enum status objects_try(struct objects *objects, const struct target *target,
                         const struct object *object, struct error *error)
 {
+    if (check_name(object, error) != STATUS_OK) {
+        return STATUS_VALIDATION;
+    }
     if (target->type == TARGET_FOLDER) {
         return may_use(target, object->bucket, error) ? folder_try(target, object, error)
                                                       : STATUS_DENIED;

@@ -37,6 +37,10 @@ struct objects;
 struct objects *objects_new(const struct guard *guard, const atomic_bool *stop);
 void objects_free(struct objects *objects);
 
+/* For the whole process, before its first request: objects_put() and objects_try() reject the names of
+ * this cluster's archive, at any target. `cluster` is its UUID, and is copied. */
+void objects_protect_archive(const char *cluster);
+
 /* OK: it is there, durably, as far as the target promises that. All others may have written it, or
  * may still do so; with a sentence for whoever has to mend it:
  * DENIED, NOT_FOUND (the bucket), VALIDATION (the name), UNAVAILABLE, INVALID, DISK_FULL, IO,

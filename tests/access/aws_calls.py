@@ -69,6 +69,7 @@ def kinesis():
     yield aws("kinesis_SubscribeToShard", StartingPosition={"Type": "LATEST"}, changes=None)
     yield from undone(aws("kinesis_IncreaseStreamRetentionPeriod", RetentionPeriodHours=48), "kinesis_DecreaseStreamRetentionPeriod", RetentionPeriodHours=24)
     yield from undone(aws("kinesis_EnableEnhancedMonitoring"), "kinesis_DisableEnhancedMonitoring")
+    yield aws("kinesis_RegisterStreamConsumer", Tags={"a": "b"})
     yield aws("kinesis_SplitShard", ShardToSplit=SHARD, NewStartingHashKey="1000")
     yield aws("kinesis_MergeShards", "plain", ShardToMerge=SHARD, AdjacentShardToMerge="shardId-000000000001")
     yield aws("kinesis_UpdateShardCount", TargetShardCount=2, ScalingType="UNIFORM_SCALING")
@@ -129,7 +130,7 @@ def sns():
               Attributes={"RedrivePolicy": "{topic_redrive}"})
     yield aws("sns_Subscribe", "topic DESTINATION=stream", Protocol="kinesis", Endpoint="{stream.arn}",
               context={"sns:Protocol": "kinesis", "sns:Endpoint": "{stream.arn}"})
-    yield aws("sns_Subscribe", "topic DESTINATION=firehose", Protocol="firehose", Endpoint="{firehose.arn}",
+    yield aws("sns_Subscribe", "topic DESTINATION=encrypted_firehose", Protocol="firehose", Endpoint="{encrypted_firehose.arn}",
               Attributes={"SubscriptionRoleArn": arn("iam", "role/sns")})
     yield aws("sns_Subscribe", "topic DESTINATION=function DESTINATION=invoked", Protocol="lambda", Endpoint="{function.arn}")
     yield aws("sns_SetSubscriptionAttributes", AttributeName="RawMessageDelivery", AttributeValue="true")
@@ -148,27 +149,40 @@ def firehose():
               KinesisStreamSourceConfiguration=lambda scene: scene.from_stream, Tags=TAGS, ExtendedS3DestinationConfiguration=s3)
     yield aws("firehose_CreateDeliveryStream", f"new_delivery {target} TARGET=invoked TARGET=function TARGET=store TARGET=store_role",
               ExtendedS3DestinationConfiguration=s3 | {"ProcessingConfiguration": processing, "S3BackupMode": "Enabled", "S3BackupConfiguration": staging})
-    yield (staged := aws("firehose_CreateDeliveryStream", f"new_delivery {store}", RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging}))
+    yield (staged := aws("firehose_CreateDeliveryStream", f"new_delivery {store}",
+                         f"firehose_CreateDeliveryStream new_delivery {store}; weir_ShareTarget store",
+                         RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging}))
+    yield aws("firehose_CreateDeliveryStream", "new_delivery TARGET=sharing_store STAGING=sharing_role", is_released=False,
+              RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging | {"RoleARN": "{sharing_role.arn}"}})
+    encrypted = {"DeliveryStreamEncryptionConfigurationInput": lambda scene: scene.encryption}
+    yield aws("firehose_CreateDeliveryStream", f"new_encrypted {target}", ExtendedS3DestinationConfiguration=s3, **encrypted)
+    yield aws("firehose_StartDeliveryStreamEncryption", "to_encrypt", **encrypted)
+    yield aws("firehose_UpdateDestination", "encrypted_firehose", "weir_RedirectDelivery encrypted_firehose SOURCE=firehose_stream",
+              ExtendedS3DestinationUpdate={"Prefix": "new/"})
+    yield aws("firehose_UpdateDestination", f"encrypted_firehose {target}", ExtendedS3DestinationUpdate={"CompressionFormat": "GZIP"})
     yield aws("firehose_UpdateDestination", f"stream_firehose SOURCE=stream {target}", ExtendedS3DestinationUpdate={"Prefix": "new/"})
     yield aws("firehose_UpdateDestination", f"new_delivery {store}", RedshiftDestinationUpdate=redshift, given=staged)
-    yield aws("firehose_PutRecord", Record={"Data": "d"})
-    yield aws("firehose_PutRecordBatch", Records=[{"Data": "d"}])
+    yield aws("firehose_PutRecord", "encrypted_firehose", Record={"Data": "d"})
+    yield aws("firehose_PutRecordBatch", "encrypted_firehose", Records=[{"Data": "d"}])
     yield from undone(aws("firehose_StartDeliveryStreamEncryption"), "firehose_StopDeliveryStreamEncryption")
 
 
 def mappings():
     new, function = {"since": "2ec14c71"}, "DESTINATION=function TARGET=invoked"
+    by_function = {"context": {"lambda:FunctionArn": "{function.arn}"}}
+    yield aws("lambda_CreateEventSourceMapping", f"new_mapping all_mappings SOURCE=queue {function}", EventSourceArn="{queue.arn}", FunctionName="{function}",
+              Enabled=False, Tags={"a": "b"}, **new)
     for source, mapping, more in ("stream", "mapping", {"StartingPosition": "LATEST"}), ("queue", "queue_mapping", {}):
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE={source} {function}", EventSourceArn=f"{{{source}.arn}}", FunctionName="{function}",
-                  Enabled=False, **more, **new)
-        yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **new)
+                  Enabled=False, **by_function, **more, **new)
+        yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **by_function, **new)
     for uses, destination in ("DEAD_LETTERS=dead", "{dead.arn}"), ("TARGET=buckets TARGET=buckets_role", "arn:aws:s3:::{bucket}"):
         more = new | {"DestinationConfig": {"OnFailure": {"Destination": destination}}}
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE=stream {function} {uses}", EventSourceArn="{stream.arn}", FunctionName="{function}",
                   Enabled=False, StartingPosition="LATEST", **more)
         yield aws("lambda_UpdateEventSourceMapping", f"mapping SOURCE=stream {function} {uses}", UUID="{mapping}", **more)
     yield aws("lambda_ListEventSourceMappings", **new)
-    yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **new) for verb in ("Get", "Delete"))
+    yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **by_function, **new) for verb in ("Get", "Delete"))
     yield from (aws(f"lambda_{name}", Resource="{mapping.arn}", **new) for name in ("ListTags", "TagResource", "UntagResource"))
 
 
@@ -177,7 +191,8 @@ def analytics():
         return aws(f"kinesisanalytics_{operation}", f"{application} SOURCE=stream DESTINATION=sink", **more)
 
     oldest = {"InputStartingPosition": "TRIM_HORIZON"}
-    yield change("CreateApplication", "new_sql", ApplicationCode=PUMP, Inputs=[lambda scene: scene.sql_input], Outputs=[lambda scene: scene.sql_output])
+    yield change("CreateApplication", "new_sql", ApplicationCode=PUMP, Inputs=[lambda scene: scene.sql_input], Outputs=[lambda scene: scene.sql_output],
+                 Tags=TAGS)
     yield change("UpdateApplication", ApplicationUpdate={"ApplicationCodeUpdate": PUMP + " -- new"})
     yield change("AddApplicationInput", "without_input", Input=lambda scene: scene.sql_input)
     yield change("AddApplicationOutput", "without_output", Output=lambda scene: scene.sql_output)
@@ -230,9 +245,10 @@ def iam():
         yield aws(f"iam_Get{kind}Policy", given=put)
         yield aws(f"iam_Update{kind}", **{"Description": "new"} if kind == "Role" else {"NewPath": "/new/"})
     for kind in "User", "Role":
+        yield aws(f"iam_Create{kind}", f"new_{kind.lower()}", Tags=TAGS)
         yield from undone(aws(f"iam_Put{kind}PermissionsBoundary"), f"iam_Delete{kind}PermissionsBoundary")
     yield from undone(aws("iam_AddUserToGroup", "group", UserName="{user}"), "iam_RemoveUserFromGroup", UserName="{user}")
-    yield aws("iam_CreatePolicy", "new_policy", PolicyName="{new_policy}")
+    yield aws("iam_CreatePolicy", "new_policy", PolicyName="{new_policy}", Tags=TAGS)
     yield from undone(version := aws("iam_CreatePolicyVersion"), "iam_DeletePolicyVersion", VersionId="v2")
     yield aws("iam_SetDefaultPolicyVersion", VersionId="v2", given=version)
     yield aws("iam_UpdateAccessKey", Status="Inactive")
@@ -270,7 +286,7 @@ def kms():
     yield aws("kms_RevokeGrant", GrantId="{grant}", **new)
     yield aws("kms_Encrypt", Plaintext="text", **reads)
     yield aws("kms_GenerateDataKey", KeySpec="AES_256", **reads)
-    yield aws("kms_Decrypt", CiphertextBlob=lambda s: s.admin.kms.encrypt(KeyId=s.key.arn, Plaintext="text")["CiphertextBlob"], **reads)
+    yield aws("kms_Decrypt", CiphertextBlob=lambda s: s.ciphertext, **reads)
     yield aws("kms_GetPublicKey", "signing_key", **reads)
     yield aws("kms_Sign", "signing_key", **signing, **reads)
     yield aws("kms_Verify", "signing_key", **signing, **reads,

@@ -23,6 +23,18 @@ TAGGING, UNTAGGING = {"aws:RequestTag/a": "b", "aws:TagKeys": "a"}, {"aws:TagKey
 service_model = functools.cache(botocore.session.get_session().get_service_model)
 
 
+def is_denied(steps, *arguments):
+    try:
+        steps(*arguments)
+    except PermissionError:
+        return True
+    except ClientError as problem:
+        if re.search("AccessDenied|AuthorizationError", problem.response["Error"]["Code"]):
+            return True
+        raise
+    return False
+
+
 @dataclasses.dataclass
 class Call:
     """Subclasses have request(scene), which returns a JSON value, and send(site, request), which returns one of the outcomes and a text."""
@@ -49,7 +61,7 @@ class Call:
                 role, _, name = word.rpartition("=")
                 found = [need for need in RULES[rule] if (need.role, need.kind) == (role or "OWN", KINDS[name])]
                 assert found or word == "cluster", f"{rule} requires nothing of {word}"
-                yield from ((need, name) for need in found if need.how != "IF_TAGS" or self.context == TAGGING)
+                yield from ((need, name) for need in found if "TAGS" not in need.how or self.context == TAGGING)
 
     def prepare(self, scene):
         for step in [self.given] if isinstance(self.given, (str, Call)) else self.given:

@@ -12,7 +12,9 @@ DELETE, CHANGE, RESTORE = 0, 1, 2  # QueueSettle.Action
 ANY_ROW = r"^OK \x0a"  # the response starts with field 1
 ONLY_ADMINISTRATORS = ["weirctl queue parts {queue} 2", "weirctl queue adopt", "weirctl keyring list", "weirctl keyring create",
                        "weirctl queue give-up _weir_ledger@1 --all --dry-run", "weirctl queue trim _weir_ledger@1 --keep 1d",
-                       "weirctl controller backup --out {folder}/backup", "weirctl topic trim _weir_topics@1 --keep 1d"]
+                       "weirctl controller backup --out {folder}/backup", "weirctl topic trim _weir_topics@1 --keep 1d",
+                       "weirctl shard force-recover {stream} 0 --from-archive --accept-loss",
+                       "weirctl shard force-recover {stream} 0 --empty --accept-loss --force"]
 
 
 def change(rules, *entries, **more):
@@ -144,7 +146,8 @@ def deliveries():
     uses, staged = "SOURCE=stream TARGET=target", "SOURCE=stream TARGET=redshift TARGET=store STAGING=store_role"
     yield change(f"{create} {uses} TARGET=invoked TARGET=function", "POST /deliveries name={new_delivery} stream={stream} target={target} through={invoked}",
                  lookups=DESCRIBE)
-    yield change(f"{create} {staged}", "weirctl delivery create {new_delivery} --stream {stream} --target {redshift} --table t --backup {store} "
+    yield change(f"{create} {staged}; weir_ShareTarget store",
+                 "weirctl delivery create {new_delivery} --stream {stream} --target {redshift} --table t --backup {store} "
                  "--backup-bucket raw", lookups=DESCRIBE)
     yield change(f"{update} staged_delivery {staged}", "PUT /deliveries/{staged_delivery} interval=7s", lookups=DESCRIBE)
     yield look("firehose_DescribeDeliveryStream delivery", "weirctl delivery list", "GET /deliveries", "GET /search q={delivery}", shows="{delivery}")
@@ -153,17 +156,21 @@ def deliveries():
     yield change(f"weir_RunDelivery delivery {uses}", "weirctl delivery rewind {delivery} --from latest", "POST /deliveries/{delivery}/rewind from=latest")
     yield change(f"weir_RunDelivery delivery {uses}", "weirctl delivery test {delivery}", "POST /deliveries/{delivery}/test",
                  "weirctl delivery redrive {delivery}", "POST /deliveries/{delivery}/redrive", changes=None, lookups=DESCRIBE)
+    yield change("weir_RunDelivery encrypted_firehose SOURCE=firehose_stream", "weirctl delivery rewind {encrypted_firehose} --from latest",
+                 is_released=False)
     yield change("firehose_DeleteDeliveryStream delivery", "weirctl delivery delete {delivery}", "DELETE /deliveries/{delivery}")
 
 
 def targets():
     yield change("weir_CreateTarget new_target", "weirctl delivery target create {new_target} --folder {folder}",
                  "POST /targets name={new_target} folder={folder}")
+    yield change("weir_UpdateTarget store; weir_ShareTarget store", "weirctl delivery target update {store} --s3 http://{address} --share-with none",
+                 is_released=False)
     yield change("weir_UpdateTarget target", "PUT /targets/{target} folder={folder}2")
-    yield change("weir_UpdateTarget redshift SOURCE=stream STAGING=store_role",
-                 "weirctl delivery target update {redshift} --redshift postgresql://{address}/other --user u", given="staged_delivery")
+    yield change("weir_UpdateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
+                 "weirctl delivery target update {redshift} --redshift postgresql://localhost:{site.server.server_port}/other --user u", given="staged_delivery")
     yield change("weir_UpdateTarget archive AFFECTED=cluster", "weirctl delivery target update {archive} --folder {folder}")
-    yield change("weir_CreateTarget redshift SOURCE=stream STAGING=store_role",
+    yield change("weir_CreateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target create {redshift} --redshift postgresql://{address}/db --user u",
                  given=("staged_delivery", "weirctl delivery target delete {redshift}"))
     yield change("weir_CreateTarget invoked SOURCE=queue", "weirctl delivery target create {invoked} --function {url}",
@@ -214,8 +221,6 @@ def archive():
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl stream archive {stream} --off", given=archived)
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --accept-loss", given=archived, then="no damaged range")
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --dry-run", given=archived, changes=None, since="2ec14c71")
-    yield change("weir_ReduceArchive AFFECTED=stream", "weirctl shard force-recover {stream} 0 --from-archive --accept-loss", given=archived,
-                 then="needs no forced recovery", since="2ec14c71")
     yield change("weir_ArchiveStream AFFECTED=stream", "weirctl archive undo {stream}", since="2ec14c71",
                  given=(*archived, "weirctl stream retention {stream} 2"))
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive reinitialize --accept-loss", given=archived, changes=None)
@@ -244,6 +249,8 @@ def identities():
     yield look("iam_SimulatePrincipalPolicy", "weirctl iam explain admin put s", "GET /identities/admin/explain verb=put resource=s")
     yield look("iam_SimulatePrincipalPolicy", "GET /streams/{stream}/access", lookups="iam:List* iam:Get* kinesis:ListShards")
     yield look("iam_CheckPolicies", "weirctl iam check", "GET /policy-findings")
+    yield look("iam_GetLeastPrivilege", "weirctl iam least-privilege status", is_released=False)
+    yield change("iam_SetLeastPrivilege", "weirctl iam least-privilege off", changes=None, is_released=False)
     yield look("iam_ListUsers", "POST /iam/ListUsers")
 
 

@@ -126,6 +126,7 @@ class Scene(contextlib.ExitStack):
     cluster = resource("CLUSTER", lambda _: Resource(name="*", arn="*"))
     all_streams = fixed("STREAM", "kinesis", "stream/*")
     all_channels = fixed("CHANNEL", "kinesis", "channel/*")
+    all_mappings = fixed("MAPPING", "lambda", "event-source-mapping:*")
     all_queues = fixed("QUEUE", "sqs", "*")
     all_topics = fixed("TOPIC", "sns", "*")
     all_tables = fixed("TABLE", "dynamodb", "table/*")
@@ -324,6 +325,8 @@ class Scene(contextlib.ExitStack):
     new_target = resource("TARGET", lambda self: self.definition("weir", "target/"))
     target = resource("TARGET", lambda self: self.create_target("--folder {folder}"))
     store = resource("TARGET", lambda self: self.create_target("--s3 http://{address} --path-style"))
+    sharing_store = resource("TARGET", lambda self: self.create_target("--s3 http://{address} --share-with {address}"))
+    sharing_role = resource("ROLE", lambda self: Resource(arn=arn("iam", f"role/{self.sharing_store}")))
     redshift = resource("TARGET", lambda self: self.create_target("--redshift postgresql://{address}/db --user u"))
     invoked = resource("TARGET", lambda self: self.create_target("--function {url}"))
     function = resource("FUNCTION", lambda self: Resource(name=self.invoked.name, arn=arn("lambda", f"function:{self.invoked}")))
@@ -363,7 +366,7 @@ class Scene(contextlib.ExitStack):
         self.admin.firehose.create_delivery_stream(DeliveryStreamName=item.name, Tags=tag_list(item), ExtendedS3DestinationConfiguration=self.s3, **source)
         self.callback(read, self.admin.firehose.delete_delivery_stream, DeliveryStreamName=item.name)
         self.site.wait(lambda: "'ACTIVE'" in str(self.admin.firehose.describe_delivery_stream(DeliveryStreamName=item.name)))
-        if not source:
+        if "DeliveryStreamType" not in source:
             item.state = lambda: (row := self.site.stored("definitions", item.name)) and [row, self.stream_state(Resource(name=f"firehose.{item}"))]
         return item
 
@@ -374,6 +377,21 @@ class Scene(contextlib.ExitStack):
         "ChannelName": self.unused, "ServiceExecutionRoleARN": self.target_role.arn,
         "StreamConfigurationList": [{"StreamARN": self.stream.arn, "RecordConfiguration": {"RecordFormatType": "JSON"}}],
         "S3DestinationConfiguration": {"StorageConfiguration": {"BucketARN": BUCKET, "ExpectedBucketOwner": ACCOUNT, "CompressionType": "NONE"}}})
+
+    encryption = value(lambda self: {"KeyType": "CUSTOMER_MANAGED_CMK", "KeyARN": self.site.key("stream")})
+
+    def with_key(self, item):
+        item.key = self.encryption["KeyARN"]
+        return item
+
+    encrypted_firehose = resource("DELIVERY", lambda self: self.with_key(self.create_firehose(DeliveryStreamEncryptionConfigurationInput=self.encryption)))
+    new_encrypted = resource("DELIVERY", lambda self: self.with_key(self.new_delivery))
+    to_encrypt = resource("DELIVERY", lambda self: self.with_key(self.firehose))
+
+    @resource("STREAM")
+    def firehose_stream(self):
+        name = f"firehose.{self.encrypted_firehose}"
+        return self.with_kinesis_policy(self.with_key(Resource(name=name, arn=arn("kinesis", f"stream/{name}"))))
 
     @resource("CHANNEL")
     def channel(self):
@@ -502,6 +520,7 @@ class Scene(contextlib.ExitStack):
     signing_key = resource("KMS", lambda self: self.create_key(KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY"))
     primary_key = resource("KMS", lambda self: self.create_key(MultiRegion=True))
     external_key = resource("KMS", lambda self: self.create_key(Origin="EXTERNAL"))
+    ciphertext = value(lambda self: self.admin.kms.encrypt(KeyId=self.key.arn, Plaintext="text")["CiphertextBlob"])
     wrapping = value(lambda self: self.admin.kms.get_parameters_for_import(KeyId=self.external_key.arn, **WRAPPING))
     grant = value(lambda self: self.admin.kms.create_grant(KeyId=self.key.arn, GranteePrincipal=self.user.arn, Operations=["Decrypt"])["GrantId"])
     alias = resource("KMS", lambda self: self.named("kms", "alias/", lambda _: self.site.stored("ring_keys")))

@@ -17,6 +17,9 @@ NEWLY_REQUIRED = {("sqs_StartMessageMoveTask", "kms:Decrypt"), ("sqs_StartMessag
                   ("weir_DecryptMessage", "kms:Decrypt")}
 # It did not respond to these denials with 403.
 MISREPORTED = "GET /streams/{stream}/export", "POST /live/LIVE/tails", "POST /topics/{topic}/publish"
+# Holes up to 1.0.0.
+REQUIRED_AFTER_1_0 = {("weir_RedirectDelivery", "kms:Decrypt"),
+                      *((rule, "weir:ShareTarget") for rule in ("firehose_CreateDeliveryStream", "weir_CreateTarget", "weir_UpdateTarget"))}
 
 
 def cases():
@@ -39,6 +42,6 @@ def test_the_release_required_the_same(site, is_first, call):
         if is_first and call.is_native and call.changes:  # its commands failed after changing a stream that they could not see
             trial.lookups.append(ALLOW_ALL | {"Action": "kinesis:ListShards"})
         for permission in trial.required:
-            if not is_first or (call.rules.split()[0], permission.action) not in NEWLY_REQUIRED:
+            if (call.rules.split()[0], permission.action) not in REQUIRED_AFTER_1_0 | (NEWLY_REQUIRED if is_first else set()):
                 trial.expect_denial(f"without {permission}", trial.exactly(without=[permission]))
         trial.expect_success(trial.exactly())

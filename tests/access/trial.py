@@ -29,13 +29,13 @@ class Permission:
 
 
 def is_shared(need):
-    return need.how == "SHARED" or (need.kind in ("QUEUE", "TOPIC") and "KEY" not in need.how)
+    return "SHARED" in need.how or (need.kind in ("QUEUE", "TOPIC") and "KEY" not in need.how)
 
 
 def context_of(need, resource, scene):
     if "KEY" in need.how:
         service = resource.arn.split(":")[2]
-        return {"kms:ViaService": f"{service}.us-east-1.amazonaws.com",
+        return {"kms:ViaService": f"{service}.us-east-1.amazonaws.com", "aws:ViaAWSService": "true", "aws:CalledVia": f"{service}.amazonaws.com",
                 f"kms:EncryptionContext:aws:{service}:{'topicArn' if service == 'sns' else 'arn'}":
                     scene.stream.arn if need.kind in ("CONSUMER", "STREAM_QUEUE") else resource.arn}
     if need.kind == "ROLE":
@@ -46,8 +46,10 @@ def context_of(need, resource, scene):
 def permissions_of(call, scene):
     for number, (need, name) in enumerate(call.needs()):
         is_required = {"NEED": True, "SHARED": True, "IF_TAGS": True, "KEY": True, "ALL_KEYS": True, "NOT_DENIED": False, "KEY_NOT_DENIED": False,
-                       "NATIVE": call.is_native}[need.how]
+                       "SHARED_NOT_DENIED": False, "TAGS_NOT_DENIED": False, "NATIVE": call.is_native}[need.how]
         resource = scene[name]
+        if need.how == "KEY_NOT_DENIED" and not resource.key:
+            continue
         context = context_of(need, resource, scene) | (scene.fill(call.context) if number == 0 else {})
         yield Permission(need.action, resource.key if "KEY" in need.how else resource.arn, is_required, is_shared(need), resource, context)
 

@@ -189,6 +189,9 @@ def a_targets_keys_go_only_where_they_may_be_passed(world):
     world.client("iam").put_user_policy(UserName="fay", PolicyName="pass", PolicyDocument=json.dumps({"Statement": {
         "Effect": "Allow", "Action": "iam:PassRole", "Resource": role,
         "Condition": {"StringEquals": {"iam:PassedToService": "firehose.amazonaws.com"}}}}))
+    expect("--share-with" in refused(firehose.create_delivery_stream, **new)["Message"], "it does not say how to allow the address")
+    world.client("iam").put_user_policy(UserName="fay", PolicyName="share", PolicyDocument=json.dumps({"Statement": {
+        "Effect": "Allow", "Action": "weir:ShareTarget", "Resource": "arn:aws:weir:*:*:target/lake"}}))
     firehose.create_delivery_stream(**new)
     firehose.delete_delivery_stream(DeliveryStreamName="red")
 

@@ -23,6 +23,7 @@ pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, archivists=1)
 
 class Cloud:
     """A store that checks signatures, and its token service."""
+    life_s = 4
 
     def __init__(self, folder):
         self.folder, self.store, self.expiry, self.token, self.url = folder, Store(), {}, None, None
@@ -43,7 +44,7 @@ class Cloud:
         if (form["Action"], form["WebIdentityToken"], form["RoleArn"]) != ("AssumeRoleWithWebIdentity", self.token, "arn:aws:iam::123456789012:role/weir"):
             return 400, f"<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>{form}</Message></Error></ErrorResponse>".encode()
         key = unique("ROLE")
-        self.expiry[key] = end = time.time() + 4
+        self.expiry[key] = end = time.time() + self.life_s
         return 200, (f"<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>{key}</AccessKeyId><SecretAccessKey>secret/{key}</SecretAccessKey>"
                      f"<SessionToken>session={key}</SessionToken><Expiration>{datetime.datetime.fromtimestamp(end, datetime.UTC).isoformat()}</Expiration>"
                      "</Credentials></AssumeRoleWithWebIdentityResult></R>").encode()
@@ -155,6 +156,15 @@ def test_plaintext_reaches_the_store_only_if_allowed(cluster, admin, cloud):
 
     cluster.run("weirctl", "stream", "encrypt", early)
     assert "before it was encrypted" in cluster.run("weirctl", "stream", "archive", early, check=False).stderr
+
+
+def test_rejected_credentials_are_renewed_early(cluster, admin, cloud):
+    stream, cloud.life_s = new_stream(cluster), 3600
+    deliver(cluster, stream, "archive")
+    for _ in range(2):
+        cloud.renew_files()
+        data = put(admin, stream)
+        wait_for("the record arrives", 90, lambda data=data: cloud.has("from-archive", data))
 
 
 def test_fetch_state_sends_nothing_to_a_store_without_its_ca(cluster, tmp_path):

@@ -132,8 +132,8 @@ static enum status take_endpoint(const struct program *program, enum target_type
 static enum status take_patterns(const struct program *program, struct target *out,
                                  struct error *error)
 {
-    static const char *const options[] = {"--roles", "--buckets", "--functions"};
-    char *const lists[] = {out->roles, out->buckets, out->functions};
+    static const char *const options[] = {"--roles", "--buckets", "--functions", "--share-with"};
+    char *const lists[] = {out->roles, out->buckets, out->functions, out->share_with};
     struct values values = {.program = program};
     enum status status = STATUS_OK;
     for (size_t i = 0; i < sizeof(lists) / sizeof(*lists) && status == STATUS_OK; i++) {

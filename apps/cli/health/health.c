@@ -8,6 +8,7 @@
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
 #include "apps/status/health.h"
+#include "apps/status/unseen.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -38,6 +39,16 @@ static void print_unchecked(const char *what, enum weir_status status, const cha
     }
 }
 
+static void print_unseen(const struct health *health)
+{
+    for (enum unseen_part part = 0; part < UNSEEN_PARTS; part++) {
+        if (unseen_has(health->unhealthy, part) &&
+            (part != UNSEEN_APPLICATIONS || health->apps == WEIR_OK)) {
+            (void)printf("%s\n", unseen_text(part));
+        }
+    }
+}
+
 static int print(const struct program *program, const struct health *health)
 {
     const struct judge *judge = &health->judge;
@@ -52,12 +63,18 @@ static int print(const struct program *program, const struct health *health)
         } else {
             json_bool(&json, "takes_records", !judge_stops(judge));
         }
-        json_bool(&json, "applications_checked", health->apps == WEIR_OK);
-        json_bool(&json, "deliveries_checked", health->flows == WEIR_OK);
-        json_bool(&json, "queues_checked", health->queues == WEIR_OK);
-        json_bool(&json, "topics_checked", health->flows == WEIR_OK);
-        json_bool(&json, "archive_checked", health->archive == WEIR_OK);
-        json_bool(&json, "flows_checked", health->flows == WEIR_OK);
+        json_bool(&json, "applications_checked",
+                  health->apps == WEIR_OK && !unseen_has(health->unhealthy, UNSEEN_APPLICATIONS));
+        json_bool(&json, "deliveries_checked",
+                  health->flows == WEIR_OK && !unseen_has(health->unhealthy, UNSEEN_DELIVERIES));
+        json_bool(&json, "queues_checked",
+                  health->queues == WEIR_OK && !unseen_has(health->unhealthy, UNSEEN_QUEUES));
+        json_bool(&json, "topics_checked",
+                  health->flows == WEIR_OK && !unseen_has(health->unhealthy, UNSEEN_TOPICS));
+        json_bool(&json, "archive_checked",
+                  health->archive == WEIR_OK && !unseen_has(health->unhealthy, UNSEEN_STREAMS));
+        json_bool(&json, "flows_checked",
+                  health->flows == WEIR_OK && !unseen_has_any(health->unhealthy));
         json_array_begin(&json, "findings");
         for (size_t i = 0; i < judge->count; i++) {
             json_object_begin(&json, NULL);
@@ -87,6 +104,7 @@ static int print(const struct program *program, const struct health *health)
     print_unchecked("deliveries, SQL, topics and uploads", health->flows,
                     "an admin certificate or an access key");
     print_unchecked("applications", health->apps, "weir:DescribeApplication on *");
+    print_unseen(health);
     return EXIT_CODE_OK;
 }
 

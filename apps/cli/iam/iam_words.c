@@ -8,48 +8,54 @@
 #include "apps/cli/queue/queue.h"
 #include "base/text.h"
 
+#define ENCRYPT "\"kms:GenerateDataKey\""
+#define DECRYPT "\"kms:Decrypt\""
+
 /* What people want to do with a stream or queue, and what the clients that do it need (KPL, KCL, Flink, and
  * our own). */
 static const struct verb {
     const char *name, *asked; /* the action by which it is explained */
     const char *stream, *consumer, *application, *cluster;
     const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
-    const char *topic;
+    const char *topic, *target, *function;
+    const char *keys; /* only through a service: the KMS API would open what applications encrypt */
 } verbs[] = {
     {"put", "kinesis:PutRecords",
      "\"kinesis:PutRecord\", \"kinesis:PutRecords\", \"kinesis:DescribeStream\", "
      "\"kinesis:DescribeStreamSummary\", \"kinesis:ListShards\"",
-     .cluster = "\"kms:GenerateDataKey\""},
+     .keys = ENCRYPT},
     {"read", "kinesis:GetRecords",
      "\"kinesis:GetRecords\", \"kinesis:GetShardIterator\", \"kinesis:ListShards\", "
      "\"kinesis:DescribeStream\", \"kinesis:DescribeStreamSummary\", "
      "\"kinesis:RegisterStreamConsumer\", \"kinesis:ListStreamConsumers\"",
      "\"kinesis:SubscribeToShard\", \"kinesis:DescribeStreamConsumer\"", "\"weir:*Application\"",
-     .cluster = "\"cloudwatch:PutMetricData\", \"weir:DescribeCluster\", \"kms:Decrypt\""},
+     .cluster = "\"cloudwatch:PutMetricData\", \"weir:DescribeCluster\"", .keys = DECRYPT},
     {"manage", "kinesis:UpdateShardCount", "\"kinesis:*\"", "\"kinesis:*\"",
-     .cluster = "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeCluster\", "
-                "\"kms:GenerateDataKey\", \"kms:Decrypt\""},
-    {"send", "sqs:SendMessage", .cluster = "\"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .cluster = "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeCluster\"",
+     .keys = ENCRYPT ", " DECRYPT},
+    {"send", "sqs:SendMessage", .keys = ENCRYPT ", " DECRYPT,
      .queue = "\"sqs:SendMessage\", \"sqs:GetQueueUrl\", \"sqs:GetQueueAttributes\""},
-    {"receive", "sqs:ReceiveMessage", .cluster = "\"kms:Decrypt\"",
+    {"receive", "sqs:ReceiveMessage", .keys = DECRYPT,
      .queue = "\"sqs:ReceiveMessage\", \"sqs:DeleteMessage\", \"sqs:ChangeMessageVisibility\", "
               "\"sqs:GetQueueUrl\", \"sqs:GetQueueAttributes\"",
      .stream_queue = "\"kinesis:ReceiveQueueRecords\", \"kinesis:AcknowledgeQueueRecords\", "
                      "\"kinesis:UpdateQueueRecordsVisibility\", \"kinesis:DescribeQueue\"",
      .asked_of_stream_queue = "kinesis:ReceiveQueueRecords"},
     {"manage-queue", "sqs:SetQueueAttributes",
-     .cluster =
-         "\"sqs:ListQueues\", \"kinesis:ListQueues\", \"kms:GenerateDataKey\", \"kms:Decrypt\"",
+     .cluster = "\"sqs:ListQueues\", \"kinesis:ListQueues\"", .keys = ENCRYPT ", " DECRYPT,
      .queue = "\"sqs:*\"", .stream_queue = "\"kinesis:*\"",
      .asked_of_stream_queue = "kinesis:UpdateQueue"},
-    {"publish", "sns:Publish", .cluster = "\"kms:GenerateDataKey\", \"kms:Decrypt\"",
+    {"publish", "sns:Publish", .keys = ENCRYPT ", " DECRYPT,
      .topic = "\"sns:Publish\", \"sns:GetTopicAttributes\""},
-    {"subscribe", "sns:Subscribe", .cluster = "\"kms:Decrypt\"",
+    {"subscribe", "sns:Subscribe", .keys = DECRYPT,
      .topic = "\"sns:Subscribe\", \"sns:ConfirmSubscription\", \"sns:GetTopicAttributes\", "
               "\"sns:GetSubscriptionAttributes\""},
-    {"manage-topic", "sns:SetTopicAttributes",
-     .cluster = "\"sns:ListTopics\", \"kms:GenerateDataKey\", \"kms:Decrypt\"",
-     .topic = "\"sns:*\""},
+    {"manage-topic", "sns:SetTopicAttributes", .cluster = "\"sns:ListTopics\"",
+     .keys = ENCRYPT ", " DECRYPT, .topic = "\"sns:*\""},
+    {"use", "weir:UseTarget",
+     .target = "\"weir:UseTarget\", \"weir:DescribeTarget\", \"iam:PassRole\""},
+    {"invoke", "lambda:InvokeFunction", .target = "\"weir:UseTarget\", \"weir:DescribeTarget\"",
+     .function = "\"lambda:InvokeFunction\""},
 };
 
 static const struct verb *find_verb(const char *name)
@@ -72,7 +78,7 @@ static int no_verb(const struct program *program, const char *word)
     return program_fail(
         program, WEIR_INVALID,
         "'%s' is none of put, read and manage (streams), send, receive and manage-queue "
-        "(queues), or publish, subscribe and manage-topic (topics)",
+        "(queues), publish, subscribe and manage-topic (topics), use (targets) or invoke (functions)",
         word);
 }
 
@@ -105,7 +111,7 @@ static const char *text_or_empty(struct bytes text)
     return text.data == NULL ? "" : (const char *)text.data;
 }
 
-/* `resources` is JSON. */
+/* `resources` is JSON, which further members may follow. */
 static void add_statement(struct statements *s, const char *actions, struct bytes resources)
 {
     s->text = text_or_empty(
@@ -153,6 +159,11 @@ static const char *write_policy(const struct program *program, const struct verb
         add_statement(
             &s, verb->stream_queue,
             arena_format(arena, "\"arn:aws:kinesis:*:*:queue/%016" PRIx64 "\"", queue_id));
+    } else if (verb->target != NULL) {
+        add_statement(&s, verb->target,
+                      arena_format(arena,
+                                   "[\"arn:aws:weir:*:*:target/%s\", \"arn:aws:iam::*:role/%s\"]",
+                                   stream, stream));
     } else if (verb->topic != NULL) {
         add_statement(&s, verb->topic, arena_format(arena, "\"arn:aws:sns:*:*:%s\"", stream));
     } else if (verb->queue != NULL) {
@@ -171,7 +182,18 @@ static const char *write_policy(const struct program *program, const struct verb
                       arena_format(arena, "\"arn:aws:weir:*:*:application/%s\"", application));
     }
     add_tables(&s, application, program->delivery.table);
-    add_statement(&s, verb->cluster, bytes_of_string("\"*\""));
+    if (verb->function != NULL) {
+        add_statement(&s, verb->function,
+                      arena_format(arena, "\"arn:aws:lambda:*:*:function:%s\"", stream));
+    }
+    if (verb->cluster != NULL) {
+        add_statement(&s, verb->cluster, bytes_of_string("\"*\""));
+    }
+    if (verb->keys != NULL) {
+        add_statement(
+            &s, verb->keys,
+            bytes_of_string("\"*\", \"Condition\": {\"Null\": {\"kms:ViaService\": \"false\"}}"));
+    }
     return text_or_empty(
         arena_format(arena, "{\"Version\": \"2012-10-17\", \"Statement\": [%s]}", s.text));
 }
@@ -213,7 +235,7 @@ static void warn_of_missing(const struct program *program, const struct verb *ve
     const struct weir_topic_request topic = {.action = WEIR_TOPIC_GET, .name = name};
     if (verb->stream != NULL) {
         warn_of_missing_stream(program, name);
-    } else if (strpbrk(name, "*?") == NULL &&
+    } else if (verb->target == NULL && strpbrk(name, "*?") == NULL &&
                (verb->topic != NULL
                     ? weir_topic_admin(program->client, &topic, program->timeout_ms, NULL, NULL)
                     : weir_queue_admin(program->client, &queue, program->timeout_ms, NULL, NULL)) ==
@@ -422,36 +444,6 @@ int run_iam_explain(struct program *program, const char *const *words)
         NODE_FOR_EACH(result, node_get(root, "EvaluationResults"))
         {
             print_result(&arena, result, words);
-        }
-    }
-    arena_release(&arena);
-    return code;
-}
-
-/* ---- check ---- */
-
-int run_iam_check(struct program *program, const char *const *words)
-{
-    struct form_text form = {0};
-    struct arena arena = {0};
-    const struct node *root;
-    size_t count = 0;
-    (void)words;
-    form_add(&form, "Action", "CheckPolicies");
-    int code = iam_ask(program, &form, &arena, &root);
-    if (code == EXIT_CODE_OK && !program->json) {
-        NODE_FOR_EACH(found, node_get(root, "Findings"))
-        {
-            struct bytes statement = text_of(found, "Statement");
-            (void)printf("%s\n    %s\n", iam_member(&arena, found, "Where"),
-                         iam_member(&arena, found, "Finding"));
-            if (statement.size > 0) {
-                (void)printf("    in %.*s\n", (int)statement.size, (const char *)statement.data);
-            }
-            count++;
-        }
-        if (count == 0) {
-            (void)printf("no likely mistakes found in the policies\n");
         }
     }
     arena_release(&arena);

@@ -1,4 +1,6 @@
 /* Health, brokers, controllers, events and logs. */
+#include <stdio.h>
+
 #include "apps/console/api/shared.h"
 #include "apps/status/prom.h"
 #include "base/minmax.h"
@@ -39,6 +41,10 @@ void health_write(struct call *call, const struct view *view, const struct flow_
     json_array_end(json);
     if (is_known) {
         health_all_clear(c->streams.count, summary);
+        (void)snprintf(summary + strlen(summary), sizeof(summary) - strlen(summary), "%s",
+                       flows != NULL && flows->is_partial
+                           ? "; what your permissions hide was not checked"
+                           : "");
     }
     json_string(json, "verdict",
                 first != NULL ? (first->is_problem ? "problem" : "warning")

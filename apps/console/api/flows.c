@@ -2,6 +2,7 @@
  * the user sees. */
 #include "apps/status/flows.h"
 #include "apps/console/api/shared.h"
+#include "apps/status/unseen.h"
 
 enum { CHECK_EVERY_MS = 3000, CHECK_MS = 600, VALID_MS = 20000 };
 
@@ -15,6 +16,7 @@ static bool refresh(struct call *call, struct flow_findings *fresh)
     enum weir_status status = flows_check(&probe, false, &fresh->judge, &arena, &flows);
     if (status == WEIR_OK || status == WEIR_UNSUPPORTED) {
         fresh->valid_until_ms = clock_steady_ms() + VALID_MS;
+        fresh->is_partial = unseen_has_any(flows);
     } else if (clock_steady_ms() < known->valid_until_ms) {
         return false;
     } else {

@@ -32,6 +32,7 @@ struct shard_rates {
 struct flow_findings {
     struct judge judge;
     uint64_t since_ms[JUDGE_FINDINGS_MAX]; /* Unix */
+    bool is_partial;                       /* the user may not see all flows */
     uint64_t valid_until_ms;               /* steady */
 };
 

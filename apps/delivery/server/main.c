@@ -7,6 +7,7 @@
 #include "apps/delivery/server/worker.h"
 #include "apps/topics/server/topics.h"
 #include "lib/objects/credentials.h"
+#include "lib/objects/objects.h"
 
 enum { MEMORY_MIN = 16 * 1024 * 1024 };
 
@@ -101,6 +102,7 @@ static enum status start(void *context, struct worker_process *process, const vo
                                           .ca_file = config->topic_ca_file,
                                           .find_target = find_target,
                                           .context = worker};
+    objects_protect_archive(process->cluster);
     credentials_configure(config->credentials_file, &process->is_stopping);
     enum status status = guard_parse(config->allow, &worker->guard, error);
     status = status == STATUS_OK ? topics_start(&topics, &p->topics, error) : status;

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "lib/delivery/spec/match.h"
+#include "lib/delivery/spec/sharing.h"
 
 #define MANIFEST ".manifest"
 
@@ -240,6 +241,9 @@ enum status redshift_send(const struct sending *s, const struct target *target,
             ? target_check_staging(&store->target, error)
             : error_set(error, STATUS_INVALID,
                         "Redshift loads files from S3: --backup must be an S3 target");
+    status = status == STATUS_OK && store != NULL
+                 ? sharing_check(&store->target, target->url, error)
+                 : status;
     status = status == STATUS_OK ? load_group(&load, error) : status;
     place_drop(store);
     return status;

@@ -6,6 +6,7 @@
 #include "apps/delivery/server/worker.h"
 #include "base/trace.h"
 #include "lib/delivery/spec/match.h"
+#include "lib/delivery/spec/sharing.h"
 
 struct place *place_keep(struct place *place)
 {
@@ -92,10 +93,14 @@ static void take_role(struct worker *worker, struct place *place)
 {
     struct target *to = &place->target;
     struct place *role = to->role[0] == '\0' ? NULL : place_find(worker, false, to->role);
+    struct error why;
     if (role != NULL && target_is_confined(&role->target)) {
         trace(TRACE_WARNING, "delivery",
               "target %s gets no credentials from %s, which has --buckets", place->name,
               role->name);
+    } else if (role != NULL && sharing_check(&role->target, to->url, &why) != STATUS_OK) {
+        trace(TRACE_WARNING, "delivery", "target %s gets no credentials from %s: %s", place->name,
+              role->name, why.text);
     } else if (role != NULL && role->target.type == TARGET_S3) {
         to->grant = role->target.grant;
         memcpy(to->region, role->target.region, sizeof(to->region));

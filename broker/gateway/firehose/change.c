@@ -194,6 +194,9 @@ static void stream_created(struct gateway_request *r, enum status status, const 
     (void)reply;
     call->made_stream = status == STATUS_OK;
     bool is_there = call->made_stream || (status == STATUS_EXISTS && ours); /* of a call cut off */
+    if (is_there && !call->made_stream && !firehose_authorize_takeover(call)) {
+        return;
+    }
     if (is_there && value_has(call->in, ENCRYPTION)) {
         firehose_encrypt_new(call, define);
     } else if (is_there) {
@@ -384,17 +387,18 @@ static const struct value *find_update(struct call *call)
 /* All but where the records come from is read anew. */
 static void configure_update(struct call *call, const struct value *update)
 {
-    char source[sizeof(call->spec.source)];
-    enum spec_from from = call->spec.from;
-    uint64_t from_ms = call->spec.from_ms;
-    bool keeps_milliseconds = call->spec.keeps_milliseconds;
-    memcpy(source, call->spec.source, sizeof(source));
+    struct spec *stored = gateway_take(call->r, sizeof(*stored));
+    if (stored == NULL) {
+        return;
+    }
+    *stored = call->spec;
+    call->stored = stored;
     call->merged = merge_all(&call->r->arena, value_get(call->view, "destination"), update);
     spec_init(&call->spec);
-    memcpy(call->spec.source, source, sizeof(source));
-    call->spec.from = from;
-    call->spec.from_ms = from_ms;
-    call->spec.keeps_milliseconds = keeps_milliseconds;
+    memcpy(call->spec.source, stored->source, sizeof(stored->source));
+    call->spec.from = stored->from;
+    call->spec.from_ms = stored->from_ms;
+    call->spec.keeps_milliseconds = stored->keeps_milliseconds;
     call->is_update = true;
     configure(call);
 }

@@ -1,4 +1,7 @@
 /* The encryption of a delivery stream is that of its own stream. */
+#include <stdio.h>
+#include <string.h>
+
 #include "broker/gateway/firehose/internal.h"
 #include "proto/schema/metadata.pb-c.h"
 
@@ -61,6 +64,44 @@ static void ask(struct call *call, bool encrypt, gateway_result *on_reply)
     message->kind_case = WEIR__STREAM_CONTROL__KIND_ENCRYPTION;
     message->encryption = part;
     gateway_try_controller(call->r, RPC_STREAM_CONTROL, &message->base, on_reply);
+}
+
+/* ---- for permissions ---- */
+
+/* From an ID, an alias, or the ARN of either. */
+static const char *id_of_key(const struct rights *rights, const char *name)
+{
+    const char *alias = strstr(name, "alias/"), *slash = strrchr(name, '/');
+    for (size_t i = 0; alias != NULL && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY);
+         i++) {
+        const Weir__RightsRow *key = rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i);
+        for (size_t k = 0; k < key->n_attached; k++) {
+            if (strcmp(key->attached[k], alias) == 0) {
+                return key->name;
+            }
+        }
+    }
+    return slash == NULL ? name : slash + 1;
+}
+
+const Weir__StreamAttributes *firehose_key_holder(struct call *call)
+{
+    struct gateway_request *r = call->r;
+    const char *key = value_text(&r->arena, value_get(call->in, INPUT), "KeyARN");
+    if (key == NULL) {
+        char name[sizeof(FIREHOSE_STREAM) + FIREHOSE_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), FIREHOSE_STREAM "%s", call->name);
+        const struct route_stream *stream = route_stream_by_name(r->options->route, name);
+        return firehose_owns(stream) ? stream->attributes : NULL;
+    }
+    Weir__StreamAttributes *planned = arena_take(&r->arena, sizeof(*planned));
+    if (planned != NULL) {
+        weir__stream_attributes__init(planned);
+        planned->encrypted = true;
+        planned->key_id = (char *)(uintptr_t)key;
+        planned->ring_key = (char *)(uintptr_t)id_of_key(r->options->rights, key);
+    }
+    return planned;
 }
 
 /* ---- at the creation ---- */

@@ -184,8 +184,10 @@ static void on_tags_reply(struct gateway_request *r, enum status status, const c
 
 struct access_resource call_resource(struct call *call)
 {
-    return gateway_resource(call->r, access_kind(call->r->rule), call->name,
-                            value_get(call->view, "tags"));
+    struct access_resource resource = gateway_resource(call->r, access_kind(call->r->rule),
+                                                       call->name, value_get(call->view, "tags"));
+    resource.stream = firehose_key_holder(call);
+    return resource;
 }
 
 /* Only the controllers have the tags, so they are fetched if a policy asks for them. */

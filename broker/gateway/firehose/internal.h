@@ -58,6 +58,10 @@ struct call {
     void (*ready)(struct call *call);
     int prepared;
     bool has_own;
+    const Weir__DefinitionReply *targets; /* all of the operators' */
+    /* Before an update; else NULL. */
+    const struct spec *stored;
+    const Weir__Definition *stored_own; /* NULL also without an own target */
     /* Of an encryption at the creation. */
     bool made_stream, asked_encryption;
     enum status failure;
@@ -75,7 +79,7 @@ void call_not_found(struct call *call);
 void call_exists(struct call *call);
 void call_answer_nothing(struct call *call);
 const char *call_arn(const struct call *call);
-/* With the tags of call->view. */
+/* With the tags of call->view, and its key. */
 struct access_resource call_resource(struct call *call);
 
 /* One call about call->definition: `asked` comes when it was answered OK; what fails is answered to
@@ -132,6 +136,13 @@ enum destination destination_named(struct bytes name);
 /* Finds and authorizes all that call->spec and call->config name; then `ready`. */
 void firehose_prepare(struct call *call, void (*ready)(struct call *call));
 
+/* ---- redirect.c ---- */
+
+/* Whether the caller may send stored records and secrets to the request's destination. False: rejected. */
+bool firehose_authorize_destination(struct call *call);
+/* The same for a new delivery stream whose own stream exists already. */
+bool firehose_authorize_takeover(struct call *call);
+
 /* ---- describe.c ---- */
 
 void firehose_describe(struct call *call);
@@ -152,6 +163,8 @@ void firehose_delete_stream(struct call *call, gateway_result *on_reply);
 
 void firehose_start_encryption(struct call *call);
 void firehose_stop_encryption(struct call *call);
+/* For permissions: attributes with the key that the request names, or else those of its own stream; or NULL. */
+const Weir__StreamAttributes *firehose_key_holder(struct call *call);
 /* Whether the request's encryption can be had. False: rejected. */
 bool firehose_check_encryption(struct call *call, bool is_direct);
 /* Encrypts the new stream as the request says, and goes on when all brokers know it. */

@@ -88,7 +88,11 @@ static void answered(struct gateway_request *r, enum status status, const char *
         return;
     }
     if ((step == NAME || step == FIND_OWN) && (status == STATUS_OK || status == STATUS_NOT_FOUND)) {
+        const Weir__DefinitionReply *found = reply;
         call->has_own = status == STATUS_OK;
+        call->stored_own = call->has_own && call->is_update && found->n_definitions == 1
+                               ? found->definitions[0]
+                               : NULL;
     } else if (status == STATUS_NOT_FOUND) {
         refuse_missing(call, step, name_of(call, step));
         return;
@@ -132,6 +136,10 @@ static void go(struct call *call)
         call->prepared++;
     }
     enum step step = (enum step)call->prepared;
+    bool is_first_change = step == (call->spec.own_target ? STORE_OWN : READY);
+    if (is_first_change && !firehose_authorize_destination(call)) {
+        return;
+    }
     if (step == READY) {
         call->ready(call);
         return;
@@ -189,6 +197,7 @@ static void on_targets(struct gateway_request *r, const void *targets)
     struct call *call = r->state;
     struct spec *spec = &call->spec;
     struct bytes missing = {0};
+    call->targets = targets;
     if (spec->function[0] != '\0' &&
         !gateway_authorize(r, ACCESS_TARGET,
                            gateway_resource(r, ARN_FUNCTION, spec->function, NULL))) {

@@ -283,7 +283,7 @@ static void on_targets(struct gateway_request *r, const void *targets)
 {
     struct channel *c = r->state;
     bool is_found = gateway_choose_store(targets, c->spec.target, c->spec.bucket);
-    if (!gateway_authorize_target(r, c->spec.target)) {
+    if (!gateway_authorize_target(r, c->spec.target) || !gateway_authorize_prefixes(r, &c->spec)) {
         return;
     }
     if (!is_found) {

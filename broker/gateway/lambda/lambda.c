@@ -109,13 +109,31 @@ static void on_fetched(struct gateway_request *r, enum status status, const char
     gateway_run(r);
 }
 
+/* Conditions see the function that a mapping has, and then the one that the request gives it. */
+static bool authorize(struct gateway_request *r, struct access_resource resource)
+{
+    const struct mapping_request *m = r->state;
+    bool names_function =
+        r->rule != ACCESS_lambda_ListEventSourceMappings && value_has(r->input, "FunctionName");
+    resource.function_arn = value_bytes(m->stored, "FunctionArn");
+    if (names_function) {
+        if (m->stored != NULL && !gateway_authorize(r, ACCESS_OWN, resource)) {
+            return false;
+        }
+        resource.function_arn = lambda_function_arn(r);
+    }
+    return gateway_authorize(r, ACCESS_OWN, resource);
+}
+
 static bool find(struct gateway_request *r)
 {
     struct mapping_request *m = r->state;
     struct error error;
     if (m->uuid == NULL) {
         spec_init(&m->spec);
-        return gateway_authorize(r, ACCESS_OWN, access_cluster);
+        return authorize(r, access_cluster) &&
+               (r->rule != ACCESS_lambda_CreateEventSourceMapping ||
+                authorize(r, gateway_resource(r, ARN_MAPPING, "*", NULL)));
     }
     if (!m->is_fetched) {
         lambda_begin_call(r, DEFINITION_ACTION(GET));
@@ -126,7 +144,7 @@ static bool find(struct gateway_request *r)
     if (tags != NULL) {
         tags->kind = VALUE_MAP; /* stored JSON has only structures */
     }
-    if (!gateway_authorize(r, ACCESS_OWN, gateway_resource(r, ARN_MAPPING, m->uuid, tags))) {
+    if (!authorize(r, gateway_resource(r, ARN_MAPPING, m->uuid, tags))) {
         return false;
     }
     if (m->stored == NULL) {

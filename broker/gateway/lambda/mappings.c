@@ -247,7 +247,7 @@ static bool find_failure_bucket(struct gateway_request *r, struct mapping_reques
         return true;
     }
     return gateway_choose_store(m->targets, spec->backup, spec->backup_bucket)
-               ? gateway_authorize_target(r, spec->backup)
+               ? gateway_authorize_target(r, spec->backup) && gateway_authorize_prefixes(r, spec)
                : lambda_invalid(r, "DestinationConfig: " NO_STORE_FORMAT, "of a function",
                                 spec->backup_bucket);
 }

@@ -162,7 +162,7 @@ static bool allows_stream(struct sns_request *q, const struct subscriber *s,
     const char *name = messaging_text(
         q->r, arena_format(q->arena, "%s%s", is_firehose ? "firehose." : "", s->name));
     const struct route_stream *stream = route_stream_by_name(q->r->options->route, name);
-    endpoint.stream = stream == NULL || is_firehose ? NULL : stream->attributes;
+    endpoint.stream = stream == NULL ? NULL : stream->attributes;
     /* Brokers lack the tags of a delivery stream, so a condition on them denies. */
     if (is_firehose ? gateway_authorize_partly(q->r, ACCESS_DESTINATION, endpoint) != ACCESS_ALLOWED
                     : !gateway_authorize(q->r, ACCESS_DESTINATION, endpoint)) {

@@ -1,6 +1,8 @@
 /* What is allowed to be written in policies, and probably not meant. */
+#include <stdio.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "controller/gateway/iam/internal.h"
 
 enum { FINDINGS_MAX = 1000 };
@@ -26,8 +28,30 @@ static void tell(struct checking *c, const char *statement, const char *text)
 static void found(void *context, uint32_t statement, const char *text)
 {
     struct checking *c = context;
-    struct bytes copy = arena_copy(c->call->arena, iam_statement_text(c->policy, statement));
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes copy = arena_copy(&arena, iam_statement_text(c->policy, statement));
     tell(c, copy.data == NULL ? "" : (const char *)copy.data, text);
+}
+
+static void check_grantee(void *context, uint32_t statement, struct bytes principal)
+{
+    static const Weir__RightsRow__Kind kinds[] = {USER, ROLE};
+    const struct checking *c = context;
+    char arn[ARN_BYTES], prefix[64], text[IAM_ADVICE_BYTES];
+    (void)snprintf(arn, sizeof(arn), "%.*s", (int)principal.size, (const char *)principal.data);
+    const char *name = strrchr(arn, '/');
+    for (size_t i = 0; name != NULL && i < sizeof(kinds) / sizeof(*kinds); i++) {
+        const char *kind = kind_facts[kinds[i]].lower;
+        (void)snprintf(prefix, sizeof(prefix), "arn:aws:iam::%.12s:%.4s/", c->call->by.account,
+                       kind);
+        if (strncmp(arn, prefix, strlen(prefix)) == 0 &&
+            rights_find(c->call->rights, kinds[i], name + 1) == NULL) {
+            (void)snprintf(text, sizeof(text),
+                           "there is no %.4s %.64s: whoever creates one gets this access", kind,
+                           name + 1);
+            found(context, statement, text);
+        }
+    }
 }
 
 static void check(struct checking *c, const char *where, const char *text, enum iam_kind kind)
@@ -41,6 +65,7 @@ static void check(struct checking *c, const char *where, const char *text, enum 
     }
     c->policy = policy;
     iam_advise(policy, found, c);
+    iam_each_grantee(policy, check_grantee, c);
     iam_find_foreign(policy, &(struct iam_place){c->call->by.account, c->call->by.region, NULL},
                      found, c);
     iam_policy_free(policy);
@@ -61,6 +86,23 @@ static void check_old_reading(struct checking *c, const Weir__RightsDocument *do
     }
 }
 
+/* Up to 1.0.0, `weirctl iam allow` ended its policies with the actions of KMS, without a condition. */
+static void check_old_keys(struct checking *c, const Weir__RightsDocument *document)
+{
+    static const char *const names[] = {
+        "put-", "read-", "manage-", "send=", "receive=", "publish=", "subscribe="};
+    bool has_keys =
+        strstr(document->text, "\"kms:Decrypt\"], \"Resource\": \"*\"}]}") != NULL ||
+        strstr(document->text, "\"kms:GenerateDataKey\"], \"Resource\": \"*\"}]}") != NULL;
+    for (size_t i = 0; has_keys && i < sizeof(names) / sizeof(*names); i++) {
+        if (strncmp(document->name, names[i], strlen(names[i])) == 0) {
+            tell(
+                c, "",
+                "an earlier release wrote this policy: its kms:Decrypt or kms:GenerateDataKey also allows direct calls of KMS, with every key that admits the account. Run the same `weirctl iam allow` again");
+        }
+    }
+}
+
 static void check_row(struct checking *c, const Weir__RightsRow *row)
 {
     bool has_names = row->kind != POLICY && row->kind != DOOR;
@@ -74,10 +116,42 @@ static void check_row(struct checking *c, const Weir__RightsRow *row)
               : row->kind == DOOR ? IAM_ENDPOINT
                                   : IAM_INLINE);
         check_old_reading(c, row->documents[i]);
+        check_old_keys(c, row->documents[i]);
     }
     if (row->trust[0] != '\0') {
         struct bytes where = arena_format(c->call->arena, "role %s, trust policy", row->name);
         check(c, where.data == NULL ? "" : (const char *)where.data, row->trust, IAM_TRUST);
+    }
+}
+
+/* Its grants are policies that the cluster has written, so only their grantees can be wrong. */
+static void check_key(struct checking *c, const Weir__RightsRow *key)
+{
+    struct bytes where = arena_format(c->call->arena, "key %s", key->name);
+    c->where = where.data == NULL ? "" : (const char *)where.data;
+    if (key->trust[0] != '\0') {
+        check(c, c->where, key->trust, IAM_KEY_POLICY);
+    }
+    for (size_t i = 0; i < key->n_documents; i++) {
+        struct iam_policy *grant = NULL;
+        if (iam_compile(bytes_of_string(key->documents[i]->text), IAM_KEY_POLICY, &grant,
+                        &(struct error){0}) == STATUS_OK) {
+            c->policy = grant;
+            iam_each_grantee(grant, check_grantee, c);
+            iam_policy_free(grant);
+        }
+    }
+}
+
+static void check_stored(void *context, const struct iam_stored *stored)
+{
+    struct checking *c = context;
+    c->where = stored->where;
+    if (stored->policy != NULL) {
+        check(c, stored->where, stored->policy, stored->kind);
+    }
+    if (stored->finding != NULL) {
+        tell(c, "", stored->finding);
     }
 }
 
@@ -93,15 +167,11 @@ void check_policies(struct iam_call *call, Weir__RightsRow__Kind of)
             check_row(&c, row);
         }
     }
-    for (size_t i = 0; i < call->shared_count; i++) {
-        const struct iam_shared *shared = &call->shared[i];
-        check(&c, shared->arn, shared->text, shared->binds ? IAM_RESOURCE : IAM_STORED);
-        if (!shared->binds) {
-            tell(&c, "",
-                 "this policy predates IAM support, and does not apply to native clients until "
-                 "it is put again");
-        }
+    for (size_t i = 0; (row = rights_at(call->rights, WEIR__RIGHTS_ROW__KIND__KEY, i)) != NULL;
+         i++) {
+        check_key(&c, row);
     }
+    call->each_stored(call->cluster, check_stored, &c);
     answer_end(&call->answer);
     answer_number(&call->answer, "FindingCount", c.count);
 }

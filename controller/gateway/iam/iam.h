@@ -14,11 +14,14 @@ struct iam_access_key {
     uint64_t created_ms;
 };
 
-/* The policy of a stream or of one of its consumers. */
-struct iam_shared {
-    const char *arn, *text;
-    bool binds; /* everybody; false: it is from before there were rights */
+/* What grants access outside of IAM's rows: a resource's policy or a delivery. */
+struct iam_stored {
+    const char *where;
+    const char *policy; /* NULL: none */
+    enum iam_kind kind;
+    const char *finding; /* what is known to be wrong with it; NULL: nothing */
 };
+typedef void iam_stored_fn(void *context, const struct iam_stored *stored);
 
 enum { IAM_ROWS_MAX = 4, IAM_FAULT_BYTES = RIGHTS_TEXT_BYTES };
 
@@ -38,8 +41,8 @@ struct iam_call {
     const struct form *form;
     const struct iam_access_key *keys; /* the caller's, and those that the form names */
     size_t key_count;
-    const struct iam_shared *shared; /* of the cluster, for CheckPolicies */
-    size_t shared_count;
+    void (*each_stored)(void *cluster, iam_stored_fn *visit, void *context); /* for CheckPolicies */
+    void *cluster;
     /* The stream that `weirctl iam explain` asks about; NULL: none. */
     const Weir__StreamAttributes *stream;
     const Weir__QueueRow *queue; /* the same of a queue */

@@ -185,10 +185,19 @@ static const char *resource_named(struct iam_call *call, const char *action, con
     static const struct {
         const char *service;
         enum arn_kind kind;
-    } kinds[] = {
-        {"dynamodb:", ARN_TABLE},   {"firehose:", ARN_DELIVERY}, {"kinesisanalytics:", ARN_SQL},
-        {"weir:", ARN_APPLICATION}, {"kms:", ARN_KEY},           {"sns:", ARN_TOPIC},
-        {"sqs:", ARN_QUEUE},        {"sts:", ARN_ROLE},          {"", ARN_STREAM}};
+    } kinds[] = {{"weir:UseTarget", ARN_TARGET},
+                 {"weir:ShareTarget", ARN_TARGET},
+                 {"lambda:InvokeFunction", ARN_FUNCTION},
+                 {"iam:PassRole", ARN_ROLE},
+                 {"dynamodb:", ARN_TABLE},
+                 {"firehose:", ARN_DELIVERY},
+                 {"kinesisanalytics:", ARN_SQL},
+                 {"weir:", ARN_APPLICATION},
+                 {"kms:", ARN_KEY},
+                 {"sns:", ARN_TOPIC},
+                 {"sqs:", ARN_QUEUE},
+                 {"sts:", ARN_ROLE},
+                 {"", ARN_STREAM}};
     size_t i = 0;
     if (text == NULL || strcmp(text, "*") == 0 || strncmp(text, "arn:", 4) == 0) {
         return text == NULL ? "*" : text;

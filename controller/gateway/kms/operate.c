@@ -379,7 +379,8 @@ static bool check_policy(struct kms_call *call, const struct value *input, const
         return kms_refuse(call, "AccessDeniedException",
                           "The policy of a built-in key cannot be changed.");
     }
-    if (rights_compile(call->rights, change->policy, IAM_RESOURCE, &policy, &error) != STATUS_OK) {
+    if (rights_compile(call->rights, change->policy, IAM_KEY_POLICY, &policy, &error) !=
+        STATUS_OK) {
         return kms_refuse(call, malformed, "%s", error.text);
     }
     bool is_safe =

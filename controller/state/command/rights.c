@@ -6,7 +6,9 @@
 #include "base/cleanup.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/command/principals.h"
 #include "controller/state/command/rights_events.h"
+#include "proto/schema/command_version.h"
 
 enum { GONE_MAX = 1000 };
 
@@ -24,11 +26,11 @@ static Weir__ClusterSettings *next_version(struct db *db, struct db_result *resu
     return settings;
 }
 
-/* The same on every controller, and another one for each name. */
-static void make_id(const char *prefix, const char *name, char out[24])
+/* The same on every controller, and another one for each name and salt. */
+static void make_id(const char *prefix, const char *name, uint64_t salt, char out[24])
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    uint64_t hash = UINT64_C(0xcbf29ce484222325) ^ salt;
     size_t at = (size_t)snprintf(out, 24, "%s", prefix);
     for (const char *c = name; *c != '\0'; c++) {
         hash = (hash ^ (uint8_t)*c) * UINT64_C(0x100000001b3);
@@ -47,7 +49,9 @@ static void make_row(struct db *db, Weir__RightsRow__Kind kind, const char *name
     char id[24], path[] = "/", copy[DB_KEY_NAME_BYTES], arn[] = FULL_ACCESS;
     char *attached = arn;
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
-    make_id(kind == WEIR__RIGHTS_ROW__KIND__USER ? "AIDA" : "AGPA", name, id);
+    /* Up to 1.0.0, a new user had the ID of a deleted one of its name. */
+    uint64_t salt = command_has_reached(db, COMMAND_VERSION_6) ? version : 0;
+    make_id(kind == WEIR__RIGHTS_ROW__KIND__USER ? "AIDA" : "AGPA", name, salt, id);
     (void)snprintf(copy, sizeof(copy), "%s", name);
     row.kind = kind;
     row.name = copy;
@@ -109,6 +113,7 @@ void command_rights(struct db *db, const Weir__Command *command, struct db_resul
         Weir__RightsRow row = *in->rows[i];
         row.version = settings->rights_version;
         rights_record_events(db, &row);
+        principals_follow(db, settings, &row, result);
         db_rights_put(db, &row);
     }
     if (db_rights_gone(db) > GONE_MAX) {

@@ -152,6 +152,10 @@ void rights_record_events(struct db *db, const Weir__RightsRow *row)
         [WEIR__RIGHTS_ROW__KIND__POLICY] = "policy", [WEIR__RIGHTS_ROW__KIND__DOOR] = "endpoint",
     };
     static const Weir__RightsRow blank = WEIR__RIGHTS_ROW__INIT;
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__SETTING) {
+        db_event(db, DB_TOPIC_RIGHTS, "", "%.128s was turned %s", row->name,
+                 row->gone ? "off" : "on");
+    }
     if ((size_t)row->kind >= sizeof(kinds) / sizeof(kinds[0])) {
         return;
     }

@@ -151,12 +151,16 @@ static uint32_t version_of(const ProtobufCMessage *message, const ProtobufCField
     return one == NULL ? version : greater(version, command_version(one));
 }
 
-/* An older controller would store an instance profile, and then fail to load its rights. */
+/* An older controller would store an instance profile or a setting, and then fail to load its rights. */
 static uint32_t version_of_kind(const ProtobufCMessage *message)
 {
-    bool is_profile = message->descriptor == &weir__rights_row__descriptor &&
-                      ((const Weir__RightsRow *)message)->kind == WEIR__RIGHTS_ROW__KIND__PROFILE;
-    return is_profile ? (uint32_t)COMMAND_VERSION_5 : OLDEST_COMMAND;
+    if (message->descriptor != &weir__rights_row__descriptor) {
+        return OLDEST_COMMAND;
+    }
+    Weir__RightsRow__Kind kind = ((const Weir__RightsRow *)message)->kind;
+    return kind == WEIR__RIGHTS_ROW__KIND__SETTING   ? (uint32_t)COMMAND_VERSION_6
+           : kind == WEIR__RIGHTS_ROW__KIND__PROFILE ? (uint32_t)COMMAND_VERSION_5
+                                                     : OLDEST_COMMAND;
 }
 
 /* Ends: the schema of commands nests to a depth of its own, and what is unpacked is a tree. */

@@ -49,8 +49,9 @@ static bool names_url(struct bytes name)
 static bool next_url(struct urls *u)
 {
     for (struct bytes name = {0}, text; next_string(u, &text); name = text) {
-        u->query = url_query(text);
-        if (u->query.size > 0 && names_url(name)) {
+        bool is_token = bytes_equal(name, bytes_of_string("HECToken")); /* all of it is secret */
+        u->query = is_token ? text : url_query(text);
+        if (u->query.size > 0 && (is_token || names_url(name))) {
             u->address = bytes_of(text.data, text.size - u->query.size);
             return true;
         }

@@ -1,5 +1,5 @@
 /* The URLs in definitions of targets and deliveries, whose queries clients do not get (base/url.h).
- * All other bytes of a body stay as they are. Pure. */
+ * Splunk's token is hidden in the same way. All other bytes of a body stay as they are. Pure. */
 #pragma once
 
 #include "base/bytes.h"

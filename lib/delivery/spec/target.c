@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "lib/delivery/spec/fields.h"
 #include "lib/delivery/spec/match.h"
+#include "lib/delivery/spec/sharing.h"
 
 static const char *const type_words[] = {"folder",   "s3",       "http",     "search", "splunk",
                                          "postgres", "redshift", "function", NULL};
@@ -33,6 +34,7 @@ static const struct field fields[] = {
     TEXT(roles),
     TEXT(buckets),
     TEXT(functions),
+    TEXT(share_with),
 };
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
@@ -73,7 +75,8 @@ static enum status check_database(const char *url, struct error *error)
 
 enum status target_check(const struct target *target, struct error *error)
 {
-    if (target_check_patterns(target, error) != STATUS_OK) {
+    if (target_check_patterns(target, error) != STATUS_OK ||
+        sharing_check_list(target, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
     if (target->worker_credentials &&

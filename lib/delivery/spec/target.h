@@ -56,6 +56,8 @@ struct target {
     bool worker_credentials; /* of a store: in place of keys, as in lib/objects/credentials.h */
     /* Patterns of the names in AWS's calls that it stands for (match.h); "": none. */
     char roles[TARGET_PATH_BYTES], buckets[TARGET_PATH_BYTES], functions[TARGET_PATH_BYTES];
+    /* Of a store: the only other servers that get its credentials (sharing.h); "": it has no such list. */
+    char share_with[TARGET_PATH_BYTES];
     /* Not in the body. */
     struct target_grant {
         char name[TARGET_ROLE_BYTES], url[TARGET_PATH_BYTES];

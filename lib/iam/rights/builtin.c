@@ -18,7 +18,13 @@
     "\"cloudwatch:Get*\", \"cloudwatch:List*\", \"dynamodb:Describe*\", \"dynamodb:List*\", "   \
     "\"firehose:Describe*\", \"firehose:List*\", \"kinesis:Describe*\", \"kinesis:List*\", "    \
     "\"kinesisanalytics:Describe*\", \"kinesisanalytics:List*\", \"sns:Get*\", \"sns:List*\", " \
-    "\"sqs:Get*\", \"sqs:List*\", \"weir:Describe*\", \"weir:ListEvents\""
+    "\"sqs:Get*\", \"sqs:List*\", \"weir:Describe*\", \"weir:ListEvents\", "                    \
+    "\"lambda:Get*\", \"lambda:List*\""
+
+#define BESIDE_LAMBDA                                                                       \
+    "\"cloudwatch:GetMetricData\", \"cloudwatch:ListMetrics\", \"kms:ListAliases\", "       \
+    "\"iam:GetPolicy\", \"iam:GetPolicyVersion\", \"iam:GetRole\", \"iam:GetRolePolicy\", " \
+    "\"iam:ListAttachedRolePolicies\", \"iam:ListRolePolicies\", \"iam:ListRoles\""
 
 /* Sorted as by strcmp(). */
 const struct rights_builtin rights_builtins[] = {
@@ -54,6 +60,10 @@ const struct rights_builtin rights_builtins[] = {
     {"/service-role/", "AWSLambdaSQSQueueExecutionRole", "Consuming from all queues.",
      ALLOW("\"sqs:ReceiveMessage\", \"sqs:DeleteMessage\", \"sqs:GetQueueAttributes\""), false},
     INERT("/service-role/", "AWSLambdaVPCAccessExecutionRole", "ec2:CreateNetworkInterface"),
+    {"/", "AWSLambda_FullAccess", "All functions and event source mappings.",
+     ALLOW("\"lambda:*\", " BESIDE_LAMBDA), false},
+    {"/", "AWSLambda_ReadOnlyAccess", "Describing all event source mappings.",
+     ALLOW("\"lambda:Get*\", \"lambda:List*\", " BESIDE_LAMBDA), false},
     INERT("/", "AWSXRayDaemonWriteAccess", "xray:PutTraceSegments"),
     INERT("/", "AWSXrayWriteOnlyAccess", "xray:PutTraceSegments"),
     {"/", "AdministratorAccess", "Everything, rights included.", ALLOW("\"*\""), false},

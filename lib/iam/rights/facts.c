@@ -93,11 +93,15 @@ static void add_key_facts(struct facts *facts, const struct rights_request *requ
         return;
     }
     add_key_traits(facts, key);
+    if (strstr(request->action, "Grant") != NULL) { /* no service manages grants here */
+        add(facts, IAM_KMS_GRANT_FOR_SERVICE, bytes_of_string("false"));
+    }
     if (request->via_stream == NULL) {
         return;
     }
     static const char *const services[][3] = {{"arn:aws:sqs:", "sqs", "aws:sqs:arn"},
                                               {"arn:aws:sns:", "sns", "aws:sns:topicArn"},
+                                              {"arn:aws:firehose:", "firehose", "aws:firehose:arn"},
                                               {"", "kinesis", "aws:kinesis:arn"}};
     size_t i = 0;
     while (strncmp(request->via_stream, services[i][0], strlen(services[i][0])) != 0) {
@@ -107,6 +111,11 @@ static void add_key_facts(struct facts *facts, const struct rights_request *requ
     (void)snprintf(facts->service, sizeof(facts->service), "%s.%.32s.amazonaws.com", services[i][1],
                    request->region);
     add(facts, IAM_KMS_VIA_SERVICE, bytes_of_string(facts->service));
+    (void)snprintf(facts->called_via, sizeof(facts->called_via), "%s.amazonaws.com",
+                   services[i][1]);
+    add(facts, IAM_CALLED_VIA, bytes_of_string(facts->called_via));
+    add(facts, IAM_CALLED_VIA_FIRST, bytes_of_string(facts->called_via));
+    add(facts, IAM_CALLED_VIA_LAST, bytes_of_string(facts->called_via));
     add(facts, IAM_KMS_ALGORITHM, bytes_of_string(symmetric));
     add(facts, IAM_KMS_CONTEXT_KEYS, bytes_of_string(context));
     add_one(facts, IAM_KMS_CONTEXT, bytes_of_string(context), bytes_of_string(request->via_stream));
@@ -163,7 +172,7 @@ void facts_make(struct facts *facts, const struct rights_request *request,
     }
     add(facts, IAM_SECURE_TRANSPORT, bytes_of_string(request->is_secure ? "true" : "false"));
     add(facts, IAM_PRINCIPAL_IS_SERVICE, bytes_of_string("false"));
-    add(facts, IAM_VIA_SERVICE, bytes_of_string("false"));
+    add(facts, IAM_VIA_SERVICE, bytes_of_string(request->via_stream != NULL ? "true" : "false"));
     add(facts, IAM_REQUESTED_REGION, bytes_of_string(request->region));
     add(facts, IAM_CURRENT_TIME, time_text(request->now_ms, facts->now));
     (void)snprintf(facts->epoch, sizeof(facts->epoch), "%" PRIu64, request->now_ms / 1000);

@@ -214,7 +214,7 @@ static bool compile_key(const struct rights *rights, struct holder *key)
     struct error error;
     for (size_t i = key->own_count; i < row->n_documents + (row->trust[0] != '\0'); i++) {
         const char *text = i < row->n_documents ? row->documents[i]->text : row->trust;
-        if (rights_compile(rights, text, IAM_RESOURCE, &key->own[i], &error) != STATUS_OK) {
+        if (rights_compile(rights, text, IAM_KEY_POLICY, &key->own[i], &error) != STATUS_OK) {
             return false;
         }
         key->own_count++;

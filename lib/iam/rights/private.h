@@ -43,7 +43,7 @@ struct remembered {
     char name[REMEMBERED_NAME_BYTES], resource[REMEMBERED_BYTES];
 };
 
-enum { KINDS = 8 }; /* of rows; the first is none */
+enum { KINDS = 9 }; /* of rows; the first is none */
 
 struct rights {
     struct holders of[KINDS];
@@ -89,7 +89,7 @@ struct facts {
     struct iam_fact fact[FACTS_MAX];
     size_t count;
     struct bytes single[FACTS_MAX], keys[FACTS_MAX], aliases[RIGHTS_KEY_ALIASES_MAX + 1];
-    char now[32], epoch[24], issued[32], id[96], service[64];
+    char now[32], epoch[24], issued[32], id[96], service[64], called_via[32];
     bool are_too_many;
 };
 void facts_make(struct facts *facts, const struct rights_request *request,

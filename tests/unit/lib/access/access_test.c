@@ -3,9 +3,12 @@
 
 #include "lib/access/native.h"
 #include "lib/access/private.h"
+#include "lib/iam/rights/survey.h"
 #include "tests/support/test.h"
 
 #define ALLOW_ALL "{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"*\"}"
+
+static bool has_least_privilege;
 
 /* The caller frees its `rights`. */
 static struct access_caller caller_with(const char *statements)
@@ -21,6 +24,11 @@ static struct access_caller caller_with(const char *statements)
     row.documents = &documents;
     row.n_documents = 1;
     rights_set_version(rights, 1);
+    assert_int_equal(rights_take(rights, &row), STATUS_OK);
+    char setting[] = RIGHTS_LEAST_PRIVILEGE;
+    row.kind = WEIR__RIGHTS_ROW__KIND__SETTING;
+    row.name = setting;
+    row.gone = !has_least_privilege;
     assert_int_equal(rights_take(rights, &row), STATUS_OK);
     return (struct access_caller){.rights = rights,
                                   .by = {.caller = {.kind = RIGHTS_USER, .name = "ann"},
@@ -62,6 +70,10 @@ TEST(each_need_is_required_and_a_deny_always_holds)
             enum access_verdict no =
                 (need->flags & NEED_ON_KEY) != 0 ? ACCESS_KEY_DENIED : ACCESS_DENIED;
             assert_int_equal(verdict_of(ALLOW_ALL, true, rule, need), ACCESS_ALLOWED);
+            has_least_privilege = true;
+            assert_int_equal(verdict_of(ALLOW_ALL, false, rule, need), ACCESS_ALLOWED);
+            assert_int_equal(verdict_of(missing, false, rule, need), no);
+            has_least_privilege = false;
             assert_int_equal(verdict_of(denied, false, rule, need), no);
             assert_int_equal(verdict_of(missing, true, rule, need),
                              (need->flags & NEED_NOT_DENIED) != 0 ? ACCESS_ALLOWED : no);

@@ -117,7 +117,10 @@ def naming(statement, who):
     if kind == "assumed-role":
         ranks[f"arn:aws:iam::{ACCOUNT}:role/{rest.split('/')[0]}"] = 2
     if "NotPrincipal" in statement:
-        return 0 if any(name in ranks for name in statement["NotPrincipal"]["AWS"]) else 3
+        names = statement["NotPrincipal"]["AWS"]
+        lists_a_session = any(name.startswith(arn.rpartition("/")[0] + "/") for name in names)
+        exempt = (1, 3) if who == "root" else (3,) if lists_a_session else (2, 3)
+        return 0 if any(ranks.get(name) in exempt for name in names) else 3
     return max(ranks.get(name, 0) for name in statement["Principal"]["AWS"])
 
 

@@ -71,7 +71,7 @@ export type DeliveryReport = { /** here, an absent number is 0 */ records?: numb
 export type ObjectName = { object: string; /** false: the stream is empty */ from_record: boolean };
 export type Targets = { targets: Target[] };
 export type Target = { name: string; target: TargetSettings };
-export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string; roles?: string; buckets?: string; functions?: string };
+export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string; roles?: string; buckets?: string; functions?: string; share_with?: string };
 export type SqlCheck = { messages: SqlMessage[]; has_output: boolean; is_kinesis_select: boolean };
 export type SqlMessage = { severity: "error" | "warning"; line: number; /** both from 1 */ column: number; length: number; message: string; hint: string | null };
 export type Columns = { columns: Column[]; /** as CREATE INPUT */ sql: string };
@@ -186,8 +186,8 @@ export interface Routes {
   "POST /deliveries/:name/redrive": { path: { name: string }; params: { from?: string; since?: string }; reply: Envelope & Done };
   "DELETE /deliveries/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /targets": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Targets };
-  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
-  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
+  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
+  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
   "DELETE /targets/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /sql/check": { path: Record<never, never>; params: { sql: string }; reply: Envelope & SqlCheck };
   "GET /streams/:stream/columns": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Columns };

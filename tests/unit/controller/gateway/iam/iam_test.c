@@ -16,10 +16,11 @@ struct world {
     uint8_t id;
 };
 
-static const struct iam_shared shared[] = {
-    {ORDERS,
-     "{\"Statement\":{\"Effect\":\"Deny\",\"Principal\":\"*\",\"Action\":\"kinesis:PutRecord\"}}",
-     false}};
+static void each_stored(void *cluster, iam_stored_fn *visit, void *context)
+{
+    (void)cluster;
+    visit(context, &(struct iam_stored){.where = ORDERS, .finding = "this policy predates IAM"});
+}
 
 static struct iam_access_key keys[] = {{"AKIAANN", "ann", true, 0}};
 
@@ -54,8 +55,7 @@ static const char *ask_as(struct world *w, struct rights_caller caller, const ch
                                 .form = &form,
                                 .keys = keys,
                                 .key_count = 1,
-                                .shared = shared,
-                                .shared_count = 1};
+                                .each_stored = each_stored};
     memset(w->call.random, ++w->id, sizeof(w->call.random));
     iam_operate(&w->call, form_get(&form, "Action"));
     (void)snprintf(w->text, sizeof(w->text), "%s", w->call.http == 0 ? "" : w->call.code);

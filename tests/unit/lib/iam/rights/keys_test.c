@@ -66,6 +66,9 @@ TEST(records_are_encrypted_by_way_of_kinesis)
 {
     static const char *const table[][3] = {
         {"StringEquals", "kms:ViaService", "kinesis.us-east-1.amazonaws.com"},
+        {"Bool", "aws:ViaAWSService", "true"},
+        {"ForAnyValue:StringEquals", "aws:CalledVia", "kinesis.amazonaws.com"},
+        {"StringEquals", "aws:CalledViaLast", "kinesis.amazonaws.com"},
         {"ArnLike", "kms:EncryptionContext:aws:kinesis:arn", "arn:aws:kinesis:*:*:stream/orders"},
         {"ForAnyValue:StringLike", "kms:ResourceAliases", "alias/ord*"},
         {"ForAnyValue:StringEquals", "kms:EncryptionContextKeys", "aws:kinesis:arn"},
@@ -86,7 +89,7 @@ TEST(records_are_encrypted_by_way_of_kinesis)
 
 TEST(keys_of_features_that_do_not_exist_are_absent_and_misspelt_ones_are_rejected)
 {
-    assert_int_equal(decide(&ann, "Null", "kms:GrantIsForAWSResource", "true"), IAM_ALLOWED);
+    assert_int_equal(decide(&ann, "Null", "kms:MacAlgorithm", "true"), IAM_ALLOWED);
     assert_int_equal(decide(&ann, "StringEquals", "ec2:Region", "us-east-1"), IAM_MISSING);
     assert_int_equal(decide(&ann, "Null", "kms:ViaServices", "true"), IAM_UNJUDGED);
 }

@@ -90,7 +90,7 @@ export function CreateTarget() {
 
 function TargetActions({ row }: { row: Target }) {
   const { name, target } = row;
-  const { roles, buckets, functions } = target;
+  const { roles, buckets, functions, share_with } = target;
   const initial = {
     ...BLANK,
     name,
@@ -108,7 +108,7 @@ function TargetActions({ row }: { row: Target }) {
         title={`Replace ${name}`}
         route="PUT /targets/:name"
         initial={initial}
-        args={(values) => ({ ...argsOf(values), roles, buckets, functions })}
+        args={(values) => ({ ...argsOf(values), roles, buckets, functions, share_with })}
       >
         {(form) => (
           <>

@@ -1,0 +1,14 @@
+/* Questions about the rights as a whole, and not about one request. On their thread. */
+#pragma once
+
+#include "lib/iam/rights/rights.h"
+
+#define RIGHTS_LEAST_PRIVILEGE "least-privilege" /* a row of the kind SETTING */
+
+/* Whether actions that otherwise only a Deny affects need an Allow. */
+bool rights_have_least_privilege(const struct rights *rights);
+
+/* Of the policies of a user, group or role of these rights, within its permissions boundary. One whose
+ * policies cannot be read is allowed nothing. */
+struct iam_extents rights_extents(struct rights *rights, const Weir__RightsRow *row,
+                                  const char *action);

@@ -1,0 +1,53 @@
+/* What a policy grants and to whom, read from its statements alone. */
+#include "lib/iam/internal.h"
+
+bool statement_has_action(const struct statement *statement, const char *action)
+{
+    struct subject subject;
+    bool is_named = false;
+    if (strlen(action) > TEMPLATE_TEXT_MAX) {
+        return false;
+    }
+    subject_set(&subject, bytes_of_string(action), true);
+    for (uint32_t i = 0; i < statement->actions.count && !is_named; i++) {
+        const struct template *pattern = &statement->actions.patterns[i];
+        is_named = template_matches(pattern->tokens, pattern->count, &subject);
+    }
+    return is_named != statement->actions.is_negated;
+}
+
+static enum iam_extent extent_of(const struct statement *statement)
+{
+    const struct patterns *resources = &statement->resources;
+    bool has_all = resources->count == 0;
+    for (uint32_t i = 0; i < resources->count && !resources->is_negated; i++) {
+        has_all = has_all || resources->patterns[i].count == 1; /* only "*" is so short */
+    }
+    return has_all && statement->condition_count == 0 ? IAM_EVERYWHERE : IAM_SOMEWHERE;
+}
+
+void iam_add_extents(const struct iam_policy *policy, const char *action,
+                     struct iam_extents *in_out)
+{
+    for (uint32_t i = 0; i < policy->count; i++) {
+        const struct statement *statement = &policy->statements[i];
+        enum iam_extent *extent = statement->denies ? &in_out->denied : &in_out->allowed;
+        if (statement->is_ours && extent_of(statement) > *extent &&
+            statement_has_action(statement, action)) {
+            *extent = extent_of(statement);
+        }
+    }
+}
+
+void iam_each_grantee(const struct iam_policy *policy,
+                      void (*visit)(void *context, uint32_t statement, struct bytes principal),
+                      void *context)
+{
+    for (uint32_t i = 0; i < policy->count; i++) {
+        const struct statement *statement = &policy->statements[i];
+        for (uint32_t k = 0;
+             k < statement->principal_count && statement->denies == statement->names_others; k++) {
+            visit(context, i, statement->principals[k]);
+        }
+    }
+}
