@@ -1,0 +1,46 @@
+"""The grants and deliveries of 1.0.0 go on after a rolling upgrade, and `iam check` names those that are too wide."""
+from old_programs import programs_of
+
+from harness import Administrator, Cluster, wait_for
+from harness.store import Store
+from harness.warehouse import Warehouse
+
+from .entries import is_denied
+from .resources import BUCKET, arn
+
+
+def test_the_work_of_1_0_goes_on(bin_dir, subscribers):
+    with Cluster(programs_of("2ec14c71"), deliveries=1, analysts=0, archivists=0) as cluster, Warehouse() as warehouse:
+        admin, store = Administrator(cluster), subscribers(Store().respond).url.removesuffix("/hook")
+        reader, loader = admin.user(name="reader"), admin.user(name="loader")
+        cluster.create("orders", 1)
+        for line in "iam allow reader read orders", "iam attach loader WeirFullAccess", f"delivery target create stage --s3 {store}":
+            cluster.run("weirctl", *line.split())
+        role = {"RoleARN": arn("iam", "role/stage")}
+        redshift = {**role, "ClusterJDBCURL": f"jdbc:redshift://{warehouse.address}/db", "Username": "user", "Password": "password",
+                    "CopyCommand": {"DataTableName": "t"}, "S3Configuration": {**role, "BucketARN": BUCKET}}
+        loader.firehose.create_delivery_stream(DeliveryStreamName="load", RedshiftDestinationConfiguration=redshift)
+        blob = admin.kms.encrypt(KeyId=admin.kms.create_key()["KeyMetadata"]["Arn"], Plaintext="text")["CiphertextBlob"]
+
+        def weirctl(line, **options):
+            return cluster.run(f"{bin_dir}/weirctl", *line.split(), **options)
+
+        for number in 1, 2, 3:
+            cluster.local("restart", f"controller-{number}", "--bin", bin_dir)
+        assert "1.0.0 or older" in weirctl("iam least-privilege on", check=False).stderr
+        cluster.local("rolling-restart", "--bin", bin_dir)
+
+        loader.firehose.update_destination(DeliveryStreamName="load", CurrentDeliveryStreamVersionId="1", DestinationId="destinationId-000000000001",
+                                           RedshiftDestinationUpdate={"RetryOptions": {"DurationInSeconds": 60}})
+        for _ in range(6):  # fills the buffer
+            loader.firehose.put_record(DeliveryStreamName="load", Record={"Data": "x" * 1000000})
+        wait_for("the load", 90, lambda: "COPY" in str(warehouse.received))
+        reader.kms.decrypt(CiphertextBlob=blob)
+
+        said = weirctl("iam check").stdout
+        assert "user reader, policy read-orders" in said and f"secret key of target stage to postgresql://{warehouse.address}" in said
+        weirctl("iam allow reader read orders")
+        weirctl(f"delivery target update stage --s3 {store} --share-with {warehouse.address}")
+        assert "no likely mistakes" in weirctl("iam check").stdout
+        assert is_denied(lambda: reader.kms.decrypt(CiphertextBlob=blob))
+        weirctl("iam least-privilege on")
