@@ -107,12 +107,22 @@ static bool changes_rights(const Weir__CmdRing__Change *change)
 static bool waits_for_broker(struct controller *c, const Weir__CmdRing__Change *change,
                              struct db_result *result)
 {
+    enum { OLD_POLICY_MAX = 20480 }; /* of 1.0.0 */
     size_t count = 0;
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
     for (size_t i = 0; changes_rights(change) && i < count; i++) {
         const struct client *client = brokers_client(c, brokers[i].id);
         if (client == NULL && brokers[i].alive && !ring_has_policies(c)) {
             result->status = STATUS_UNAVAILABLE; /* it is about to register */
+            return true;
+        }
+        if (client != NULL && session_commands(client->session) < COMMAND_VERSION_6 &&
+            iam_characters(bytes_of_string(change->policy)) > OLD_POLICY_MAX) {
+            result->status = STATUS_UNSUPPORTED;
+            (void)snprintf(
+                result->text, sizeof(result->text),
+                "broker-%u runs an older version, which reads key policies of up to 20 KiB: upgrade it first",
+                client->broker);
             return true;
         }
         if (client != NULL && !ring_broker_enforces_policies(client->session)) {

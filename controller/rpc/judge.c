@@ -27,13 +27,13 @@ static bool judge_lease_sync(struct judgment *j, const Weir__LeaseSync *in)
     for (size_t i = 0; i < in->n_streams && i < LEASE_STREAMS_MAX && is_allowed; i++) {
         is_allowed = judge_resource(j, ACCESS_SOURCE, rights_stream(j->c, in->streams[i]->name));
     }
-    return is_allowed && judge_no_more(j, ACCESS_SOURCE);
+    return is_allowed && judge_no_more(j, ACCESS_SOURCE) && judge_checkpoints(j, in->application);
 }
 
 static bool judge_lease_checkpoint(struct judgment *j, const Weir__LeaseCheckpoint *in)
 {
     return judge_rule(j, ACCESS_weir_ConsumeApplication, application(in->application)) &&
-           judge_no_more(j, ACCESS_SOURCE);
+           judge_no_more(j, ACCESS_SOURCE) && judge_checkpoints(j, in->application);
 }
 
 static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)

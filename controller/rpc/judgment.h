@@ -44,7 +44,7 @@ bool judge_reshard(struct judgment *j, const Weir__Reshard *in);
 bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in);
 bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in);
 bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl *in);
-/* Replacing or deleting the checkpoints of a delivery's application rewinds that delivery. */
+/* Setting or deleting the checkpoints of a delivery's application rewinds that delivery. */
 bool judge_checkpoints(struct judgment *j, const char *application);
 bool judge_queue_control(struct judgment *j, const Weir__QueueControl *in);
 bool judge_topic_control(struct judgment *j, const Weir__TopicControl *in);

@@ -282,6 +282,8 @@ def test_a_store_names_the_servers_that_get_its_secret(site, people):
         a.feed("x" * 1000000, 6)
         wait_for("the COPY", 60, lambda: marks_in(a.arrived()))
         define_store(site, "update", "stage", "--share-with", "none")
+        define_store(site, "update", "stage")  # as when its keys are rotated
+        assert '"none"' in a.run("weirctl delivery target list --json")
         wait_for("the delivery stops", 60, lambda: a.feed("x" * 1000000) or "--share-with" in a.run("weirctl delivery describe {own}"))
         assert not other.received
 

@@ -115,6 +115,11 @@ def test_a_deny_of_a_channel_holds_for_its_delivery(scene):
     assert user.run("weirctl", "delivery", "delete", "channel." + scene.channel.arn.split("/")[-1], check=False).returncode == 6
 
 
+def test_a_deny_of_a_delivery_holds_for_its_application(scene):
+    user = scene.admin.user(policy("*"), policy("firehose:*", effect="Deny"))
+    assert user.run(*scene.fill("weir consume delivery.{delivery} {stream} -n 1").split(), check=False, timeout=20).returncode == 6
+
+
 # ---- least privilege ----
 
 @pytest.mark.main

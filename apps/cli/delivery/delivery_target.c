@@ -198,6 +198,30 @@ static size_t list_secrets(const struct target *target, enum weir_define what,
     return count;
 }
 
+/* So that a script which rotates a store's keys does not lift its --share-with. A caller who may not
+ * describe the target goes on, since the controllers judge a change of the list. */
+static int keep_sharing(struct program *program, const char *name, struct target *target)
+{
+    static struct target stored;
+    const struct weir_define_options options = {.what = WEIR_DEFINE_GET,
+                                                .definition = {.kind = TARGET_KIND, .name = name}};
+    struct weir_definitions *found = NULL;
+    struct weir_error error;
+    if (target->type != TARGET_S3 ||
+        values_text(&(struct values){.program = program}, "--share-with") != NULL) {
+        return EXIT_CODE_OK;
+    }
+    if (weir_define(program->client, &options, program->timeout_ms, &found, &error) != WEIR_OK) {
+        return error.status == WEIR_DENIED ? EXIT_CODE_OK : program_error(program, &error);
+    }
+    const struct weir_definition *row = &found->definitions[0];
+    status_ignore(target_parse(bytes_of(row->body, row->body_size), &stored, &(struct error){0}),
+                  "written by a newer weirctl: the known settings come first");
+    memcpy(target->share_with, stored.share_with, sizeof(stored.share_with));
+    weir_definitions_free(found);
+    return EXIT_CODE_OK;
+}
+
 static int define(struct program *program, const char *name, enum weir_define what)
 {
     static struct target target;
@@ -205,6 +229,10 @@ static int define(struct program *program, const char *name, enum weir_define wh
     memset(&target, 0, sizeof(target));
     if (take_target(program, &target, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
+    }
+    int kept = what == WEIR_DEFINE_UPDATE ? keep_sharing(program, name, &target) : EXIT_CODE_OK;
+    if (kept != EXIT_CODE_OK) {
+        return kept;
     }
     struct json body = {.compact = true};
     target_write(&target, &body);

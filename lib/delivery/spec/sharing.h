@@ -7,7 +7,7 @@
 
 /* These explain a denial. */
 #define SHARING_HINT \
-    "The destination would get the credentials of a target. An operator can allow its address: weirctl delivery target update NAME --s3 URL --share-with HOST:PORT"
+    "The destination would get the credentials of a target. An operator can add its HOST:PORT to that target's --share-with, once no worker runs 1.0.0"
 #define ARCHIVE_HINT "The delivery would write into the archive: choose another bucket or prefix"
 
 /* Whether both URLs lead to the same servers, by the same protocol. */
