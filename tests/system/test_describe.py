@@ -1,7 +1,7 @@
 """weirctl stream describe and health --watch."""
 import json
 
-from harness import wait_for
+from harness import policy, wait_for
 from harness.running import Running
 
 
@@ -26,6 +26,15 @@ def test_every_setting_is_shown(cluster):
     described = cluster.json(*describe)
     assert described["limits"] | {"stream": "shown"} == limits and described["consumers"] == ["audit"]
     assert "write_records 77/s, read_calls none" in cluster.run(*describe).stdout
+
+
+def test_tags_and_consumers_need_their_permissions(cluster, admin):
+    cluster.create("guarded", 1)
+    cluster.run("weirctl", "stream", "tag", "guarded", "team=blue")
+    user = admin.user(policy("kinesis:*"), policy(["kinesis:ListTagsForStream", "kinesis:ListStreamConsumers"], effect="Deny"))
+    describe = "weirctl", "stream", "describe", "guarded"
+    assert [user.json(*describe)[field] for field in ("tags", "consumers")] == [None, None]
+    assert "blue" not in user.run(*describe).stdout and "blue" in admin.run(*describe).stdout
 
 
 def test_the_list_counts_open_shards(cluster):

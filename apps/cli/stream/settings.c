@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include <weir/identity.h>
+
 #include "apps/cli/common/text.h"
 #include "base/shard_metrics.h"
 #include "client/admin/stream_details.h"
@@ -52,6 +54,22 @@ static bool archives_plaintext(const Weir__StreamAttributes *a)
     return a->archive_plaintext != WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED;
 }
 
+struct settings_view settings_view_of(struct weir_client *client, const char *stream,
+                                      uint32_t timeout_ms)
+{
+    char resource[sizeof("stream/") + WEIR_STREAM_NAME_BYTES];
+    (void)snprintf(resource, sizeof(resource), "stream/%s", stream);
+    const struct weir_permission wanted[] = {{"kinesis:ListTagsForStream", resource},
+                                             {"kinesis:ListStreamConsumers", resource}};
+    struct weir_identity *identity = NULL;
+    struct settings_view view = {0};
+    if (weir_identity_get(client, wanted, 2, timeout_ms, &identity, NULL) == WEIR_OK) {
+        view = (struct settings_view){identity->allowed[0], identity->allowed[1]};
+    }
+    weir_identity_free(identity);
+    return view;
+}
+
 /* ---- text ---- */
 
 static void print_limits(const Weir__StreamAttributes *a)
@@ -70,7 +88,7 @@ static void print_limits(const Weir__StreamAttributes *a)
     (void)puts(own == 0 ? "the cluster's" : own < LIMITS ? "; otherwise the cluster's" : "");
 }
 
-static void print_lists(const Weir__StreamAttributes *a)
+static void print_lists(const Weir__StreamAttributes *a, struct settings_view view)
 {
     (void)printf("metrics    %s", a->monitoring == 0 ? "none" : "");
     for (int i = 0, shown = 0; i < SHARD_METRICS; i++) {
@@ -78,18 +96,22 @@ static void print_lists(const Weir__StreamAttributes *a)
             (void)printf("%s%s", shown++ > 0 ? ", " : "", shard_metric_names[i]);
         }
     }
-    (void)printf("\nconsumers  %s", a->n_consumers == 0 ? "none" : "");
-    for (size_t i = 0; i < a->n_consumers; i++) {
+    (void)printf("\nconsumers  %s", !view.consumers       ? "(needs kinesis:ListStreamConsumers)"
+                                    : a->n_consumers == 0 ? "none"
+                                                          : "");
+    for (size_t i = 0; view.consumers && i < a->n_consumers; i++) {
         (void)printf("%s%s", i > 0 ? ", " : "", a->consumers[i]->name);
     }
-    (void)printf("\ntags       %s", a->n_tags == 0 ? "none" : "");
-    for (size_t i = 0; i < a->n_tags; i++) {
+    (void)printf("\ntags       %s", !view.tags       ? "(needs kinesis:ListTagsForStream)"
+                                    : a->n_tags == 0 ? "none"
+                                                     : "");
+    for (size_t i = 0; view.tags && i < a->n_tags; i++) {
         (void)printf("%s%s=%s", i > 0 ? ", " : "", a->tags[i]->key, a->tags[i]->value);
     }
     (void)printf("\n");
 }
 
-void stream_settings_print(const struct weir_stream *stream)
+void stream_settings_print(const struct weir_stream *stream, struct settings_view view)
 {
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
     char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES], local[TEXT_DURATION_BYTES];
@@ -116,7 +138,7 @@ void stream_settings_print(const struct weir_stream *stream)
         (void)printf("third copy the cluster's wait\n");
     }
     print_limits(a);
-    print_lists(a);
+    print_lists(a, view);
     (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
 }
 
@@ -137,7 +159,8 @@ static void write_limits(struct json *json, const Weir__StreamAttributes *a)
     json_object_end(json);
 }
 
-static void write_lists(struct json *json, const Weir__StreamAttributes *a)
+static void write_lists(struct json *json, const Weir__StreamAttributes *a,
+                        struct settings_view view)
 {
     json_array_begin(json, "shard_metrics");
     for (int i = 0; i < SHARD_METRICS; i++) {
@@ -146,11 +169,19 @@ static void write_lists(struct json *json, const Weir__StreamAttributes *a)
         }
     }
     json_array_end(json);
-    json_array_begin(json, "consumers");
-    for (size_t i = 0; i < a->n_consumers; i++) {
-        json_string(json, NULL, a->consumers[i]->name);
+    if (view.consumers) {
+        json_array_begin(json, "consumers");
+        for (size_t i = 0; i < a->n_consumers; i++) {
+            json_string(json, NULL, a->consumers[i]->name);
+        }
+        json_array_end(json);
+    } else {
+        json_null(json, "consumers");
     }
-    json_array_end(json);
+    if (!view.tags) {
+        json_null(json, "tags");
+        return;
+    }
     json_object_begin(json, "tags");
     for (size_t i = 0; i < a->n_tags; i++) {
         json_key(json, bytes_of_string(a->tags[i]->key));
@@ -159,7 +190,8 @@ static void write_lists(struct json *json, const Weir__StreamAttributes *a)
     json_object_end(json);
 }
 
-void stream_settings_write(struct json *json, const struct weir_stream *stream)
+void stream_settings_write(struct json *json, const struct weir_stream *stream,
+                           struct settings_view view)
 {
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
     json_number(json, "open_shard_count", open_shards(stream));
@@ -178,5 +210,5 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream)
         json_null(json, "encryption_key");
     }
     write_limits(json, a);
-    write_lists(json, a);
+    write_lists(json, a, view);
 }

@@ -5,6 +5,15 @@
 
 #include "base/json.h"
 
-void stream_settings_print(const struct weir_stream *stream);
+/* What has a permission of its own. */
+struct settings_view {
+    bool tags, consumers;
+};
+/* Asks the cluster. Without an answer, neither is shown. */
+struct settings_view settings_view_of(struct weir_client *client, const char *stream,
+                                      uint32_t timeout_ms);
+
+void stream_settings_print(const struct weir_stream *stream, struct settings_view view);
 /* Adds the members that `stream list` does not have. */
-void stream_settings_write(struct json *json, const struct weir_stream *stream);
+void stream_settings_write(struct json *json, const struct weir_stream *stream,
+                           struct settings_view view);

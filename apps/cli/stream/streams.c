@@ -358,7 +358,8 @@ static int shards_as_json(const struct program *program, const struct weir_strea
     json_object_begin(&json, NULL);
     if (with_stream) {
         stream_fields(&json, stream);
-        stream_settings_write(&json, stream);
+        stream_settings_write(&json, stream,
+                              settings_view_of(program->client, stream->name, program->timeout_ms));
     } else {
         json_string(&json, "stream", stream->name);
     }
@@ -445,7 +446,8 @@ static int describe(struct program *program, const char *name, bool with_stream)
         code = shards_as_json(program, stream, with_stream);
     } else {
         if (with_stream) {
-            stream_settings_print(stream);
+            stream_settings_print(
+                stream, settings_view_of(program->client, stream->name, program->timeout_ms));
         }
         code = shards_as_table(program, stream);
     }
