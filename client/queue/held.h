@@ -32,6 +32,7 @@ struct held_batch {
     struct list node;
     struct weir_queue_messages *messages;
     uint64_t hidden_until_ms; /* after this, another consumer may have them */
+    uint64_t renew_at_ms;     /* worker_core.c */
     size_t left;
     struct held_message items[];
 };

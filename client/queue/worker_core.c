@@ -60,6 +60,12 @@ void worker_core_finish(struct worker_core *core, struct held_message *message, 
 
 /* ---- receiving ---- */
 
+/* After a third of the time that is left, so a quick handler needs none. */
+static void plan_renewal(struct held_batch *batch, uint64_t now_ms)
+{
+    batch->renew_at_ms = now_ms + (max_u64(batch->hidden_until_ms, now_ms) - now_ms) / 3;
+}
+
 /* How many to ask for. As many as max_held may wait for their settlement besides. */
 static uint64_t room(const struct worker_core *core)
 {
@@ -86,6 +92,8 @@ bool worker_core_next_receive(struct worker_core *core, uint64_t now_ms,
                                               : BUSY_WAIT_MS,
         .no_wait = true,
     };
+    /* The wait counts against the time for which we know the messages to be hidden. */
+    out->wait_ms = (uint32_t)min_u64(out->wait_ms, out->visibility_ms / 2);
     core->is_receiving = true;
     core->receive_is_final = core->options.until_empty && list_empty(&core->held.batches);
     return true;
@@ -103,6 +111,7 @@ void worker_core_received(struct worker_core *core, uint64_t now_ms, uint64_t se
         weir_queue_messages_free(messages);
     } else if (held_add(&core->held, messages, hidden_ms + core->options.visibility_ms)) {
         core->wanted -= messages->count;
+        plan_renewal(CONTAINER_OF(core->held.batches.prev, struct held_batch, node), now_ms);
     } else {
         worker_core_stop(core, &(struct weir_error){WEIR_NO_MEMORY, "out of memory"});
         weir_queue_messages_free(messages);
@@ -131,16 +140,11 @@ static void add(struct settlement *settlement, struct held_message *message, uin
     settlement->visibility_ms[settlement->count++] = visibility_ms;
 }
 
-static uint64_t renewal_ms(const struct worker_core *core, const struct held_batch *batch)
-{
-    return batch->hidden_until_ms - (uint64_t)core->options.visibility_ms * 2 / 3;
-}
-
 static uint64_t first_renewal_ms(const struct worker_core *core)
 {
     uint64_t at_ms = UINT64_MAX;
     LIST_FOR_EACH (node, &core->held.batches) {
-        at_ms = min_u64(at_ms, renewal_ms(core, CONTAINER_OF(node, struct held_batch, node)));
+        at_ms = min_u64(at_ms, CONTAINER_OF(node, struct held_batch, node)->renew_at_ms);
     }
     return MUTANT(NO_RENEWAL) ? UINT64_MAX : at_ms;
 }
@@ -156,7 +160,7 @@ static void collect_renewals(struct worker_core *core, uint64_t now_ms)
     LIST_FOR_EACH (node, &core->held.batches) {
         struct held_batch *batch = CONTAINER_OF(node, struct held_batch, node);
         size_t before = settlement->count;
-        if (renewal_ms(core, batch) > now_ms + visibility_ms / 6 ||
+        if (batch->renew_at_ms > now_ms + visibility_ms / 6 ||
             before + batch->left > WEIR_QUEUE_BATCH_MAX) {
             continue;
         }
@@ -166,7 +170,7 @@ static void collect_renewals(struct worker_core *core, uint64_t now_ms)
             }
         }
         if (settlement->count == before) { /* none of them will start, or can be renewed */
-            batch->hidden_until_ms = now_ms + visibility_ms;
+            batch->renew_at_ms = UINT64_MAX;
         }
     }
 }
@@ -263,6 +267,7 @@ void worker_core_settled(struct worker_core *core, uint64_t now_ms,
     for (size_t i = 0; i < settlement->count; i++) {
         if (settlement->kind == SETTLE_RENEW) {
             settlement->messages[i]->batch->hidden_until_ms = hidden_until_ms;
+            plan_renewal(settlement->messages[i]->batch, now_ms);
         } else {
             weir_queue_messages_free(held_remove(&core->held, settlement->messages[i]));
         }

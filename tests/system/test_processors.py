@@ -1,12 +1,10 @@
 """What runs users' code: consume-exec, the queue worker, and the programs of client/examples."""
 import json
-import os
 import signal
 import sys
 
 import pytest
 from harness import patient, policy, unique, wait_for
-from harness.load import Load
 from harness.running import Running
 
 # Passes the test's script each message as `m`.

@@ -26,6 +26,7 @@ static void hand_out(struct message *message, const struct worker *worker, struc
     require(world.is_rough || message->holder == NULL, "a held message stays hidden");
     size_t at = reply->messages.count++;
     message->holder = worker;
+    message->received_ms = world.now_ms;
     message->hidden_until_ms = world.now_ms + worker->request.visibility_ms;
     reply->receipts[at] = (struct receipt){message, ++message->receipt};
     reply->items[at] = (struct weir_queue_message){.id = "id",

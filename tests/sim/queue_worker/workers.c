@@ -97,6 +97,10 @@ static void serve_receive(struct worker *worker)
 static void serve_settlement(struct worker *worker)
 {
     const struct settlement *s = &worker->core.settlement;
+    require(world.is_rough || s->kind != SETTLE_RENEW ||
+                world.now_ms >= receipt_of(s->messages[0])->message->received_ms +
+                                    world.options.visibility_ms / 8,
+            "a quick handler needs no renewal");
     for (size_t i = 0; worker->settle.status == WEIR_OK && i < s->count; i++) {
         worker->results[i] = (struct weir_queue_result){
             .status = queue_settle(s->kind, receipt_of(s->messages[i]), s->visibility_ms[i]),

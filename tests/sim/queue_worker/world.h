@@ -13,7 +13,7 @@ enum { TICK_MS = 20, FAULTS_END_MS = 60000, END_MS = 1800000 };
 
 struct message {
     unsigned group;
-    uint64_t sent_ms, hidden_until_ms;
+    uint64_t sent_ms, received_ms, hidden_until_ms;
     uint32_t receipt, receives;
     uint32_t attempts, successes;
     uint64_t failed_ms;
