@@ -262,6 +262,15 @@ def test_sequence(site, people, what, steps):
 
 # ---- single cases ----
 
+def test_an_empty_stream_that_was_left_needs_no_permission(site, people):
+    """As after a creation that was cut off."""
+    with Attempt(site) as a:
+        for _ in range(2):
+            a.create(people["firehose"], ExtendedS3DestinationConfiguration=s3("own", a.own))
+            a.run("weirctl delivery delete {own}")
+            assert site.streams(f"firehose.{a.own}")
+
+
 def test_splunks_token_is_shown_only_to_those_who_may_set_it(site, people):
     with Attempt(site) as a:
         a.create(a.admin, SplunkDestinationConfiguration={"HECEndpoint": a.url, "HECEndpointType": "Raw", "HECToken": MARKS["token"],

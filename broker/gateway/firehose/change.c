@@ -184,6 +184,15 @@ static void define(struct call *call)
     json_release(&json);
 }
 
+static void use_stream(struct call *call)
+{
+    if (value_has(call->in, ENCRYPTION)) {
+        firehose_encrypt_new(call, define);
+    } else {
+        define(call);
+    }
+}
+
 static void stream_created(struct gateway_request *r, enum status status, const char *text,
                            const void *reply)
 {
@@ -193,14 +202,10 @@ static void stream_created(struct gateway_request *r, enum status status, const 
     bool ours = firehose_owns(there) && there->state != WEIR__STREAM_STATE__STREAM_DELETING;
     (void)reply;
     call->made_stream = status == STATUS_OK;
-    bool is_there = call->made_stream || (status == STATUS_EXISTS && ours); /* of a call cut off */
-    if (is_there && !call->made_stream && !firehose_authorize_takeover(call)) {
-        return;
-    }
-    if (is_there && value_has(call->in, ENCRYPTION)) {
-        firehose_encrypt_new(call, define);
-    } else if (is_there) {
-        define(call);
+    if (call->made_stream) {
+        use_stream(call);
+    } else if (status == STATUS_EXISTS && ours) { /* of a call cut off, or of a deleted delivery */
+        firehose_authorize_takeover(call, there, use_stream);
     } else if (status == STATUS_EXISTS) {
         call_refuse(call, "ResourceInUseException",
                     firehose_owns(there)

@@ -140,8 +140,9 @@ void firehose_prepare(struct call *call, void (*ready)(struct call *call));
 
 /* Whether the caller may send stored records and secrets to the request's destination. False: rejected. */
 bool firehose_authorize_destination(struct call *call);
-/* The same for a new delivery stream whose own stream exists already. */
-bool firehose_authorize_takeover(struct call *call);
+/* The same for a new delivery stream whose own stream exists already. It rejects the request, or calls `on_allowed`. */
+void firehose_authorize_takeover(struct call *call, const struct route_stream *stream,
+                                 void (*on_allowed)(struct call *call));
 
 /* ---- describe.c ---- */
 

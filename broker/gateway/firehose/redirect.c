@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/gateway/firehose/internal.h"
+#include "broker/gateway/leader_call.h"
 #include "broker/gateway/targets.h"
 #include "lib/delivery/spec/sharing.h"
 
@@ -104,14 +105,6 @@ static bool authorize_records(struct call *call)
                                   "The new destination would get stored records");
 }
 
-/* It delivers from the oldest record, as after a rewind. */
-bool firehose_authorize_takeover(struct call *call)
-{
-    return gateway_authorize_also(
-        call->r, ACCESS_weir_RunDelivery, ACCESS_SOURCE, gateway_stream(call->r, call->spec.source),
-        "An earlier Firehose stream of this name has left that stream: have it deleted, or choose another name");
-}
-
 bool firehose_authorize_destination(struct call *call)
 {
     const struct target *before = read_target(call, call->stored_own);
@@ -120,4 +113,56 @@ bool firehose_authorize_destination(struct call *call)
     }
     return (call->stored != NULL && !is_redirected(call, before)) ||
            (gateway_authorize_prefixes(call->r, &call->spec) && authorize_records(call));
+}
+
+/* ---- a stream that was left ---- */
+
+/* Its records are delivered from the oldest, as after a rewind. */
+static void take_over(struct call *call, bool is_empty)
+{
+    if (is_empty ||
+        gateway_authorize_also(
+            call->r, ACCESS_weir_RunDelivery, ACCESS_SOURCE,
+            gateway_stream(call->r, call->spec.source),
+            "An earlier Firehose stream of this name has left that stream: have it deleted, or choose another name")) {
+        call->next(call);
+    }
+}
+
+static void on_end_of_stream(struct leader_call *leader, const struct leader_reply *reply)
+{
+    uint64_t end = 0;
+    enum status status = leader_reply_offset(reply, &end);
+    if (leader->r->http == NULL) {
+        return; /* the client has gone */
+    }
+    if (status == STATUS_OK) {
+        take_over(leader->owner, end <= 1); /* the first batch is an EPOCH_START */
+    } else {
+        call_refuse(leader->owner, "ServiceUnavailableException", "Its stream is not ready: %s",
+                    status_text(status));
+    }
+}
+
+/* A creation that was cut off leaves an empty stream, and its retry needs no more than it did. */
+void firehose_authorize_takeover(struct call *call, const struct route_stream *stream,
+                                 void (*on_allowed)(struct call *call))
+{
+    call->next = on_allowed;
+    if (stream->shard_count != 1) {
+        take_over(call, false);
+        return;
+    }
+    struct {
+        struct leader_call leader;
+        Weir__Resolve message;
+    } *ask = gateway_take(call->r, sizeof(*ask));
+    if (ask != NULL) {
+        weir__resolve__init(&ask->message);
+        ask->leader = (struct leader_call){.r = call->r,
+                                           .shard = stream->shards[0].shard,
+                                           .done = on_end_of_stream,
+                                           .owner = call};
+        leader_call_resolve(&ask->leader, &ask->message, WEIR__POSITION_TYPE__POSITION_LATEST, 0);
+    }
 }
