@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "client/cluster/log.h"
 #include "client/consumer/consumer.h"
 #include "client/reader/reader.h"
 
@@ -317,6 +318,12 @@ void lease_processed(struct weir_lease *lease)
 
 void lease_withdraw(struct weir_lease *lease)
 {
+    enum core_phase phase = lease->core.phase;
+    client_log(phase == CORE_LOST ? TRACE_WARNING : TRACE_INFO, "consumer", "%s: %s of %s: %s",
+               lease->consumer->application, lease->shard_id, lease->stream,
+               phase == CORE_LOST       ? "the lease is lost"
+               : phase == CORE_FINISHED ? "finished"
+                                        : "handing it over");
     if (consumer_unqueue_job(lease)) {
         lease->is_declined = true;
         lease_processed(lease);
@@ -411,7 +418,8 @@ NODISCARD static enum weir_status send_checkpoint(struct weir_lease *lease,
                                                   enum phase phase, const struct prepared *more,
                                                   weir_done_fn *done, void *context)
 {
-    if (more != NULL && more->note_size > CORE_NOTE_BYTES) {
+    if (handle_is_inherited(lease->consumer->client) ||
+        (more != NULL && more->note_size > CORE_NOTE_BYTES)) {
         return WEIR_INVALID;
     }
     struct checkpoint_call *call = calloc(1, sizeof(*call));

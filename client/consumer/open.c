@@ -205,6 +205,9 @@ enum weir_status weir_consumer_open_async(struct weir_client *client,
                                           uint32_t timeout_ms, weir_consumer_opened_fn *opened,
                                           void *context)
 {
+    if (handle_is_inherited(client)) {
+        return WEIR_INVALID;
+    }
     struct error error;
     return public_status(
         open_async(client, options, processor, timeout_ms, opened, context, &error));
@@ -242,6 +245,9 @@ enum weir_status weir_consumer_open(struct weir_client *client,
 
 void weir_consumer_stop(struct weir_consumer *consumer, uint32_t within_ms)
 {
+    if (handle_is_inherited(consumer->client)) {
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     bool first = !consumer->core.is_stop_asked && !consumer->stopped;
     consumer->core.is_stop_asked = true;
@@ -273,6 +279,10 @@ enum weir_status weir_consumer_wait(struct weir_consumer *consumer, struct weir_
 
 void weir_consumer_counters(struct weir_consumer *consumer, struct weir_consumer_counters *out)
 {
+    if (handle_is_inherited(consumer->client)) {
+        *out = (struct weir_consumer_counters){0};
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     *out = consumer->counters;
     (void)pthread_mutex_unlock(&consumer->lock);
@@ -292,7 +302,7 @@ static void on_closing(struct net_mail *mail)
 
 void weir_consumer_close(struct weir_consumer *consumer)
 {
-    if (consumer == NULL) {
+    if (consumer == NULL || handle_is_inherited(consumer->client)) {
         return;
     }
     if (consumer->client->own_thread) {

@@ -22,6 +22,9 @@ static void on_resumed(struct net_mail *mail)
 /* `lease` is NULL for all. */
 static void wake(struct weir_consumer *consumer, struct weir_lease *lease)
 {
+    if (handle_is_inherited(consumer->client)) {
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     if (lease == NULL) {
         consumer->is_all_resumed = true;

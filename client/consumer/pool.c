@@ -194,6 +194,9 @@ bool consumer_unqueue_job(struct weir_lease *lease)
 
 enum weir_status weir_consumer_poll(struct weir_consumer *consumer, uint32_t wait_ms)
 {
+    if (handle_is_inherited(consumer->client)) {
+        return WEIR_CLOSING;
+    }
     const struct timespec end = clock_after_ms(wait_ms);
     bool in_time = wait_ms > 0;
     for (bool has_called = false; !has_called;) {

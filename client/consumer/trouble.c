@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "client/cluster/log.h"
 #include "client/consumer/consumer.h"
 
 enum {
@@ -29,6 +30,12 @@ static void report(struct weir_consumer *consumer, const struct weir_lease *leas
     }
     trouble->error = error;
     (void)pthread_mutex_unlock(&consumer->lock);
+    if (lease != NULL) {
+        client_log(TRACE_WARNING, "consumer", "%s: %s of %s: %s", consumer->application,
+                   lease->shard_id, lease->stream, error.text);
+    } else {
+        client_log(TRACE_WARNING, "consumer", "%s: %s", consumer->application, error.text);
+    }
     if (consumer->processor.trouble != NULL) {
         consumer->processor.trouble(lease, &error, consumer->processor.context);
     }
@@ -86,6 +93,10 @@ void lease_end_job_trouble(struct weir_lease *lease)
 
 void weir_consumer_trouble(struct weir_consumer *consumer, struct weir_error *out)
 {
+    if (handle_is_inherited(consumer->client)) {
+        out->status = handle_check_blocking(consumer->client, out);
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     *out = list_empty(&consumer->troubles)
                ? (struct weir_error){.status = WEIR_OK}

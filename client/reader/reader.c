@@ -232,6 +232,9 @@ static void on_get(struct net_mail *mail)
 enum weir_status weir_reader_get_async(struct weir_reader *reader, uint32_t wait_ms,
                                        weir_records_fn *got, void *context)
 {
+    if (handle_is_inherited(reader->client)) {
+        return WEIR_INVALID;
+    }
     (void)pthread_mutex_lock(&reader->lock);
     bool busy = reader->busy;
     reader->busy = true;
@@ -317,7 +320,7 @@ static void on_close(struct net_mail *mail)
 
 void weir_reader_close(struct weir_reader *reader)
 {
-    if (reader == NULL) {
+    if (reader == NULL || handle_is_inherited(reader->client)) {
         return;
     }
     struct weir_client *client = reader->client;
@@ -520,6 +523,9 @@ enum weir_status weir_reader_open_async(struct weir_client *client, const char *
                                         uint32_t timeout_ms, weir_reader_opened_fn *opened,
                                         void *context)
 {
+    if (handle_is_inherited(client)) {
+        return WEIR_INVALID;
+    }
     return public_status(
         reader_open(client, stream, shard, options, timeout_ms, opened, context, NULL, NULL));
 }

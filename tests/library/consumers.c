@@ -1,5 +1,7 @@
 /* Consumers and their checkpoints. Callbacks run in weir_consumer_poll(), on the test's thread. */
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "tests/library/fixture.h"
 
@@ -157,6 +159,27 @@ CASE(the_next_owner_goes_on_behind_what_was_checkpointed_or_prepared_between_pol
     OK(weir_lease_prepare(given.lease, NULL, &why));
     weir_consumer_close(consumer);
     open_polled("resumed", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "abc");
+    weir_consumer_close(consumer);
+}
+
+CASE(a_forked_child_neither_uses_nor_waits_for_its_parents_consumer)
+{
+    struct given given = {0};
+    int status = -1;
+    create_filled("forked");
+    open_polled("forked", WEIR_TRIM_HORIZON, &given);
+    poll_until(&given, "a");
+    pid_t child = fork();
+    if (child == 0) {
+        bool is_refused =
+            weir_consumer_poll(consumer, 60000) == WEIR_CLOSING &&
+            weir_lease_checkpoint_async(given.lease, NULL, NULL, NULL) == WEIR_INVALID;
+        weir_consumer_close(consumer);
+        _exit(is_refused ? 0 : 1);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
     poll_until(&given, "abc");
     weir_consumer_close(consumer);
 }

@@ -24,7 +24,7 @@
  * lease is WEIR_LEASE_HELD, and `shutdown` only while it is WEIR_LEASE_LEAVING.
  *
  * The library's threads take the signals of faults (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS,
- * SIGABRT) and SIGPROF, and leave the others to the program's threads. A callback that starts a
+ * SIGABRT), and leave the others to the program's threads. A callback that starts a
  * process should clear that process's signal mask. */
 #pragma once
 
@@ -164,7 +164,8 @@ WEIR_NODISCARD enum weir_status weir_consumer_open_async(
     void *context);
 
 /* With options.poll: runs one callback that is due, waiting up to `wait_ms` for one; any number of
- * threads may. TIMEOUT: there was none. CLOSING: the worker has stopped, there will be none. */
+ * threads may. TIMEOUT: there was none. CLOSING: the worker has stopped, or this is a forked
+ * child: there will be none. */
 WEIR_NODISCARD enum weir_status weir_consumer_poll(struct weir_consumer *consumer,
                                                    uint32_t wait_ms);
 
