@@ -6,6 +6,7 @@
 
 enum {
     FEW_RECORDS = 16,
+    GROWTH_MAX = 8,     /* of a slow callback's batch, from one call to the next */
     CALLBACK_MS = 5000, /* well within the 30 s of a hand-over or a stop */
 };
 
@@ -147,10 +148,20 @@ void core_declined(struct core *core, struct core_lease *lease)
 void core_timed(struct core_lease *lease, uint64_t took_ms)
 {
     uint64_t count = lease->undo.count;
+    bool is_in_time = took_ms <= CALLBACK_MS + lease->overhead_ms;
     if (count <= FEW_RECORDS || took_ms < lease->overhead_ms) {
         lease->overhead_ms = took_ms;
     }
     uint64_t limit = count * (CALLBACK_MS + lease->overhead_ms) / (took_ms + 1) + 1;
+    if (is_in_time && count > FEW_RECORDS) {
+        uint64_t by_slope =
+            (count - FEW_RECORDS) * CALLBACK_MS / (took_ms - lease->overhead_ms + 1);
+        limit = max_u64(limit, min_u64(by_slope, GROWTH_MAX * count));
+    }
+    if (is_in_time && took_ms >= CALLBACK_MS / GROWTH_MAX &&
+        took_ms <= 2 * lease->overhead_ms) { /* mostly overhead: the rest of a batch was small */
+        limit = max_u64(limit, lease->records_limit);
+    }
     lease->records_limit = (uint32_t)min_u64(limit, UINT32_MAX);
 }
 

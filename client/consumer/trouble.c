@@ -62,7 +62,8 @@ void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lea
     end(consumer, trouble_of(consumer, lease));
 }
 
-/* A shard whose own callback runs stays here: another worker would process it at the same time. */
+/* A shard stays here if another worker would process it at the same time: while its callback runs, or
+ * if a program that may have work in hand cannot be told for lack of a thread. */
 bool lease_check_progress(struct weir_lease *lease, uint64_t now)
 {
     struct weir_consumer *consumer = lease->consumer;
@@ -75,7 +76,8 @@ bool lease_check_progress(struct weir_lease *lease, uint64_t now)
     /* A paused program need not poll. */
     bool waits = !has_begun && core_may_begin(&consumer->core, &lease->core, lease->kind, now);
     consumer->is_starved |= waits && now >= since_ms + STARVED_MS;
-    bool is_starved = consumer->is_starved;
+    bool is_starved =
+        consumer->is_starved && (consumer->core.options.automatic || !lease->core.undo.owed);
     (void)pthread_mutex_unlock(&consumer->lock);
     if ((has_begun || waits) && now >= since_ms + SLOW_JOB_MS) {
         report(consumer, lease, &lease->job_trouble, STATUS_BUSY,

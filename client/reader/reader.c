@@ -190,6 +190,11 @@ static void on_patience(struct net_timer *timer)
             "list shows whether it has a leader",
             reader->shard, reader->opening.name);
         reader_fail(reader, STATUS_TIMEOUT, text);
+    } else if (reader->get.waiting && reader->get.wait_ms == 0 && reader_is_unreachable(reader)) {
+        struct weir_error error; /* an empty answer would be taken for the tip */
+        reader_why_failing(reader, &error);
+        error.status = WEIR_UNAVAILABLE;
+        give(reader, NULL, &error);
     } else if (reader->get.waiting) {
         reader_answer(reader, false, 0);
     }

@@ -18,14 +18,18 @@ class Consumer:
 
 
 @contextlib.contextmanager
-def consume(cluster, application, streams, *options, prefix=()):
-    command = [*prefix, "weir", "consume", application, streams, *options]
+def reading(cluster, *arguments):
+    command = ["weir", *arguments]
     with tempfile.TemporaryDirectory() as directory, open(f"{directory}/out", "wb") as out, open(f"{directory}/err", "wb") as err, \
             subprocess.Popen(command, env=cluster.env, stdout=out, stderr=err) as process:
         try:
             yield Consumer(process, directory)
         finally:
             process.kill()
+
+
+def consume(cluster, application, streams, *options):
+    return reading(cluster, "consume", application, streams, *options)
 
 
 def put(cluster, stream, lines, *options):

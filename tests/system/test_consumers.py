@@ -5,7 +5,7 @@ import time
 import pytest
 from harness import unique, wait_for
 from harness.base import FAKETIME
-from harness.consumers import consume, leases, put
+from harness.consumers import consume, leases, put, reading
 
 pytestmark = pytest.mark.cluster(controllers=1, controller_settings=("lease-term=3s",))
 
@@ -57,11 +57,12 @@ def test_a_worker_rejoins_although_one_stream_is_deleted(cluster):
 def test_an_outage_of_all_brokers_is_reported(own_cluster):
     stream = stream_of(own_cluster)
     put(own_cluster, stream, ["before"])
-    with consume(own_cluster, "polls", stream) as polls, consume(own_cluster, "pushed", stream, "--push") as pushed:
-        wait_for("the first record", 30, lambda: polls.records() and pushed.records())
+    with consume(own_cluster, "polls", stream) as polls, consume(own_cluster, "pushed", stream, "--push") as pushed, \
+            reading(own_cluster, "get", stream, "--follow") as follows:
+        wait_for("the first record", 30, lambda: polls.records() and pushed.records() and follows.records())
         for number in 1, 2, 3:
             own_cluster.local("kill", f"broker-{number}")
-        wait_for("the reports", 60, lambda: all("no broker answers" in worker.errors() for worker in (polls, pushed)))
+        wait_for("the reports", 60, lambda: all("no broker" in worker.errors() for worker in (polls, pushed, follows)))
         own_cluster.local("up")
         put(own_cluster, stream, ["after"])
         wait_for("the second record", 60, lambda: "after" in polls.records() and "after" in pushed.records())

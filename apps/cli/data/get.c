@@ -30,6 +30,7 @@ struct shard_get {
     struct weir_reader *reader; /* the main thread's */
     struct weir_records *records;
     struct weir_error error;
+    bool is_unreachable; /* and that was said */
 };
 
 struct get {
@@ -139,7 +140,7 @@ static int print_one(struct get *get, const char *shard, const struct weir_read_
     return get->json.out.size >= OUTPUT_BYTES ? write_out(get) : EXIT_CODE_OK;
 }
 
-static int print_records(struct get *get, const struct shard_get *shard)
+static int print_records(struct get *get, struct shard_get *shard)
 {
     const struct weir_records *records = shard->records;
     if (!get->program->follow && records->count == 0 && !records->at_tip && !records->ended &&
@@ -164,6 +165,13 @@ static int print_records(struct get *get, const struct shard_get *shard)
             "%s: no broker has responded for %g s: weirctl shard list shows where its replicas are",
             shard->id, (double)get->program->timeout_ms / 1000);
     }
+    if (records->unreachable && !shard->is_unreachable) {
+        (void)program_fail(get->program, WEIR_UNAVAILABLE, "%s: %s (retrying)", shard->id,
+                           records->archive_error != NULL
+                               ? records->archive_error
+                               : "no broker serves it: see weirctl health");
+    }
+    shard->is_unreachable = records->unreachable;
     if (records->skipped) {
         (void)program_fail(get->program, WEIR_EXPIRED, "%s: " SKIPPED_TEXT, shard->id);
     }

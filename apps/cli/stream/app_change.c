@@ -6,6 +6,7 @@
 
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/program.h"
+#include "base/clock.h"
 
 /* ---- where to begin ---- */
 
@@ -111,6 +112,11 @@ static int reset_to_time(struct program *program, struct weir_app_request *reque
 {
     const struct weir_app_position to = request->position;
     const struct weir_app_request given = *request;
+    if (to.type == WEIR_APP_AT_TIMESTAMP && to.timestamp_ms > clock_unix_ms() + 1000) {
+        (void)program_fail(
+            program, WEIR_INVALID,
+            "warning: a KCL application cannot wait for a time in the future, and continues with the next record");
+    }
     for (size_t i = 0; i < d->lease_count; i++) {
         const struct weir_app_lease *lease = &d->leases[i];
         struct weir_error error;

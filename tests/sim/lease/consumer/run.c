@@ -158,7 +158,7 @@ void world_run(struct world *w)
 {
     open_sim(w);
     bool expires = once_in(2), cuts_for_good = once_in(3);
-    bool hangs = once_in(10);
+    bool hangs = once_in(5);
     while (w->now_ms < PUTS_END_MS || check_unfinished() != SHARDS_MAX) {
         struct host *host = &sim.host[between(0, HOSTS - 1)];
         if (!host->is_running && once_in(200)) {
@@ -176,7 +176,7 @@ void world_run(struct world *w)
             set_reach(&sim.host[HOSTS - 1], once_in(2) ? DROPPED : REFUSED, true);
             sim.host[HOSTS - 1].heals_ms = UINT64_MAX;
         }
-        if (hangs && w->quiet) {
+        if (hangs && w->quiet && !sim.host[0].checkpoints_itself) {
             sim.host[0].threads = 0;
         }
         step(w);

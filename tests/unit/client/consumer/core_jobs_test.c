@@ -2,32 +2,38 @@
 #include "tests/support/test.h"
 #include "tests/unit/client/consumer/scene.h"
 
-/* The size of a callback's batch after ten callbacks. */
-static uint32_t settled_count(uint64_t call_ms, uint64_t record_ms)
+enum { READ_RECORDS = 850 };
+
+/* How many callbacks the third read takes. */
+static uint32_t calls_per_read(uint64_t call_ms, uint64_t record_ms)
 {
-    static struct weir_read_record records[100000];
-    struct core_batch batch = {.count = 100000, .bytes = 1, .records = records};
+    static struct weir_read_record records[READ_RECORDS];
+    struct core_batch batch = {.count = READ_RECORDS, .bytes = 1, .records = records};
     struct scene s;
+    uint32_t calls = 0;
     begin(&s, false);
     struct core_lease *lease = running(&s, 0, 7, 0);
-    core_fetched(&s.core, lease, &batch, 1);
-    settle(&s);
-    for (int i = 0; i < 10; i++) {
-        core_timed(lease, call_ms + record_ms * seen(&s, EFFECT_RUN)->count);
-        done(&s, lease, true);
+    for (int i = 0; i < 3; i++) {
+        core_fetched(&s.core, lease, &batch, 1);
+        settle(&s);
+        for (calls = 0; lease->job == JOB_RECORDS; calls++) {
+            core_timed(lease, call_ms + record_ms * seen(&s, EFFECT_RUN)->count);
+            done(&s, lease, true);
+        }
     }
-    return seen(&s, EFFECT_RUN)->count;
+    return calls;
 }
 
 TEST(a_callback_gets_what_it_processes_in_seconds)
 {
-    assert_in_range(settled_count(0, 10), 450, 550);
-    assert_in_range(settled_count(0, 1000), 16, 25);
+    assert_int_equal(calls_per_read(0, 10), 2);
+    assert_in_range(calls_per_read(0, 1000), 35, 54);
 }
 
-TEST(a_callback_that_is_slow_whatever_it_gets_gets_ever_more)
+TEST(a_callback_that_is_slow_whatever_it_gets_gets_whole_reads)
 {
-    assert_true(settled_count(8000, 0) > 1000);
+    assert_int_equal(calls_per_read(10000, 0), 1);
+    assert_int_equal(calls_per_read(30000, 1), 1);
 }
 
 TEST(the_pause_grows_until_the_failed_record_is_passed)
