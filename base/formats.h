@@ -20,7 +20,7 @@
  *             state 7                          874479d
  *             topic 1                          c508e93
  *             archive 1                        faa98a2
- *   1.0.0     command 5                        45f686d
+ *   2ec14c71  command 5                        45f686d
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
  *             SQL state 2, SQL tasks 2         83394b6
@@ -108,6 +108,5 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 #define FORMAT_ARCHIVE 2 /* only of heads with holes */
 #define OLDEST_ARCHIVE 1
 
-/* The pages that brokers store for the controllers (proto/schema/escrow.proto). New in the next
- * release. */
+/* The pages that brokers store for the controllers (proto/schema/escrow.proto). */
 #define FORMAT_ESCROW 1

@@ -127,13 +127,13 @@ WEIR_NODISCARD enum weir_status weir_reader_open_async(struct weir_client *clien
                                                        void *context);
 
 /* The next records, waiting up to `wait_ms` for at least one (0: only what is there; it still
- * waits for the answer of a broker, until `unreachable`). One get at a time for each reader: BUSY
- * otherwise.
+ * waits for the answer of a broker). One get at a time for each reader: BUSY otherwise.
  *
  * NOT_FOUND  the stream was deleted
  * CORRUPT    the brokers' bytes fail their check again and again
  * DENIED     our certificate's role may not read
- * Lost brokers and leaders are no errors: an empty answer after `wait_ms` is all that is seen. */
+ * UNAVAILABLE  `wait_ms` is 0, and reads have failed for 5 s; the reader keeps trying
+ * With a wait, lost brokers are no error: the answer is empty, and may say `unreachable`. */
 WEIR_NODISCARD enum weir_status weir_reader_get(struct weir_reader *reader, uint32_t wait_ms,
                                                 struct weir_records **out,
                                                 struct weir_error *error);
