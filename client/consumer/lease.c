@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "client/cluster/log.h"
 #include "client/consumer/consumer.h"
 #include "client/reader/reader.h"
 

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "client/cluster/log.h"
 #include "client/consumer/consumer.h"
 
 enum {
