@@ -269,7 +269,8 @@ def test_a_container_with_a_new_volume_gets_ready_as_a_voter(c, tmp_path):
     wait_whole(c)
     config = dict(re.findall(r"^([\w-]+) = (.*)$", data(c, "controller-2", "config").read_text(), re.M))
     env = {f"WEIR_{key.upper().replace('-', '_')}": config[key] for key in ("controllers", "listen-host", "listen-port", "metrics-listen", "cluster-key-file")}
-    env |= {"PATH": c.env["PATH"], "WEIR_HOSTNAME": "controller-2", "WEIR_CERTS": f"{c.dir}/certs", "WEIR_RUN_DIR": tmp_path, "WEIR_DATA_DIR": tmp_path / "data"}
+    env |= {"PATH": c.env["PATH"], "WEIR_HOSTNAME": "controller-2", "WEIR_CERTS": f"{c.dir}/certs", "WEIR_RUN_DIR": tmp_path,
+            "WEIR_DATA_DIR": tmp_path / "data"}
     c.local("term", "controller-2")
     with running([f"{TREE}/deploy/docker/entrypoint", "controller"], env=env):
         wait_for("it is configured", 30, (tmp_path / "controller.conf").exists)
