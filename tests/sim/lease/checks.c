@@ -90,6 +90,8 @@ static void check_lease(struct world *w, const struct db_lease *row)
         check_taken(w, track, row->shard);
     }
     if (!track->there || row->counter != track->counter) {
+        note(w, "shard %u/%u: worker %llu", (unsigned)(row->shard >> 32), (unsigned)row->shard,
+             (unsigned long long)row->worker);
         track->owned_ms = w->now_ms;
         track->asked_since_ms = 0;
     }
