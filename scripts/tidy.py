@@ -35,6 +35,7 @@ LAYERS = {
     "lib/analytics": "lib/aws",
     "lib/archive": "proto/schema",
     "lib/flow": "proto/schema",
+    "lib/risk": "",
     "lib/dynamodb": "",
     "lib/gzip": "",
     "lib/record": "lib/gzip",
@@ -70,7 +71,7 @@ LAYERS = {
                         "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip "
                         "lib/record",
     "broker/cluster/health": "",
-    "broker/cluster/peers": "proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
+    "broker/cluster/peers": "lib/risk proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
                                   "broker/cluster/peers proto/route broker/queue/catalog broker/storage/disks broker/stream/shard",
     "broker/cluster/repair": "proto/net proto/schema broker/cluster/peers proto/route broker/stream/shard",
@@ -89,20 +90,20 @@ LAYERS = {
     "controller/state/secret": "",
     "controller/state/db": "lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
-    "controller/state/command": "lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/state/db controller/core/lease "
-                                "controller/core/moves controller/core controller/state",
+    "controller/state/command": "lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/state/db "
+                                "controller/core/lease controller/core/moves controller/core controller/state",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
-    "controller/active": "lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance "
+    "controller/active": "lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
+                         "controller/core/balance lib/analytics "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
-                          "controller/gateway/kms controller/state/db controller/state/secret",
-    "controller/rpc": "controller/state/db "
+                          "controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
+    "controller/rpc": "lib/risk controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
@@ -115,8 +116,9 @@ LAYERS = {
     "client/consumer": "proto/schema client/handle client/reader",
     "client/queue": "proto/net proto/route proto/schema client/cluster client/handle",
     "client/examples": "",
+    "client/python/native": "",
     "lib/function": "lib/delivery/event lib/objects",
-    "apps/status": "client/admin lib/delivery/spec lib/flow",
+    "apps/status": "lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/handle lib/aws lib/delivery/spec lib/process",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
@@ -130,7 +132,7 @@ PARTS = {
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "lib/function lib/record",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "lib/process lib/topics proto/net lib/gzip lib/record",
+                    "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/record lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin proto/schema",
@@ -145,15 +147,16 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
 # Further public headers of other folders.
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
+          "client/admin/stream_details.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
-          "controller/core/election/backlog.h",
+          "controller/core/election/backlog.h", "controller/active/copies.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/sql/record/nested.h", "broker/stream/shard/due.h",
-          "controller/state/db/indexes.h", "proto/route/search.h")
+          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "proto/route/search.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/worker/probes",
+        "apps/worker/probes", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.
@@ -303,7 +306,7 @@ def uncalled_functions(paths: list[str]) -> InTree:
     for name, (path, number) in defined.items():
         if name in public and name not in tested:
             yield path, number, f"no test calls {name}(), which is public: see tests/library"
-        elif name != "main" and not any(name.removeprefix(before).removesuffix(after) in used for before, after in [("", ""), *pasted]):
+        elif name not in ("main", "PyInit__native") and not any(name.removeprefix(before).removesuffix(after) in used for before, after in [("", ""), *pasted]):
             yield path, number, f"nothing calls {name}()"
 
 

@@ -10,13 +10,13 @@ add_subdirectory(dev)
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c common/values.c
             common/command.c common/complete.c common/former.c common/help.c common/weir_commands.c common/weirctl_commands.c
-            stream/app_change.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/streams.c
+            stream/app_change.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/settings.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c
             archive/change.c archive/recover.c archive/show.c archive/skip.c console/console.c health/health.c
             iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
-            iam/keyring.c iam/keys.c
+            iam/iam_review.c iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
             data/pick.c data/print.c data/input.c data/put.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c

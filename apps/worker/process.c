@@ -121,6 +121,7 @@ static enum status open_process(struct program *p, struct error *error)
     const struct worker_config *config = p->config;
     struct weir_error why = {0};
     make_identity(p);
+    worker_guard_origin();
     process->client_options = (struct weir_options){.bootstrap = config->controllers,
                                                     .ca_file = config->ca_file,
                                                     .cert_file = config->cert_file,
@@ -128,6 +129,7 @@ static enum status open_process(struct program *p, struct error *error)
     if (weir_client_open(&process->client_options, &process->client, &why) != WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
     }
+    rpc_cluster_id_format(net_tls_identity(process->client->tls)->cluster, process->cluster);
     const struct daemon_options daemon = {.program = &p->loader,
                                           .config = config,
                                           .scratch = p->scratch,

@@ -4,6 +4,8 @@
 
 #include "client/cluster/internal.h"
 
+const struct cluster_guard *cluster_guard;
+
 static struct controller_peer *peer_add(struct cluster *cluster, const struct endpoint *endpoint,
                                         uint32_t id)
 {
@@ -63,6 +65,9 @@ static bool same_endpoint(const struct endpoint *a, const struct endpoint *b)
 void controllers_learn(struct cluster *cluster)
 {
     const struct route *metadata = cluster->metadata;
+    if (cluster_guard != NULL) {
+        cluster_guard->on_metadata(origin_from_message(route_settings(metadata)->origin));
+    }
     for (uint32_t i = 0; i < route_controller_count(metadata); i++) {
         const struct route_controller *row = route_controller_at(metadata, i);
         struct endpoint endpoint = {.port = row->port};
@@ -100,9 +105,29 @@ static void wake_waiters(struct controller_peer *peer, bool open)
     }
 }
 
+/* One that has founded a cluster of its own at a member's address would confirm any change. */
+static bool is_usable(const struct cluster *cluster, const struct session *session)
+{
+    const Weir__Standing *standing = session_standing(session);
+    if (standing == NULL) {
+        return true;
+    }
+    if (cluster_guard != NULL) {
+        return cluster_guard->admits(session_peer(session)->name, standing);
+    }
+    return standing->has_brokers || !cluster_has_controller(cluster) ||
+           route_broker_count(cluster->metadata) == 0;
+}
+
 static void opened(struct session *session)
 {
     struct controller_peer *peer = session_data(session);
+    if (!is_usable(peer->cluster, session)) {
+        session_close(session, STATUS_UNAVAILABLE,
+                      "the controller's metadata is empty, or has another origin");
+        return;
+    }
+    client_log_opened(session, &peer->is_failing);
     peer->open = true;
     peer->refused = STATUS_OK;
     uint32_t id = session_peer(session)->id;
@@ -131,6 +156,7 @@ static void closed(struct session *session, const struct error *why)
         cluster->trouble = *why; /* kept for whoever fails because of it */
         cluster_note_error(cluster, why);
     }
+    client_log_closed(session, "a controller", why, &peer->is_failing);
     peer->session = NULL;
     peer->open = false;
     wake_waiters(peer, false);

@@ -125,7 +125,10 @@ NODISCARD static enum status take_options(struct weir_consumer *consumer,
 static void on_patience(struct net_timer *timer)
 {
     struct weir_consumer *consumer = CONTAINER_OF(timer, struct weir_consumer, opening.patience);
-    if (consumer->opening.opened != NULL) {
+    if (consumer->core.joined) {
+        consumer->opening.is_early = false;
+        consumer_pump(consumer);
+    } else if (consumer->opening.opened != NULL) {
         const struct weir_error *why = &consumer->sync_trouble.error;
         (void)snprintf(consumer->failed_text, sizeof(consumer->failed_text), "%s",
                        why->status != WEIR_OK ? why->text : "no controller answered in time");
@@ -202,6 +205,9 @@ enum weir_status weir_consumer_open_async(struct weir_client *client,
                                           uint32_t timeout_ms, weir_consumer_opened_fn *opened,
                                           void *context)
 {
+    if (handle_is_inherited(client)) {
+        return WEIR_INVALID;
+    }
     struct error error;
     return public_status(
         open_async(client, options, processor, timeout_ms, opened, context, &error));
@@ -239,9 +245,12 @@ enum weir_status weir_consumer_open(struct weir_client *client,
 
 void weir_consumer_stop(struct weir_consumer *consumer, uint32_t within_ms)
 {
+    if (handle_is_inherited(consumer->client)) {
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
-    bool first = !consumer->stop_sent && !consumer->stopped;
-    consumer->stop_sent = true;
+    bool first = !consumer->core.is_stop_asked && !consumer->stopped;
+    consumer->core.is_stop_asked = true;
     if (first) { /* under the lock: it cannot be freed before the mail is there */
         consumer->stop_within_ms = within_ms != 0 ? within_ms : STOP_MS;
         consumer->stop_mail.run = consumer_on_stop;
@@ -270,6 +279,10 @@ enum weir_status weir_consumer_wait(struct weir_consumer *consumer, struct weir_
 
 void weir_consumer_counters(struct weir_consumer *consumer, struct weir_consumer_counters *out)
 {
+    if (handle_is_inherited(consumer->client)) {
+        *out = (struct weir_consumer_counters){0};
+        return;
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     *out = consumer->counters;
     (void)pthread_mutex_unlock(&consumer->lock);
@@ -289,7 +302,7 @@ static void on_closing(struct net_mail *mail)
 
 void weir_consumer_close(struct weir_consumer *consumer)
 {
-    if (consumer == NULL) {
+    if (consumer == NULL || handle_is_inherited(consumer->client)) {
         return;
     }
     if (consumer->client->own_thread) {

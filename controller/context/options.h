@@ -49,6 +49,7 @@ struct controller_options {
     uint32_t server_count;
     bool join;                          /* as in struct raft_node_options */
     struct raft_node_restored restored; /* ditto */
+    uint64_t rejoin_index;              /* ditto */
     uint32_t beat_every_ms, broker_timeout_ms, session_grace_ms;
     uint32_t lease_term_ms, lease_hand_over_ms, lease_moves;     /* 0: of lease.h */
     uint32_t election_ms, heartbeat_ms;                          /* 0: of raft.h */
@@ -71,9 +72,13 @@ struct controller_options {
     } topics;                   /* shards 0: the defaults */
     const char *metrics_listen; /* as pages_open(); NULL or empty: none */
     const struct config_spec *spec;
-    const void *config;            /* and the values: what is told of them to operators; or NULL */
-    struct scaling_config scaling; /* window_ms 0: the defaults above */
+    const void *config;             /* and the values: what is told of them to operators; or NULL */
+    struct scaling_config scaling;  /* window_ms 0: the defaults above */
+    bool (*has_restore_file)(void); /* in its configuration, by now; may be NULL */
     /* The controller cannot go on: the process must end soon, with this code. */
     void (*failed)(void *data, int exit_code, const struct error *why);
+    /* It must be closed, and opened with an empty log, this boot ID and this rejoin_index. May be
+     * NULL. */
+    void (*rejoin)(void *data, uint64_t boot, uint64_t index);
     void *data;
 };

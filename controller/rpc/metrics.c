@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "controller/rpc/internal.h"
+#include "lib/risk/risk.h"
 #include "proto/schema/cluster_limits.h"
 
 enum { READY_BEHIND_MAX = 100 /* entries */ };
@@ -149,11 +150,40 @@ static void write_limits(const struct controller *c, struct metrics *m)
     }
 }
 
+static void write_stalls(struct controller *c, struct metrics *m)
+{
+    struct raft_node_status raft;
+    raft_node_status(c->engine->raft, &raft);
+    metrics_family(m, "weir_controller_disk_stalled_seconds", METRIC_GAUGE,
+                   "For how long a write of that controller had hung at its last report.");
+    metrics_put(m, (double)raft.stalled_ms / 1000, "peer", c->engine->name, NULL);
+    for (uint32_t i = 0; i < raft.server_count; i++) {
+        const struct session *session = members_session(c, raft.servers[i].server.id);
+        if (session != NULL && raft.servers[i].server.id != raft.id) {
+            const struct client *client = session_data(session);
+            metrics_put(m, (double)client->stalled_ms / 1000, "peer", session_peer(session)->name,
+                        NULL);
+        }
+    }
+}
+
+static void write_restore_file(struct controller *c, struct metrics *m)
+{
+    uint64_t restore_ms = trust_standing(c)->origin->restore, now_ms = controller_clock_ms(c);
+    bool is_set = c->options.has_restore_file != NULL && c->options.has_restore_file();
+    metrics_one(m, "weir_controller_restore_file_seconds", METRIC_GAUGE,
+                "Time since the last restore, while restore-file is still configured.",
+                is_set && now_ms > restore_ms ? (double)(now_ms - restore_ms) / 1000 : 0);
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
-    const struct controller *c = context;
+    struct controller *c = context;
     if (!c->engine->closing) {
         write_raft(c, m);
+        write_stalls(c, m);
+        write_restore_file(c, m);
+        trust_metrics(c, m);
         write_shards(c, m);
         write_brokers(c, m);
         write_work(c, m);
@@ -182,6 +212,26 @@ static bool others_are_well(const struct controller *c, const struct raft_node_s
     return true;
 }
 
+/* deploy/docker/healthcheck knows this reason, which is true of every controller at once. */
+static bool has_all_voters(const struct raft_node_status *raft, char why[PROCESS_WHY_BYTES])
+{
+    struct copies voters = {0};
+    for (uint32_t i = 0; i < raft->server_count; i++) {
+        const struct raft_node_server_status *server = &raft->servers[i];
+        if (server->voter) {
+            bool is_up = server->connected || server->server.id == raft->id;
+            voters.state[voters.count++] = is_up ? COPY_CURRENT : COPY_OFFLINE;
+        }
+    }
+    const struct risk risk = risk_of_controllers(&voters);
+    if (risk.level >= RISK_DEGRADED) {
+        (void)snprintf(why, PROCESS_WHY_BYTES,
+                       "the majority is at risk: %u of %u voting controllers are up",
+                       risk.in_state[COPY_CURRENT], voters.count);
+    }
+    return risk.level < RISK_DEGRADED;
+}
+
 static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
 {
     const struct controller *c = context;
@@ -195,6 +245,15 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
         (void)snprintf(why, PROCESS_WHY_BYTES, "no active controller is known");
         return false;
     }
+    if (raft.stored < c->options.rejoin_index ||
+        raft_node_peer(c->engine->raft, raft.id).rejoin_boot != 0) {
+        (void)snprintf(why, PROCESS_WHY_BYTES, "it is rejoining, and does not vote yet");
+        return false;
+    }
+    if (raft.stalled_ms >= RAFT_NODE_STALL_MS) {
+        (void)snprintf(why, PROCESS_WHY_BYTES, "its disk hangs");
+        return false;
+    }
     uint64_t commit =
         c->active || raft.commit > raft.leader_commit ? raft.commit : raft.leader_commit;
     if (raft.applied + READY_BEHIND_MAX < commit) {
@@ -202,7 +261,7 @@ static bool is_ready(void *context, char why[PROCESS_WHY_BYTES])
                        (unsigned long long)raft.applied, (unsigned long long)commit);
         return false;
     }
-    return others_are_well(c, &raft, why);
+    return others_are_well(c, &raft, why) && has_all_voters(&raft, why);
 }
 
 /* Who may do what, and did. */
@@ -225,6 +284,8 @@ enum status observe_open(struct controller *c, struct error *error)
         .tls = {c->options.tls},
         .name = c->node->name,
         .directory = c->options.dir,
+        .data_dirs = {c->options.dir},
+        .data_dir_count = 1,
         .boot = c->options.boot,
         .role = FORMAT_OF_CONTROLLERS,
         .spec = c->options.spec,

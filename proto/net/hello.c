@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <netinet/tcp.h>
+
 #include "base/check.h"
 #include "proto/net/session.h"
 #include "proto/schema/common.pb-c.h"
@@ -22,6 +24,7 @@ static bool same_cluster(const struct session *session, const uint8_t *cluster)
 /* The certificate of the other side, whose chain OpenSSL has verified. */
 static enum status check_certificate(struct session *session, struct error *error)
 {
+    TLS_GUARD;
     X509 *certificate = SSL_get1_peer_certificate(session->conn.ssl);
     if (certificate == NULL) {
         return error_set(error, STATUS_DENIED, "it showed no certificate");
@@ -73,8 +76,12 @@ static enum status check_hello(const struct session *session, const Weir__Hello 
     return STATUS_OK;
 }
 
-static void keep_hello(struct session *session, const Weir__Hello *hello)
+static void keep_hello(struct session *session, Weir__Hello *hello)
 {
+    if (session->peer.role == RPC_ROLE_CONTROLLER && session->standing == NULL) {
+        session->standing = hello->standing;
+        hello->standing = NULL;
+    }
     session->peer.boot = hello->boot;
     session->peer.process = hello->process;
     session->protocol =
@@ -106,6 +113,11 @@ uint32_t session_commands(const struct session *session)
     return session->commands;
 }
 
+const Weir__Standing *session_standing(const struct session *session)
+{
+    return session->standing;
+}
+
 /* What a HELLO of ours points to: protobuf-c has no const. */
 struct hello_fields {
     uint8_t cluster[CLUSTER_ID_BYTES];
@@ -113,7 +125,7 @@ struct hello_fields {
     char software[SOFTWARE_BYTES];
 };
 
-static void fill_hello(const struct session *session, struct hello_fields *fields, Weir__Hello *out)
+static void fill_hello(struct session *session, struct hello_fields *fields, Weir__Hello *out)
 {
     const struct rpc_identity *own = net_tls_identity(session->options.tls);
     memcpy(fields->cluster, own_cluster(session), CLUSTER_ID_BYTES);
@@ -131,6 +143,20 @@ static void fill_hello(const struct session *session, struct hello_fields *field
     /* A broker tells it since version 5: it follows what those commands set. */
     out->commands =
         own->role == RPC_ROLE_CONTROLLER || own->role == RPC_ROLE_BROKER ? FORMAT_COMMAND : 0;
+    if (session->options.handlers->standing != NULL) {
+        out->standing = session->options.handlers->standing(session);
+    }
+}
+
+/* Raft has no pings, and its heartbeats keep TCP's keepalive from running. A link to a machine that
+ * has vanished would stay open for many minutes, and its successor would count as a duplicate. */
+static void limit_silence(struct session *session)
+{
+    static const unsigned silence_ms = 10000;
+    uv_os_fd_t fd;
+    if (uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
+    }
 }
 
 void session_opened(struct session *session)
@@ -144,6 +170,10 @@ void session_opened(struct session *session)
     if (session_peer(session)->role == RPC_ROLE_BROKER &&
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
+    }
+    if (session->link != NULL &&
+        net_tls_identity(session->options.tls)->role == RPC_ROLE_CONTROLLER) {
+        limit_silence(session);
     }
     if (session->link != NULL) {
         link_session_opened(session->link, session);

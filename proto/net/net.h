@@ -16,6 +16,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/status.h"
+#include "proto/rpc/deadline.h"
 #include "proto/rpc/rpc.h"
 
 struct uv_loop_s;
@@ -25,9 +26,11 @@ struct uv_loop_s;
 struct net_loop;
 
 /* `borrowed` is a caller's loop to live on, or NULL for one of our own. NULL when out of memory.
- * SIGPIPE is ignored from then on. */
+ * SIGPIPE is ignored from then on, unless it has a handler. */
 struct net_loop *net_loop_new(struct uv_loop_s *borrowed);
 struct uv_loop_s *net_loop_uv(struct net_loop *loop);
+/* The random number by which peers tell this loop's sessions from those of another process. */
+uint64_t net_loop_process(const struct net_loop *loop);
 /* Around a request to libuv: the loop is not freed before it has ended. */
 void net_loop_hold(struct net_loop *loop);
 void net_loop_release(struct net_loop *loop);
@@ -135,6 +138,7 @@ struct session;
 struct session_keys;
 struct session_payload;
 struct session_user;
+struct Weir__Standing;
 
 /* A call that came in. Owned by the handler from `called` until it replies for the last time; it
  * stays valid when the session ends meanwhile (a reply then goes nowhere). body and attachment are
@@ -151,7 +155,8 @@ struct session_call {
     /* Set by the handler, may be NULL: the caller gave up or the session ended. A last reply is
      * still due. */
     void (*cancelled)(struct session_call *call);
-    bool gone; /* nobody waits for the reply any more */
+    bool gone;            /* nobody waits for the reply any more */
+    bool replies_if_gone; /* set by the handler: the last reply is sent after a cancellation too */
     /* NULL for calls from sessions. A process that asks itself fills in method, caller, body,
      * attachment and this, and hands the call to whoever serves such calls: the reply comes here,
      * from inside session_reply(), and the call is its maker's again. `error` is set and `payload`
@@ -174,6 +179,8 @@ struct session_handlers {
      * with UNAVAILABLE (or UNCERTAIN when they had been sent) before. */
     void (*closed)(struct session *session, const struct error *why);
     const struct session_keys *keys; /* NULL: only certificates are accepted */
+    /* For the HELLO of a controller; borrowed until that is sent. May be NULL. */
+    struct Weir__Standing *(*standing)(struct session *session);
 };
 
 struct session_options {
@@ -200,6 +207,8 @@ uint32_t session_protocol(const struct session *session);
  * at least 1. Of any other process the number means nothing.
  */
 uint32_t session_commands(const struct session *session);
+/* Ditto; lasts as long as the session. NULL: no controller, or one of release 1.0 or older. */
+const struct Weir__Standing *session_standing(const struct session *session);
 /* Ditto: as the dialler's options have it. */
 uint32_t session_disk_gen(const struct session *session);
 struct net_loop *session_loop(const struct session *session);
@@ -216,6 +225,12 @@ void session_close(struct session *session, enum status status, const char *why)
 
 /* Bytes that the network has not taken yet. */
 size_t session_queued(const struct session *session);
+/* For proto/rpc/deadline.h. */
+uint64_t session_receiving_ms(const struct session *session);
+/* Whether part of an incomplete frame has arrived within so long. */
+bool session_is_receiving(const struct session *session, uint32_t within_ms);
+/* Whether much is still to be sent, and the other machine has taken some within so long. */
+bool session_is_sending(const struct session *session, uint32_t within_ms);
 
 /* What goes out: a protobuf message (NULL for an empty body) and any number of attachment pieces,
  * which become one attachment. All of it is copied or encrypted before the function returns. */
@@ -248,12 +263,16 @@ struct session_request {
     struct session *session;
     struct net_timer timeout;
     uint64_t sent_from; /* where in the stream its bytes begin, at the earliest */
+    uint64_t sent_to;   /* and end */
+    struct rpc_deadline deadline;
+    uint64_t overdue_id; /* the newest call when its time was first up; 0: it was not */
     void (*done)(struct session_request *request, const struct session_reply *reply);
 };
 
 /* `done` comes exactly once (or, for streams, last with more == false), never from inside the call;
  * on any status but OK it does not come at all. timeout_ms 0: no limit. Errors as session_send(),
- * and BUSY at SESSION_CALLS_MAX. */
+ * and BUSY at SESSION_CALLS_MAX. The timeout is for the other side to answer: it does not run while
+ * the call or its reply is making progress on a slow link. */
 NODISCARD enum status session_call(struct session *session, enum rpc_method method,
                                    struct session_payload payload, uint32_t timeout_ms,
                                    struct session_request *request,
@@ -268,6 +287,9 @@ const struct door *session_door(const struct session *session, const struct door
 
 /* Gives up: the other side is told, `done` comes with CANCELLED. */
 void session_cancel(struct session_request *request);
+
+/* Only tells the other side. `done` comes as usual, if its handler has set `replies_if_gone`. */
+void session_interrupt(struct session_request *request);
 
 /* Replies; the call is gone afterwards. */
 void session_reply(struct session_call *call, struct session_payload payload);

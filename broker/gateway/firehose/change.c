@@ -184,6 +184,15 @@ static void define(struct call *call)
     json_release(&json);
 }
 
+static void use_stream(struct call *call)
+{
+    if (value_has(call->in, ENCRYPTION)) {
+        firehose_encrypt_new(call, define);
+    } else {
+        define(call);
+    }
+}
+
 static void stream_created(struct gateway_request *r, enum status status, const char *text,
                            const void *reply)
 {
@@ -193,11 +202,10 @@ static void stream_created(struct gateway_request *r, enum status status, const 
     bool ours = firehose_owns(there) && there->state != WEIR__STREAM_STATE__STREAM_DELETING;
     (void)reply;
     call->made_stream = status == STATUS_OK;
-    bool is_there = call->made_stream || (status == STATUS_EXISTS && ours); /* of a call cut off */
-    if (is_there && value_has(call->in, ENCRYPTION)) {
-        firehose_encrypt_new(call, define);
-    } else if (is_there) {
-        define(call);
+    if (call->made_stream) {
+        use_stream(call);
+    } else if (status == STATUS_EXISTS && ours) { /* of a call cut off, or of a deleted delivery */
+        firehose_authorize_takeover(call, there, use_stream);
     } else if (status == STATUS_EXISTS) {
         call_refuse(call, "ResourceInUseException",
                     firehose_owns(there)
@@ -384,17 +392,18 @@ static const struct value *find_update(struct call *call)
 /* All but where the records come from is read anew. */
 static void configure_update(struct call *call, const struct value *update)
 {
-    char source[sizeof(call->spec.source)];
-    enum spec_from from = call->spec.from;
-    uint64_t from_ms = call->spec.from_ms;
-    bool keeps_milliseconds = call->spec.keeps_milliseconds;
-    memcpy(source, call->spec.source, sizeof(source));
+    struct spec *stored = gateway_take(call->r, sizeof(*stored));
+    if (stored == NULL) {
+        return;
+    }
+    *stored = call->spec;
+    call->stored = stored;
     call->merged = merge_all(&call->r->arena, value_get(call->view, "destination"), update);
     spec_init(&call->spec);
-    memcpy(call->spec.source, source, sizeof(source));
-    call->spec.from = from;
-    call->spec.from_ms = from_ms;
-    call->spec.keeps_milliseconds = keeps_milliseconds;
+    memcpy(call->spec.source, stored->source, sizeof(stored->source));
+    call->spec.from = stored->from;
+    call->spec.from_ms = stored->from_ms;
+    call->spec.keeps_milliseconds = stored->keeps_milliseconds;
     call->is_update = true;
     configure(call);
 }

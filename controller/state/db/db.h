@@ -134,6 +134,8 @@ bool db_is_to_be_renewed(const struct db *db);
  * election of each shard, 2^26 producers and 2^20 versions. So they are new also when the same
  * backup is restored a second time. */
 void db_renew_numbers(struct db *db);
+/* When that last happened, in cluster time, estimated from the metadata's version; 0: never. */
+uint64_t db_restored_about_ms(const struct db *db);
 uint32_t db_renewed_epoch(const struct db *db, uint32_t epoch); /* after `epoch` */
 /* The same for db_lease_number_take(), 2^16 for every second; before db_escrow_take_due(). False, and
  * nothing is done: a release up to bc0af23f has restored the backup, and its entry applies as it did. */
@@ -400,6 +402,9 @@ struct db_lease_worker {
     uint64_t joined_ms;
 };
 
+/* The gaps are those of LeaseGap: before a shard without a checkpoint, or at a finished one's end. */
+enum { DB_LEASE_GAPS = 3, DB_LEASE_FROM_FIRST = 4 };
+
 struct db_lease {
     uint64_t application, shard;
     uint64_t worker; /* 0: nobody */
@@ -407,6 +412,7 @@ struct db_lease {
     uint64_t owned_ms; /* cluster time when the tenure began */
     struct db_position checkpoint, pending;
     bool has_pending;
+    uint32_t flags;         /* DB_LEASE_*; none with DB_AT_OFFSET, whose column they use */
     uint64_t checkpoint_ms; /* 0: never */
 };
 

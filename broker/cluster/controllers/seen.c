@@ -1,0 +1,173 @@
+#include "broker/cluster/controllers/seen.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/minmax.h"
+#include "base/trace.h"
+
+enum { CRC_BYTES = 4, PATH_BYTES = DISK_PATH_BYTES + 8, WRITE_EVERY_MS = 2000 };
+
+/* Returns whether that is a change. */
+static bool set_controller(struct seen *seen, uint32_t at, const char *host, uint32_t port)
+{
+    struct seen_controller *to = &seen->controller[at];
+    bool differs = to->port != port || strcmp(to->host, host) != 0;
+    (void)snprintf(to->host, sizeof(to->host), "%s", host);
+    to->port = (uint16_t)port;
+    return differs;
+}
+
+/* ---- reading ---- */
+
+static Weir__SeenMetadata *read_file(const char *dir)
+{
+    const struct disk *files = disk_os();
+    char path[PATH_BYTES];
+    uint8_t file[SEEN_FILE_BYTES];
+    size_t size = 0;
+    (void)snprintf(path, sizeof(path), "%s/origin", dir);
+    int fd = files->open(files->context, path, O_RDONLY);
+    if (fd < 0) {
+        return NULL;
+    }
+    bool is_sound = disk_read_all(files, fd, file, sizeof(file), 0, &size) == STATUS_OK &&
+                    size >= CRC_BYTES &&
+                    get_u32(file) == crc32c(0, file + CRC_BYTES, size - CRC_BYTES);
+    (void)files->close(files->context, fd);
+    return is_sound ? weir__seen_metadata__unpack(NULL, size - CRC_BYTES, file + CRC_BYTES) : NULL;
+}
+
+static void take_stored(struct seen *seen, const Weir__SeenMetadata *stored)
+{
+    seen->origin = origin_from_message(stored->origin);
+    seen->version = stored->version;
+    for (uint32_t i = 0; i < stored->n_controllers && i < SEEN_CONTROLLERS_MAX; i++) {
+        (void)set_controller(seen, i, stored->controllers[i]->host, stored->controllers[i]->port);
+        seen->controller_count = i + 1;
+    }
+}
+
+enum status seen_open(struct seen *seen, struct net_loop *loop, const struct disks *disks,
+                      struct error *error)
+{
+    const char *newest = "";
+    memset(seen, 0, sizeof(*seen));
+    seen->loop = loop;
+    seen->disks = disks;
+    seen->highest_stream = disks->highest_stream;
+    for (uint32_t i = 0; i < disks->count; i++) {
+        const struct group_disk *disk = &disks->disk[i];
+        Weir__SeenMetadata *stored = disk->previous_boot == 0 ? NULL : read_file(disk->path);
+        if (stored == NULL) {
+            continue;
+        }
+        struct origin origin = origin_from_message(stored->origin);
+        if (origin_equal(seen->origin, origin) ? stored->version > seen->version
+                                               : origin_accepts(seen->origin, origin)) {
+            take_stored(seen, stored);
+            newest = disk->path;
+        }
+        weir__seen_metadata__free_unpacked(stored, NULL);
+        if (!origin_accepts(origin, seen->origin)) {
+            return error_set(error, STATUS_WRONG_CLUSTER,
+                             "%s and %s are from clusters of different origins: check the mounts, "
+                             "or take one out of data-dir",
+                             newest, disk->path);
+        }
+    }
+    return STATUS_OK;
+}
+
+/* ---- writing ---- */
+
+static void write_file(uv_work_t *work)
+{
+    struct seen_write *write = CONTAINER_OF(work, struct seen_write, work);
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "%s/origin", write->dir);
+    write->status = disk_replace_file(disk_os(), write->dir, path, write->file, write->size);
+}
+
+static void on_file_written(uv_work_t *work, int code)
+{
+    (void)code; /* it is never cancelled */
+    struct seen_write *write = CONTAINER_OF(work, struct seen_write, work);
+    if (write->status != STATUS_OK && !write->is_failing) {
+        trace(TRACE_WARNING, "controllers", "cannot write %s/origin: %s", write->dir,
+              status_text(write->status));
+    }
+    write->is_writing = false;
+    write->is_failing = write->status != STATUS_OK;
+    write->is_dirty |= write->is_failing;
+    net_loop_release(write->loop);
+}
+
+static size_t pack(struct seen *seen, uint8_t file[SEEN_FILE_BYTES])
+{
+    Weir__Origin origin = origin_to_message(seen->origin);
+    Weir__Address address[SEEN_CONTROLLERS_MAX], *addresses[SEEN_CONTROLLERS_MAX];
+    for (uint32_t i = 0; i < seen->controller_count; i++) {
+        weir__address__init(&address[i]);
+        address[i].host = seen->controller[i].host;
+        address[i].port = seen->controller[i].port;
+        addresses[i] = &address[i];
+    }
+    Weir__SeenMetadata message = WEIR__SEEN_METADATA__INIT;
+    message.origin = &origin;
+    message.version = seen->version;
+    message.controllers = addresses;
+    message.n_controllers = seen->controller_count;
+    CHECK(weir__seen_metadata__get_packed_size(&message) <= SEEN_FILE_BYTES - CRC_BYTES);
+    size_t size = weir__seen_metadata__pack(&message, file + CRC_BYTES);
+    put_u32(file, crc32c(0, file + CRC_BYTES, size));
+    return CRC_BYTES + size;
+}
+
+void seen_flush(struct seen *seen)
+{
+    for (uint32_t i = 0; i < seen->disks->count; i++) {
+        struct seen_write *write = &seen->write[i];
+        if (!write->is_dirty || write->is_writing || disks_is_out(seen->disks, i) ||
+            net_now_ms(seen->loop) < write->not_before_ms) {
+            continue;
+        }
+        write->loop = seen->loop;
+        write->dir = seen->disks->disk[i].path;
+        write->size = pack(seen, write->file);
+        write->is_dirty = false;
+        write->is_writing = true;
+        write->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
+        int code =
+            uv_queue_work(net_loop_uv(seen->loop), &write->work, write_file, on_file_written);
+        CHECK(code == 0);
+        net_loop_hold(seen->loop);
+    }
+}
+
+void seen_note(struct seen *seen, const struct route *route, const Weir__MetadataUpdate *update)
+{
+    for (size_t i = 0; i < update->n_streams; i++) {
+        seen->highest_stream = (uint32_t)max_u64(seen->highest_stream, update->streams[i]->id);
+    }
+    if (update->partial) {
+        return;
+    }
+    struct origin origin = origin_from_message(route_settings(route)->origin);
+    bool is_urgent = origin_is_set(origin) && !origin_equal(origin, seen->origin);
+    seen->origin = is_urgent ? origin : seen->origin;
+    for (uint32_t i = 0; i < route_controller_count(route) && i < SEEN_CONTROLLERS_MAX; i++) {
+        const struct route_controller *row = route_controller_at(route, i);
+        is_urgent |= set_controller(seen, i, row->host, row->port);
+        seen->controller_count = i + 1;
+    }
+    for (uint32_t i = 0; i < seen->disks->count; i++) {
+        seen->write[i].is_dirty |= is_urgent || seen->version != route_version(route);
+        seen->write[i].not_before_ms = is_urgent ? 0 : seen->write[i].not_before_ms;
+    }
+    seen->version = route_version(route);
+    seen_flush(seen);
+}
