@@ -168,7 +168,8 @@ def targets():
                  is_released=False)
     yield change("weir_UpdateTarget target", "PUT /targets/{target} folder={folder}2")
     yield change("weir_UpdateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
-                 "weirctl delivery target update {redshift} --redshift postgresql://localhost:{site.server.server_port}/other --user u", given="staged_delivery")
+                 "weirctl delivery target update {redshift} --redshift postgresql://localhost:{site.server.server_port}/other --user u",
+                 given="staged_delivery")
     yield change("weir_UpdateTarget archive AFFECTED=cluster", "weirctl delivery target update {archive} --folder {folder}")
     yield change("weir_CreateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target create {redshift} --redshift postgresql://{address}/db --user u",
