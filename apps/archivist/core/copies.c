@@ -138,6 +138,24 @@ bool copies_lack(const struct copies *copies, const struct archive_object *piece
     return line_age(&copies->job->view, piece->line) <= copies->job->view.old_line_count;
 }
 
+uint64_t copies_line_of(const struct copies *copies, const struct copy *copy)
+{
+    return copy->kind == COPY_FRAGMENT
+               ? archive_name_line(copies->packs->packs[copy->packed->pack].name.text)
+               : copy->object.line;
+}
+
+enum status copies_get(const struct copies *copies, const struct copy *copy, struct buf *out)
+{
+    struct archive_job *job = copies->job;
+    if (copy->kind == COPY_FRAGMENT) {
+        return pack_get_fragment(job, copies->packs, copy->packed, out);
+    }
+    const struct archive_name name = archive_name_of(
+        job->row.shard, copy->kind == COPY_PAGE ? ARCHIVE_PAGE : ARCHIVE_PIECE, &copy->object);
+    return job->io->get(job->io->context, name.text, 0, copy->object.bytes, out, &job->error);
+}
+
 /* A LINEAGE ends its piece, and takes 2^31 offsets: 64 records for each byte of a full piece. So a
  * name tells where one begins, even if the piece cannot be read. */
 uint64_t copies_abandoned_from(const struct copies *copies, const struct archive_object *piece)
@@ -157,4 +175,23 @@ uint64_t copies_abandoned_from(const struct copies *copies, const struct archive
         }
     }
     return newest->end == piece->end ? UINT64_MAX : newest->end - BATCH_LINEAGE_OFFSETS;
+}
+
+/* A pack has no lease that orders it among pieces. But a later recovery can move a piece's LINEAGE
+ * back only as far as that piece's begin, so no valid batch ends in what both would cover. */
+uint64_t copies_fragment_abandoned_from(const struct copies *copies, const struct copy *fragment)
+{
+    const struct archive_view *view = &copies->job->view;
+    size_t age = line_age(view, copies_line_of(copies, fragment));
+    uint64_t end = fragment->object.end, from = UINT64_MAX;
+    for (size_t at = copies_search(copies, end - min_u64(end, BATCH_LINEAGE_OFFSETS - 1));
+         at < copies->count && copies->all[at].object.begin < end; at++) {
+        const struct archive_object *piece = &copies->all[at].object;
+        if (copies->all[at].kind == COPY_PIECE &&
+            piece->end >= piece->begin + BATCH_LINEAGE_OFFSETS &&
+            line_age(view, piece->line) <= age) {
+            from = min_u64(from, piece->end - BATCH_LINEAGE_OFFSETS);
+        }
+    }
+    return from < end ? from : UINT64_MAX;
 }

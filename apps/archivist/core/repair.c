@@ -144,6 +144,9 @@ static enum status fill(struct repair *r, uint64_t begin, uint64_t end,
     struct salvage *s = &r->salvage;
     size_t count = s->count;
     s->committed = piece != NULL ? piece->object : (struct archive_object){0};
+    /* A row keeps only its newest LINEAGEs. A wider hole may be many pieces of records. */
+    s->ends_with_lineage = piece != NULL ? end - piece->object.begin >= BATCH_LINEAGE_OFFSETS
+                                         : end - begin == BATCH_LINEAGE_OFFSETS;
     enum status status = piece != NULL ? copies_add_piece(&s->copies, &piece->object) : STATUS_OK;
     status = status == STATUS_OK ? salvage_fill(s, begin, end) : status;
     status = status == STATUS_OK ? note_holes(r, count, begin, end) : status;

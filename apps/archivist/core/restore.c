@@ -7,6 +7,13 @@ enum { CANDIDATES_MAX = 32 };
 
 /* ---- heads ---- */
 
+struct adoption {
+    struct archive_job *job;
+    const struct archive_packs *packs;
+    struct copies copies;         /* beyond the row's tip; listed when first needed */
+    struct archive_change change; /* with the best head so far */
+};
+
 struct candidates {
     struct archive_job *job;
     struct archive_object heads[CANDIDATES_MAX]; /* the furthest first */
@@ -154,6 +161,35 @@ static enum status check_same_log(struct tree *tree, const struct archive_change
     return continues ? STATUS_OK : STATUS_CORRUPT;
 }
 
+/* A batch in a known line that continues `tip` proves that all before it is this cluster's log,
+ * whatever LINEAGEs it has. CORRUPT: there is none. */
+static enum status check_continued(struct adoption *adoption, const struct archive_tip *tip)
+{
+    struct copies *copies = &adoption->copies;
+    enum status status = STATUS_OK;
+    if (copies->job == NULL) {
+        status = copies_list(adoption->job, adoption->job->row.tip.end, copies);
+        status = status == STATUS_OK ? copies_add_packs(copies, adoption->packs) : status;
+    }
+    for (size_t at = copies_search(copies, tip->end);
+         status == STATUS_OK && at < copies->count && copies->all[at].object.begin == tip->end;
+         at++) {
+        const struct copy *copy = &copies->all[at];
+        if (copy->is_foreign || copy->kind == COPY_PAGE) {
+            continue;
+        }
+        AUTO(buf_release) struct buf body = {0};
+        struct batch_header h;
+        status = copies_get(copies, copy, &body);
+        status = job_is_damage(status) ? STATUS_OK : status;
+        if (status == STATUS_OK && batch_header_decode(buf_bytes(&body), &h) == STATUS_OK &&
+            h.base_offset == tip->end && h.prev_crc == tip->crc) {
+            return STATUS_OK;
+        }
+    }
+    return status == STATUS_OK ? STATUS_CORRUPT : status;
+}
+
 /* A forced recovery may give up an earlier one's LINEAGE, and so end below an uploaded head. While
  * brokers live, check_log() finds that. */
 static bool is_better(const struct archive_row *row, const struct archive_tip *tip,
@@ -165,10 +201,11 @@ static bool is_better(const struct archive_row *row, const struct archive_tip *t
                : tip->end > known->end;
 }
 
-/* *out has the best head so far. NOT_FOUND, CORRUPT: this one is not to be adopted. */
-static enum status try_head(struct archive_job *job, struct archive_object head,
-                            struct archive_change *out)
+/* NOT_FOUND, CORRUPT: this head is not to be adopted. */
+static enum status try_head(struct adoption *adoption, struct archive_object head)
 {
+    struct archive_job *job = adoption->job;
+    struct archive_change *out = &adoption->change;
     const struct archive_name name = archive_name_of(job->row.shard, ARCHIVE_HEAD, &head);
     AUTO(buf_release) struct buf body = {0};
     AUTO(tree_free) struct tree *tree = NULL;
@@ -193,6 +230,7 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
         status = check_log(job, found);
     } else if (status == STATUS_OK && !is_old_line(&job->view, head.line)) {
         status = check_same_log(tree, out);
+        status = job_is_damage(status) ? check_continued(adoption, &found->tip) : status;
     } else if (status == STATUS_OK) {
         status = check_not_abandoned(job, found);
     }
@@ -206,24 +244,20 @@ static enum status try_head(struct archive_job *job, struct archive_object head,
     return status;
 }
 
-/* Keeps in *best the furthest head of the highest generation that can be adopted. */
-static enum status choose(struct candidates *all, struct archive_change *best)
+/* Keeps the furthest head of the highest generation that can be adopted. */
+static enum status choose(const struct candidates *all, struct adoption *adoption)
 {
+    const struct archive_change *best = &adoption->change;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < all->count && status == STATUS_OK; i++) {
         const struct archive_object *head = &all->heads[i];
         if (head->end > best->head.end || copy_is_newer(&all->job->view, head, &best->head)) {
-            status = try_head(all->job, *head, best);
+            status = try_head(adoption, *head);
             status = job_is_damage(status) ? STATUS_OK : status;
         }
     }
     return status;
 }
-
-struct adoption {
-    struct archive_job *job;
-    struct archive_change change;
-};
 
 /* The same backup may have been restored before, and that cluster wrote to a line which the backup
  * does not know. Each is tried by itself, so that the heads of a drill hide no others. */
@@ -238,12 +272,12 @@ static enum status try_line(void *context, const char *name, uint64_t bytes)
         return STATUS_OK;
     }
     enum status status = list_heads(&all, line);
-    return status == STATUS_OK ? choose(&all, &adoption->change) : status;
+    return status == STATUS_OK ? choose(&all, adoption) : status;
 }
 
-static enum status adopt(struct archive_job *job)
+static enum status adopt(struct archive_job *job, const struct archive_packs *packs)
 {
-    struct adoption adoption = {.job = job, .change.kind = ARCHIVE_ADOPT};
+    struct adoption adoption = {.job = job, .packs = packs, .change.kind = ARCHIVE_ADOPT};
     struct candidates all = {.job = job};
     enum status status = STATUS_OK;
     /* Lines before the one of the row's head have nothing that continues it. */
@@ -253,11 +287,12 @@ static enum status adopt(struct archive_job *job)
         line = job->view.old_lines[i];
         status = list_heads(&all, line);
     }
-    status = status == STATUS_OK ? choose(&all, &adoption.change) : status;
+    status = status == STATUS_OK ? choose(&all, &adoption) : status;
     /* The state of a cluster that was itself restored may be from when its rows were behind. */
     if (status == STATUS_OK && (job->row.state == ARCHIVE_BEHIND || job->view.old_line_count > 1)) {
         status = job->io->list_lines(job->io->context, try_line, &adoption, &job->error);
     }
+    copies_release(&adoption.copies);
     return status == STATUS_OK ? job_change(job, adoption.change, (struct bytes){0}) : status;
 }
 
@@ -281,6 +316,6 @@ enum status archive_restore(struct archive_job *job, const struct archive_packs 
         return STATUS_OK;
     }
     status = job->row.since_ms != 0 ? packs_check_withheld(job, packs) : STATUS_OK;
-    status = status == STATUS_OK && job->row.since_ms != 0 ? adopt(job) : status;
+    status = status == STATUS_OK && job->row.since_ms != 0 ? adopt(job, packs) : status;
     return status == STATUS_OK && job->row.state == ARCHIVE_RESTORING ? resume(job, packs) : status;
 }

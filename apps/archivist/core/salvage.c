@@ -66,6 +66,10 @@ static bool begins_here(const struct salvage *s, uint64_t begin)
 
 static bool is_of_abandoned_log(const struct salvage *s, const struct batch_header *h)
 {
+    if (s->ends_with_lineage && h->control_type != BATCH_LINEAGE && h->base_offset < s->end &&
+        h->base_offset >= s->end - BATCH_LINEAGE_OFFSETS) {
+        return true;
+    }
     const struct archive_range *lineage =
         archive_row_range(&s->job->row, ARCHIVE_LINEAGE, h->base_offset);
     return h->generation < s->chain.tip.generation ||
@@ -106,8 +110,10 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
     struct batch_header h;
     uint64_t seen_end = 0;
     bool is_orphan = copy->kind == COPY_PIECE && !archive_object_is(&copy->object, &s->committed);
-    uint64_t abandoned_from =
-        is_orphan ? copies_abandoned_from(&s->copies, &copy->object) : UINT64_MAX;
+    uint64_t abandoned_from = is_orphan ? copies_abandoned_from(&s->copies, &copy->object)
+                              : copy->kind == COPY_FRAGMENT
+                                  ? copies_fragment_abandoned_from(&s->copies, copy)
+                                  : UINT64_MAX;
     bool is_abandoned = false;
     for (size_t place = 0; status == STATUS_OK && archive_batch_find(body, &place, &h);
          place += batch_bytes(&h)) {
@@ -189,12 +195,7 @@ static enum status fetch(struct salvage *s, const struct copy *copy, struct buf 
         return io->fetch(io->context, job->row.shard, (uint32_t)(copy - s->logs), s->at,
                          ARCHIVE_FETCH_BYTES, out, &job->error);
     }
-    if (copy->kind == COPY_FRAGMENT) {
-        return pack_get_fragment(job, s->copies.packs, copy->packed, out);
-    }
-    const struct archive_name name = archive_name_of(
-        job->row.shard, copy->kind == COPY_PAGE ? ARCHIVE_PAGE : ARCHIVE_PIECE, &copy->object);
-    return io->get(io->context, name.text, 0, copy->object.bytes, out, &job->error);
+    return copies_get(&s->copies, copy, out);
 }
 
 /* Moves s->at or copy->next on. */
@@ -223,20 +224,13 @@ static enum status take_copy(struct salvage *s, struct copy *copy)
                : status;
 }
 
-static uint64_t line_of(const struct salvage *s, const struct copy *copy)
-{
-    return copy->kind == COPY_FRAGMENT
-               ? archive_name_line(s->copies.packs->packs[copy->packed->pack].name.text)
-               : copy->object.line;
-}
-
 /* The first offset at which it may help; UINT64_MAX: none. A foreign one needs a batch to continue. */
 static uint64_t useful_at(const struct salvage *s, const struct copy *copy)
 {
     uint64_t at = max_u64(s->at, copy->next);
     bool is_useless = (copy->kind == COPY_PAGE && !s->trusts_pages) ||
                       (copy->is_foreign && (at != s->chain.tip.end || s->chain.tip.crc == 0)) ||
-                      (s->skips_own_line && line_of(s, copy) == s->job->view.line);
+                      (s->skips_own_line && copies_line_of(&s->copies, copy) == s->job->view.line);
     return at < copy->object.end && !is_useless ? at : UINT64_MAX;
 }
 

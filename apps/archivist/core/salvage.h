@@ -37,6 +37,13 @@ bool copies_lack(const struct copies *copies, const struct archive_object *piece
 /* The offset from which a recovery or a restore has given this piece's log up; UINT64_MAX: no name
  * says so (A21). */
 uint64_t copies_abandoned_from(const struct copies *copies, const struct archive_object *piece);
+/* The same for a fragment of a pack. */
+uint64_t copies_fragment_abandoned_from(const struct copies *copies, const struct copy *fragment);
+/* The line that holds it; 0 for a log. */
+uint64_t copies_line_of(const struct copies *copies, const struct copy *copy);
+/* Appends the bytes of a page, a piece or a fragment. */
+NODISCARD enum status copies_get(const struct copies *copies, const struct copy *copy,
+                                 struct buf *out);
 /* Whether `a` was written after `b`. */
 bool copy_is_newer(const struct archive_view *view, const struct archive_object *a,
                    const struct archive_object *b);
@@ -52,6 +59,7 @@ struct salvage {
     bool trusts_pages;                  /* a piece that a page lists is taken unread */
     bool skips_own_line;
     struct archive_object committed; /* the damaged piece that the tree has for the range, if any */
+    bool ends_with_lineage;          /* the tree shows that the range does */
 
     struct archive_entry *pieces; /* without bytes_before and pieces_before */
     size_t count, capacity;

@@ -117,7 +117,12 @@ static void check_returned(const struct archive_row *row, uint64_t offset, struc
             at <= log->commit && memcmp(log->batches[at]->bytes, bytes.data, batch_bytes(&h)) == 0;
         bool is_given_up =
             h.control_type == BATCH_LINEAGE && may_be_lost(row->shard, offset, batch_end(&h));
-        if (!is_true && !is_given_up) {
+        /* A stale row still names a LINEAGE whose piece has expired, and the read makes one up. */
+        bool is_same_lineage = at <= log->commit && h.control_type == BATCH_LINEAGE &&
+                               log->batches[at]->h.control_type == BATCH_LINEAGE &&
+                               batch_end(&h) == batch_end(&log->batches[at]->h) &&
+                               is_expired(log->batches[at]);
+        if (!is_true && !is_given_up && !is_same_lineage) {
             fail("offset %llx of shard %u is read with another content", (hex)offset,
                  (uint32_t)row->shard);
         }
