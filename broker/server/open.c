@@ -104,8 +104,10 @@ enum status server_open_disks(struct server *s, struct error *error)
     struct store_status disk;
     store_status(s->disks->disk[0].store, &disk);
     if (strcmp(config->io_backend, "uring") == 0 && !disk.journal.uring) {
-        return error_set(error, STATUS_UNSUPPORTED,
-                         "io-backend: this machine does not allow io_uring; use auto or threads");
+        return error_set(
+            error, STATUS_UNSUPPORTED,
+            "io-backend: this machine does not allow io_uring, or its kernel is too old; "
+            "use auto or threads");
     }
     for (uint32_t i = 0; i < s->group_count; i++) {
         trace_store(&s->disks->disk[i]);

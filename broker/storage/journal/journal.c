@@ -1,5 +1,6 @@
 #include "broker/storage/journal/journal.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -247,6 +248,18 @@ static void old_files_free(struct journal *j)
     }
 }
 
+enum status journal_fail_write(const struct journal *j, enum status status, struct error *error)
+{
+    int cause = journal_writer_errno(j->writer);
+    return error_set(error, status, "cannot write the journal in %s: %s%s", j->options.dir,
+                     cause != 0              ? strerror(cause)
+                     : status == STATUS_BUSY ? "the state of all shards does not fit a file"
+                                             : status_text(status),
+                     cause == EINVAL && j->direct
+                         ? " (the disk must accept direct writes of 4 KiB; are its sectors larger?)"
+                         : "");
+}
+
 enum status journal_start(struct journal *j, struct error *error)
 {
     CHECK(j->recovered);
@@ -268,9 +281,7 @@ enum status journal_start(struct journal *j, struct error *error)
         status = journal_sync(j);
     }
     if (status != STATUS_OK) {
-        return error_set(error, status, "cannot write the journal in %s: %s", j->options.dir,
-                         status == STATUS_BUSY ? "the state of all shards does not fit a file"
-                                               : status_text(status));
+        return journal_fail_write(j, status, error);
     }
     /* From here on recovery begins with this run, once a header says so. */
     j->start_done = true;
@@ -278,8 +289,7 @@ enum status journal_start(struct journal *j, struct error *error)
     open_empty(j);
     status = journal_sync(j);
     if (status != STATUS_OK) {
-        return error_set(error, status, "cannot write the journal in %s: %s", j->options.dir,
-                         status_text(status));
+        return journal_fail_write(j, status, error);
     }
     old_files_free(j);
     return STATUS_OK;

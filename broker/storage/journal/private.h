@@ -102,3 +102,6 @@ void journal_file_free(struct journal *j, uint32_t number);
 
 /* recover.c fills in next_number, prev_number, prev_crc, run, oldest_at_start and the files'
  * states. */
+
+/* Says why the journal cannot be written, in the system's words if the writer has them. */
+enum status journal_fail_write(const struct journal *j, enum status status, struct error *error);

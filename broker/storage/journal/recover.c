@@ -443,18 +443,21 @@ enum status journal_format(const struct journal_options *options, struct error *
         status = STATUS_NO_MEMORY;
     }
     if (status == STATUS_OK) {
-        memset(block, 0, BLOCK_UNIT);
-        struct block_header header = {.number = 1, .oldest = 1, .bytes = BLOCK_UNIT};
-        journal_header_encode(&header, options->id, block);
-        struct block_trailer trailer = {.number = 1, .oldest = 1, .header_crc = header.crc};
-        journal_trailer_encode(&trailer, options->id, block + BLOCK_UNIT - BLOCK_SECTOR);
-        status = disk_write_all(disk, j->file[0].fd, block, BLOCK_UNIT, 0);
-        if (status == STATUS_OK) {
-            status = disk_status(disk->sync(disk->context, j->file[0].fd));
-        }
+        status = journal_writer_open(disk, JOURNAL_BACKEND_THREAD, false, -1, &j->writer);
     }
+    if (status != STATUS_OK) {
+        journal_close(j);
+        return error_set(error, status, "cannot write the journal in %s: %s", options->dir,
+                         status_text(status));
+    }
+    memset(block, 0, BLOCK_UNIT);
+    struct block_header header = {.number = 1, .oldest = 1, .bytes = BLOCK_UNIT};
+    journal_header_encode(&header, options->id, block);
+    struct block_trailer trailer = {.number = 1, .oldest = 1, .header_crc = header.crc};
+    journal_trailer_encode(&trailer, options->id, block + BLOCK_UNIT - BLOCK_SECTOR);
+    journal_writer_submit(j->writer, j->file[0].fd, block, BLOCK_UNIT, 0);
+    status = journal_writer_wait(j->writer);
+    status = status == STATUS_OK ? STATUS_OK : journal_fail_write(j, status, error);
     journal_close(j);
-    return status == STATUS_OK ? STATUS_OK
-                               : error_set(error, status, "cannot write the journal in %s: %s",
-                                           options->dir, status_text(status));
+    return status;
 }

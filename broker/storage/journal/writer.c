@@ -16,12 +16,13 @@ struct journal_writer {
     const uint8_t *known; /* memory that the kernel has at hand, NULL = none */
     size_t known_bytes;
     int event_fd;
-    bool in_flight, refused;
+    bool in_flight;
     /* The write, or what is left of it after a short one. Thread: guarded by the mutex. */
     int fd;
     const uint8_t *data;
     size_t size;
     uint64_t at;
+    int error; /* errno of the write that failed, or 0 */
 
     struct io_uring ring;
 
@@ -29,7 +30,6 @@ struct journal_writer {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     enum job job;
-    enum status result;
     bool stop;
 };
 
@@ -49,28 +49,45 @@ static void uring_queue(struct journal_writer *w)
         submitted = io_uring_submit(&w->ring);
     } while (submitted == -EINTR || submitted == -EAGAIN || submitted == -EBUSY);
     if (submitted != 1) {
-        w->refused = true; /* no completion will come */
+        w->error = submitted < 0 ? -submitted : EIO; /* no completion will come */
         (void)eventfd_write(w->event_fd, 1);
     }
+}
+
+/* Takes the bytes written, or a negative errno. False: the rest is still to be written. */
+static bool advance(struct journal_writer *w, ssize_t result)
+{
+    if (result > 0) {
+        w->data += result;
+        w->size -= (size_t)result;
+        w->at += (uint64_t)result;
+    } else if (result != -EINTR) {
+        w->error = result == 0 ? EIO : (int)-result;
+    }
+    return w->size == 0 || w->error != 0;
 }
 
 /* Takes a completion. False when a short write goes on. */
 static bool uring_take(struct journal_writer *w, int result, enum status *out)
 {
-    if (result == -EINTR || result == -EAGAIN) {
+    if (result == -EAGAIN || !advance(w, result)) {
         uring_queue(w);
         return false;
     }
-    if (result > 0 && (size_t)result < w->size) {
-        w->data += result;
-        w->size -= (size_t)result;
-        w->at += (uint64_t)result;
-        uring_queue(w);
-        return false;
-    }
-    *out = result == 0 ? STATUS_IO : disk_status(result);
+    *out = disk_status(-w->error);
     w->in_flight = false;
     return true;
+}
+
+static void write_and_sync(struct journal_writer *w)
+{
+    struct iovec rest;
+    do {
+        rest = disk_iovec(w->data, w->size);
+    } while (!advance(w, w->disk->write(w->disk->context, w->fd, &rest, 1, w->at)));
+    if (w->error == 0 && !w->direct) {
+        w->error = -w->disk->sync(w->disk->context, w->fd);
+    }
 }
 
 static void *writer_main(void *arg)
@@ -85,12 +102,8 @@ static void *writer_main(void *arg)
             break;
         }
         (void)pthread_mutex_unlock(&w->mutex);
-        enum status status = disk_write_all(w->disk, w->fd, w->data, w->size, w->at);
-        if (status == STATUS_OK && !w->direct) {
-            status = disk_status(w->disk->sync(w->disk->context, w->fd));
-        }
+        write_and_sync(w);
         (void)pthread_mutex_lock(&w->mutex);
-        w->result = status;
         w->job = JOB_DONE;
         (void)pthread_cond_broadcast(&w->changed);
         (void)eventfd_write(w->event_fd, 1);
@@ -99,12 +112,25 @@ static void *writer_main(void *arg)
     return NULL;
 }
 
+/* Before Linux 5.6 a ring has neither IORING_OP_WRITE nor the probe. */
+static bool uring_can_write(struct io_uring *ring)
+{
+    struct io_uring_probe *probe = io_uring_get_probe_ring(ring);
+    if (probe == NULL) {
+        return false;
+    }
+    bool can_write = io_uring_opcode_supported(probe, IORING_OP_WRITE) &&
+                     io_uring_opcode_supported(probe, IORING_OP_WRITE_FIXED);
+    io_uring_free_probe(probe);
+    return can_write;
+}
+
 static bool uring_open(struct journal_writer *w)
 {
     if (io_uring_queue_init(8, &w->ring, 0) < 0) {
         return false;
     }
-    if (io_uring_register_eventfd(&w->ring, w->event_fd) < 0) {
+    if (!uring_can_write(&w->ring) || io_uring_register_eventfd(&w->ring, w->event_fd) < 0) {
         io_uring_queue_exit(&w->ring);
         return false;
     }
@@ -173,10 +199,16 @@ bool journal_writer_is_uring(const struct journal_writer *w)
     return w->uring;
 }
 
+int journal_writer_errno(const struct journal_writer *w)
+{
+    return w->in_flight ? 0 : w->error;
+}
+
 void journal_writer_submit(struct journal_writer *w, int fd, const void *data, size_t size,
                            uint64_t at)
 {
     CHECK(!w->in_flight);
+    w->error = 0;
     w->in_flight = true;
     if (w->uring) {
         w->fd = fd;
@@ -204,7 +236,7 @@ static bool thread_take(struct journal_writer *w, bool wait, enum status *out)
     }
     bool done = w->job == JOB_DONE;
     if (done) {
-        *out = w->result;
+        *out = disk_status(-w->error);
         w->job = JOB_NONE;
         w->in_flight = false;
     }
@@ -220,7 +252,7 @@ bool journal_writer_poll(struct journal_writer *w, enum status *out)
     if (!w->uring) {
         return thread_take(w, false, out);
     }
-    if (w->refused) {
+    if (w->error != 0) {
         w->in_flight = false;
         *out = STATUS_IO;
         return true;

@@ -1,6 +1,6 @@
 /* One synced write at a time, that completes by an eventfd: through io_uring, or by a thread of its
- * own where io_uring is forbidden, or where the write is buffered and needs a sync behind it
- * (io_uring would hand both to a worker anyway). */
+ * own where io_uring is forbidden or too old, or where the write is buffered and needs a sync
+ * behind it (io_uring would hand both to a worker anyway). */
 #pragma once
 
 #include <stdbool.h>
@@ -11,7 +11,8 @@
 
 struct journal_writer;
 
-/* `direct`: files are opened with O_DIRECT | O_DSYNC; else every write is followed by a sync. */
+/* `direct`: files are opened with O_DIRECT | O_DSYNC; else every write is followed by a sync.
+ * `event_fd` may be -1 if the caller only waits. */
 NODISCARD enum status journal_writer_open(const struct disk *disk, enum journal_backend backend,
                                           bool direct, int event_fd, struct journal_writer **out);
 /* No write may be in flight. */
@@ -23,6 +24,9 @@ void journal_writer_close(struct journal_writer *w);
 void journal_writer_know(struct journal_writer *w, const void *memory, size_t bytes);
 
 bool journal_writer_is_uring(const struct journal_writer *w);
+
+/* Why the last write failed; 0 if it has not. */
+int journal_writer_errno(const struct journal_writer *w);
 
 /* No write may be in flight; `data` stays untouched until it is done. */
 void journal_writer_submit(struct journal_writer *w, int fd, const void *data, size_t size,
