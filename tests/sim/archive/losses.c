@@ -110,16 +110,24 @@ static void give_back(const char *kind)
 enum outcome { READ, PASSED, FAILED };
 
 /* keeps_all lengthens the retention, so what brokers had dropped as expired may become a GAP (A8).
- * Uploads then wait for a skip, and readers get what follows from the log. */
-static bool waits_in_log(const struct batch *batch)
+ * Uploads then wait for a skip. */
+static bool waits_for_skip(uint32_t shard)
 {
-    const struct archive_row *row = &world.cluster.rows[(uint32_t)batch->h.shard];
-    const struct log *log = &world.logs[(uint32_t)batch->h.shard];
-    uint32_t at = log_find(log, batch->h.base_offset);
+    const struct archive_row *row = &world.cluster.rows[shard];
+    const struct log *log = &world.logs[shard];
     return (archive_row_range(row, ARCHIVE_GAP, row->tip.end) != NULL ||
             archive_row_range(row, ARCHIVE_LOST, row->tip.end) != NULL) &&
-           log->is_up && row->tip.end < batch_end(&log->batches[log->start]->h) &&
-           at > log->start && at <= log->commit && log->batches[at] == batch;
+           log->is_up && row->tip.end < batch_end(&log->batches[log->start]->h);
+}
+
+/* Readers get what follows such a GAP from the log, also in the shard's children (A6). */
+static bool waits_in_log(const struct batch *batch)
+{
+    uint32_t shard = (uint32_t)batch->h.shard;
+    const struct log *log = &world.logs[shard];
+    uint32_t at = log_find(log, batch->h.base_offset);
+    return (waits_for_skip(shard) || waits_for_skip(0)) && log->is_up && at > log->start &&
+           at <= log->commit && log->batches[at] == batch;
 }
 
 /* As a worker serves a reader. */
