@@ -9,6 +9,7 @@
 #include "base/url.h"
 #include "controller/active/flows.h"
 #include "controller/active/leases.h"
+#include "controller/active/store_credentials.h"
 #include "controller/context/definitions.h"
 #include "controller/state/secret/secret.h"
 #include "lib/delivery/spec/heartbeat.h"
@@ -389,6 +390,12 @@ static void change(struct controller *c, struct session_call *call, Weir__Defini
                             restored == STATUS_INVALID
                                 ? "a new address needs its real query in place of " URL_HIDDEN
                                 : status_text(restored));
+        return;
+    }
+    struct error error;
+    enum status checked = store_credentials_check(c, in, &error);
+    if (checked != STATUS_OK) {
+        session_reply_error(call, checked, NULL, "%s", error.text);
         return;
     }
     for (size_t i = 0; i < row->n_secrets; i++) {

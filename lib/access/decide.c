@@ -218,6 +218,32 @@ static enum access_verdict decide_unknown_key(const struct check *c)
     return ACCESS_UNAVAILABLE;
 }
 
+/* Firehose keeps its records in a Kinesis stream, and 1.0.0 used their key only through Kinesis. A
+ * denied use is decided again as one through both services. So "Deny unless through Kinesis" admits
+ * it, while a Deny of the caller or of Firehose still holds. */
+static enum access_verdict decide_firehose_key(const struct check *c, struct rights_request request)
+{
+    if (probe(c, request).why != IAM_EXPLICIT) {
+        return decide(c, &request);
+    }
+    char firehose[ARN_BYTES], kinesis[ARN_BYTES], name[ARN_BYTES], arn[ARN_BYTES];
+    (void)snprintf(firehose, sizeof(firehose), "firehose.%.32s.amazonaws.com", request.region);
+    (void)snprintf(kinesis, sizeof(kinesis), "kinesis.%.32s.amazonaws.com", request.region);
+    (void)snprintf(name, sizeof(name), FIREHOSE_STREAM "%.128s", c->resource->name);
+    const struct bytes services[] = {bytes_of_string(firehose), bytes_of_string(kinesis)};
+    const struct bytes contexts[] = {bytes_of_string("aws:firehose:arn"),
+                                     bytes_of_string("aws:kinesis:arn")};
+    const struct bytes stream =
+        bytes_of_string(arn_format(scope_of(c->caller), ARN_STREAM, name, arn));
+    const struct iam_fact facts[] = {
+        {.key = IAM_KMS_VIA_SERVICE, .values = services, .count = 2},
+        {.key = IAM_KMS_CONTEXT_KEYS, .values = contexts, .count = 2},
+        {.key = IAM_KMS_CONTEXT, .tag = contexts[1], .values = &stream, .count = 1}};
+    request.facts = facts;
+    request.fact_count = sizeof(facts) / sizeof(*facts);
+    return decide(c, &request);
+}
+
 static enum access_verdict decide_key_use(const struct check *c, const struct key_use *use)
 {
     const struct access_resource *r = c->resource;
@@ -234,7 +260,7 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(r->name, "/"), r->name);
         request.via_stream = arn_format(scope_of(c->caller), ARN_STREAM, name, stream);
     }
-    return decide(c, &request);
+    return r->kind == ARN_DELIVERY ? decide_firehose_key(c, request) : decide(c, &request);
 }
 
 static enum access_verdict decide_key(const struct check *c)

@@ -27,9 +27,9 @@ def s3(role, bucket, **more):
     return {"RoleARN": arn("iam", f"role/{role}"), "BucketARN": f"arn:aws:s3:::{bucket}", **AT_ONCE, **more}
 
 
-def define_store(site, verb, name, *options):
-    secrets = dict.fromkeys(["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"], MARKS["credentials"])
-    site.cluster.run("weirctl", "delivery", "target", verb, name, "--s3", site.store_url, *options, env=site.cluster.env | secrets)
+def define_store(site, verb, name, *options, secret=MARKS["credentials"], token=MARKS["credentials"], check=True):
+    env = site.cluster.env | {"AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": token}
+    return site.cluster.run("weirctl", "delivery", "target", verb, name, "--s3", site.store_url, *options, env=env, check=check)
 
 
 @pytest.fixture(scope="module")
@@ -97,6 +97,10 @@ class Attempt(Scene):
     def redshift(self, role):
         return {"RoleARN": arn("iam", f"role/{role}"), "ClusterJDBCURL": f"jdbc:redshift://{self.warehouse.address}/db", "Username": "user",
                 "Password": "password", "CopyCommand": {"DataTableName": "t"}, "S3Configuration": s3(role, "stage")}
+
+    def search(self, role):
+        return {"RoleARN": arn("iam", f"role/{role}"), "ClusterEndpoint": self.server.url, "IndexName": "log", "S3Configuration": s3("own", "failed"),
+                **AT_ONCE}
 
     def arrived(self):
         made = vars(self)
@@ -169,8 +173,7 @@ def native_staging(a, user):
 
 @sequence("credentials")
 def signing_for_a_search_service(a, user):
-    a.create(user, ElasticsearchDestinationConfiguration={"RoleARN": arn("iam", "role/cold"), "ClusterEndpoint": a.server.url, "IndexName": "log",
-                                                          "S3Configuration": s3("own", "failed"), **AT_ONCE})
+    a.create(user, ElasticsearchDestinationConfiguration=a.search("cold"))
     a.feed()
 
 
@@ -295,6 +298,31 @@ def test_a_store_names_the_servers_that_get_its_secret(site, people):
         assert '"none"' in a.run("weirctl delivery target list --json")
         wait_for("the delivery stops", 60, lambda: a.feed("x" * 1000000) or "--share-with" in a.run("weirctl delivery describe {own}"))
         assert not other.received
+
+
+@pytest.mark.parametrize("verb", ["create", "update"])
+def test_a_later_session_token_goes_only_to_named_servers(site, people, verb):
+    with Attempt(site) as a:
+        store = unique("signer")
+        if verb == "update":
+            define_store(site, "create", store, token="")
+        a.create(people["default"], ElasticsearchDestinationConfiguration=a.search(store))
+        if verb == "update":
+            define_store(site, "update", store, secret="rotated", token="")
+        assert f"delivery {a.own} would send" in define_store(site, verb, store, check=False).stderr
+        a.feed()
+        wait_for("a request", 60, lambda: a.server.requests)
+        assert not marks_in(a.arrived())
+        define_store(site, verb, store, "--share-with", a.server.url.split("/")[2])
+        wait_for("the token", 60, lambda: a.feed() or marks_in(a.arrived()))
+
+
+def test_a_session_token_is_renewed_without_a_list(site, people):
+    with Attempt(site) as a:
+        define_store(site, "create", "renewed", secret="first", token="first")
+        a.create(people["power"], ElasticsearchDestinationConfiguration=a.search("renewed"))
+        define_store(site, "update", "renewed")
+        wait_for("the token", 60, lambda: a.feed() or marks_in(a.arrived()))
 
 
 def test_no_delivery_writes_into_the_archive(site, people):

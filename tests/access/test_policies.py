@@ -120,6 +120,28 @@ def test_a_deny_of_a_delivery_holds_for_its_application(scene):
     assert user.run(*scene.fill("weir consume delivery.{delivery} {stream} -n 1").split(), check=False, timeout=20).returncode == 6
 
 
+@pytest.mark.parametrize("key", ["kms:ViaService", "kms:EncryptionContext:aws:kinesis:arn", "kms:EncryptionContextKeys"])
+def test_a_key_only_for_kinesis_admits_firehose_unless_that_is_denied(scene, key):
+    def put(*conditions):
+        user = scene.admin.user(policy("firehose:*"), *(policy("kms:*", effect="Deny", Condition=condition) for condition in conditions))
+        user.firehose.put_record(DeliveryStreamName=scene.encrypted_firehose.name, Record={"Data": "{}"})
+    only_kinesis = {"StringNotLike": {key: "*kinesis*"}}
+    put(only_kinesis)
+    assert is_denied(put, only_kinesis, {"StringLike": {"kms:ViaService": "firehose.*"}})
+    assert is_denied(put, {"StringNotLike": {key: "*:sqs:*"}})
+
+
+def test_a_deny_by_a_tag_on_both_streams_keeps_firehoses_records(scene):
+    name, stream = scene.encrypted_firehose.name, scene.firehose_stream.name
+    user = scene.admin.user(policy("*"), policy("*", effect="Deny", Condition={"StringEquals": {"aws:ResourceTag/class": "secret"}}))
+    scene.admin.firehose.put_record(DeliveryStreamName=name, Record={"Data": "salary"})
+    assert "salary" in user.run("weir", "get", stream).stdout
+    scene.admin.firehose.tag_delivery_stream(DeliveryStreamName=name, Tags=[{"Key": "class", "Value": "secret"}])
+    assert is_denied(lambda: user.firehose.describe_delivery_stream(DeliveryStreamName=name))
+    scene.admin.kinesis.add_tags_to_stream(StreamName=stream, Tags={"class": "secret"})
+    wait_for("the denial", 20, lambda: user.run("weir", "get", stream, check=False).returncode in (3, 6))
+
+
 # ---- least privilege ----
 
 @pytest.mark.main

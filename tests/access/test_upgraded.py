@@ -1,12 +1,13 @@
 """The grants and deliveries of 1.0.0 go on after a rolling upgrade, and `iam check` names those that are too wide."""
 from old_programs import programs_of
 
-from harness import Administrator, Cluster, wait_for
+from harness import ACCOUNT, Administrator, Cluster, wait_for
 from harness.store import Store
 from harness.warehouse import Warehouse
 
 from .entries import is_denied
 from .resources import BUCKET, arn
+from .site import document
 
 
 def test_the_work_of_1_0_goes_on(bin_dir, subscribers):
@@ -44,3 +45,34 @@ def test_the_work_of_1_0_goes_on(bin_dir, subscribers):
         assert "no likely mistakes" in weirctl("iam check").stdout
         assert is_denied(lambda: reader.kms.decrypt(CiphertextBlob=blob))
         weirctl("iam least-privilege on")
+
+
+def test_the_archives_new_secret_and_a_key_only_for_kinesis(bin_dir, subscribers):
+    with Cluster(programs_of("2ec14c71"), deliveries=1, analysts=0, archivists=1) as cluster, Warehouse() as known, Warehouse() as unknown:
+        admin, store = Administrator(cluster), subscribers(Store().respond).url.removesuffix("/hook")
+        loader, role = admin.user(name="loader"), {"RoleARN": arn("iam", "role/cold")}
+        for line in "iam attach loader WeirFullAccess", f"delivery target create cold --s3 {store}", "archive set --target cold --bucket cold":
+            cluster.run("weirctl", *line.split())
+        key = admin.kms.create_key(Policy=document([
+            {"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": "kms:*", "Resource": "*"},
+            {"Effect": "Deny", "Principal": "*", "Action": ["kms:GenerateDataKey", "kms:Decrypt"], "Resource": "*",
+             "Condition": {"StringNotEquals": {"kms:ViaService": f"kinesis.{admin.kms.meta.region_name}.amazonaws.com"}}}]))["KeyMetadata"]["Arn"]
+        for name, warehouse in ("known", known), ("unknown", unknown):
+            loader.firehose.create_delivery_stream(
+                DeliveryStreamName=name, DeliveryStreamEncryptionConfigurationInput={"KeyType": "CUSTOMER_MANAGED_CMK", "KeyARN": key},
+                RedshiftDestinationConfiguration={**role, "ClusterJDBCURL": f"jdbc:redshift://{warehouse.address}/db", "Username": "user",
+                                                  "Password": "password", "CopyCommand": {"DataTableName": "t"},
+                                                  "S3Configuration": {**role, "BucketARN": BUCKET}})
+        cluster.local("rolling-restart", "--bin", bin_dir)
+
+        def feed(name):
+            assert loader.firehose.put_record(DeliveryStreamName=name, Record={"Data": "x" * 1000000})["Encrypted"]
+
+        update = f"{bin_dir}/weirctl", "delivery", "target", "update", "cold", "--s3", store
+        replaced = cluster.env | {"AWS_SECRET_ACCESS_KEY": "replaced"}
+        cluster.run(*update)  # with the same secret
+        assert "would send the new credentials" in cluster.run(*update, env=replaced, check=False).stderr
+        cluster.run(*update, "--share-with", known.address, env=replaced)
+        wait_for("a load with the new secret", 90, lambda: feed("known") or "replaced" in str(known.received))
+        wait_for("the other delivery stops", 90, lambda: feed("unknown") or "--share-with" in cluster.run(*update[:2], "describe", "unknown").stdout)
+        assert "replaced" not in str(unknown.received)
