@@ -62,9 +62,9 @@ class Costs:
         return of if step.runs_alone else of / 4 if step.kind == "parallel" else max(0.15, self.of(step).cpu_seconds / self.of(step).seconds)
 
     def fits(self, step: Step, running: list[Step], machine: Machine) -> bool:
-        """On an idle machine every step fits."""
+        """While any CPU is free, a busy step fits as well as a waiting one: else the waiting ones would keep it back until the end."""
         together = [step, *running]
-        return not running or (sum(self.cores(one, machine.cores) for one in together) <= machine.cores
+        return not running or (not step.runs_alone and sum(self.cores(one, machine.cores) for one in running) < machine.cores
                                and sum(self.of(one).mib for one in together) <= machine.mib and sum(one.kind == "parallel" for one in together) < 2)
 
     def in_order(self, tests: list[Step]) -> list[Step]:

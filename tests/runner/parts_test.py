@@ -168,6 +168,7 @@ def test_steps_run_together_as_far_as_they_fit(tmp_path):
     assert costs.fits(idle, [parallel, idle], small) and not costs.fits(parallel, [parallel], Machine(64, 10**6))
     assert costs.fits(busy, [], small) and not costs.fits(idle, [busy], small)
     assert costs.fits(busy, [busy] * 20, Machine(64, 1000))
+    assert costs.fits(busy, [idle], small) and not costs.fits(serial, [idle], small)
     assert not costs.fits(large, [large], small)
     assert not costs.fits(idle, [serial], Machine(64, 10**6))
 
