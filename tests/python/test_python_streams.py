@@ -120,6 +120,19 @@ def test_threads_share_a_small_buffer(client, stream):
     assert by_key(stored(client, stream)) == by_key(range(5000))
 
 
+def test_small_records_do_not_overtake_a_large_one_that_waits(client, stream, cluster):
+    with client.producer(stream, buffer_bytes=10_000) as producer, concurrent.futures.ThreadPoolExecutor() as pool:
+        with frozen_brokers(cluster):
+            producer.put("1".ljust(4000), "key")
+            large = pool.submit(producer.put, "2".ljust(8000), "key")
+            wait_for("the large record waits", 30, lambda: producer._turns)
+            with pytest.raises(weir.BufferFullError):
+                producer.put("0", "key", timeout=0.05)
+            small = pool.submit(producer.put, "3", "key")
+        assert large.result().result() != small.result().result()
+    assert stored(client, stream) == [1, 2, 3]
+
+
 def test_failures_are_reported(client, stream, cluster, caplog):
     waiting, hasty, unwatched, abandoned = client.producer(stream, buffer_bytes=8), *(client.producer(stream, delivery_timeout=0.3) for _ in range(3))
     with frozen_brokers(cluster):

@@ -116,7 +116,7 @@ class Caller:
 
 
 class _ThisThread(Caller, threading.local):
-    pass
+    is_waiting = False  # for room
 
 
 class Producer(Resource):
@@ -130,13 +130,14 @@ class Producer(Resource):
         self._keys = itertools.count(int.from_bytes(os.urandom(4), "big"))
         self._unreported: list[DeliveryError] = []  # by flushes that were interrupted
         self._reports, self._last_report, self._thread = 0, DeliveryError(), _ThisThread()
+        self._turns: list[threading.Event] = []  # of the puts that wait for room, the oldest first
         self._keep_until_closed()
 
     def put(self, data: Data, key: str | bytes | None = None, *, hash_key: int | None = None, timeout: float | None = None) -> PutFuture:
         """Buffers a copy of the record. Text is encoded as UTF-8.
 
         The key selects the shard, unless there is a `hash_key`. Without either, records are spread over all shards.
-        While the buffer is full it waits, and raises BufferFullError after `timeout` seconds."""
+        While the buffer is full it waits, behind earlier puts, and raises BufferFullError after `timeout` seconds."""
         if self._is_closed:
             raise ClosedError("the producer is closed")
         if self._thread.since is None:
@@ -144,19 +145,39 @@ class Producer(Resource):
         if key is None:
             key = b"%x" % next(self._keys)
         decimal = None if hash_key is None else f"{operator.index(hash_key):d}"
-        put = _native.put(self._handle, data, key, decimal)
+        put = None if self._turns and self._must_queue() else _native.put(self._handle, data, key, decimal)
         future = _new(PutFuture)
         future._put = put or self._put_when_room(data, key, decimal, timeout)
         return future
 
+    def _must_queue(self) -> bool:
+        """The turn would never come for a signal handler that has interrupted a put, or in a forked child."""
+        return not self._thread.is_waiting and self._pid == os.getpid()
+
     def _put_when_room(self, data: Data, key: str | bytes, hash_key: str | None, timeout: float | None) -> _native.Put:
-        pauses, put = pauses_for_room(timeout), None
-        while put is None:
-            time.sleep(next(pauses))
-            if self._is_closed:
-                raise ClosedError("the producer is closed")
-            put = _native.put(self._handle, data, key, hash_key)
-        return put
+        """Only the first in the queue tries, so that small records cannot take the room that a large one waits for.
+
+        A put joins after its first pause. Otherwise busy threads would keep the queue from ever becoming empty."""
+        pauses, turn, must_queue = pauses_for_room(timeout), threading.Event(), self._must_queue()
+        time.sleep(next(pauses))
+        try:
+            if must_queue:
+                self._thread.is_waiting = True
+                self._turns.append(turn)
+            while not self._is_closed:
+                if must_queue and self._turns[0] is not turn:
+                    turn.wait(next(pauses))
+                elif put := _native.put(self._handle, data, key, hash_key):
+                    return put
+                else:
+                    time.sleep(next(pauses))
+            raise ClosedError("the producer is closed")
+        finally:
+            if turn in self._turns:
+                self._turns.remove(turn)
+            self._thread.is_waiting = not must_queue
+            for first in self._turns[:1]:
+                first.set()
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until all earlier puts have an outcome, and their done callbacks have run.
