@@ -17,6 +17,7 @@ enum {
     MUTANT_UNLISTED_STAYS, /* with a worker that does not process it */
     MUTANT_NO_BALANCE,
     MUTANT_NO_HAND_OVER_LIMIT, /* whoever does not answer keeps it */
+    MUTANT_ORPHAN_STAYS,       /* a lease that has lost its owner gets no other */
     MUTANT_COUNT
 };
 

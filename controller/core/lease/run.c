@@ -334,7 +334,8 @@ static enum status look_at(const struct leases *l, struct app *app, struct lease
         return status;
     }
     app->stirred = app->stirred || gathering;
-    if (gathering || lease_parent_open(app, lease) != NULL) {
+    if (gathering || lease_parent_open(app, lease) != NULL ||
+        (LEASE_MUTANT(MUTANT_ORPHAN_STAYS) && lease->measured)) {
         return STATUS_OK;
     }
     return pass_on(app, lease, now, out);
