@@ -209,6 +209,9 @@ static void note_due(struct core *core, const struct core_lease *lease, uint64_t
 {
     bool wants = !lease->sending && mark_compare(lease->wanted, lease->stored) > 0;
     core->due_ms = wants ? sooner(core->due_ms, lease->due_ms, now) : core->due_ms;
+    if (lease->to_store_origin) {
+        core->due_ms = sooner(core->due_ms, lease->origin_due_ms, now);
+    }
     if (lease->reader == READER_NONE) {
         core->due_ms = sooner(core->due_ms, lease->opened_due_ms, now);
     }

@@ -138,9 +138,11 @@ struct core_lease {
     struct mark from;           /* where the next reader begins */
     struct mark origin;         /* where a run begins while nothing is checkpointed */
     uint32_t origin_gaps, gaps; /* before `origin`; before `from`, and in no batch yet */
-    bool reopen;                /* the reader is of no use any more */
-    bool begun;                 /* JOB_INITIALISED of this run was given */
-    bool owed;                  /* ... of any run: so is JOB_CLOSED */
+    bool to_store_origin, sending_origin; /* the controllers lack `origin`; `sent` is that */
+    uint64_t origin_due_ms;
+    bool reopen; /* the reader is of no use any more */
+    bool begun;  /* JOB_INITIALISED of this run was given */
+    bool owed;   /* ... of any run: so is JOB_CLOSED */
     bool told_end, told_last, closed;
     bool over;             /* the reader has come to the shard's end */
     bool restart;          /* from `stored`, once nothing is under way */
@@ -198,7 +200,7 @@ enum core_effect_kind {
     EFFECT_WITHDRAW, /* the lease is ending: decline its job if it waits, and give up an opening */
     EFFECT_DROP,     /* free `batch` */
     EFFECT_CHECKPOINT, /* lease->sent, with sending_prepare as the pending one (and sent_done, with
-                        * sending_advance): core_checkpointed() */
+                        * sending_advance), with sending_origin as the origin: core_checkpointed() */
     EFFECT_ANSWER,     /* `request` is its owner's again */
     EFFECT_FREE,       /* the lease is gone: free it */
     EFFECT_STOPPED,    /* the last effect; core->failed says why */
@@ -241,7 +243,7 @@ bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, 
 /* ... and beside its checkpoint there was a pending one. Right after core_assigned(). */
 void core_assigned_pending(struct core_lease *lease, struct mark pending, struct bytes note);
 /* Likewise, the fields of LeaseAssigned for a shard without a checkpoint. */
-void core_assigned_start(struct core_lease *lease, bool from_first, uint32_t gaps,
+void core_assigned_start(struct core_lease *lease, struct mark origin, uint32_t gaps,
                          uint64_t begins_ms);
 void core_lost(struct core *core, uint64_t counter);
 void core_hand_over(struct core *core, uint64_t counter, uint64_t within_ms, uint64_t now);
@@ -254,6 +256,9 @@ void core_sync_failed(struct core *core, uint64_t now, enum status status, const
 
 /* `offset`: where it begins, a record or the tip. */
 void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, uint64_t now);
+/* Before core_opened(): has the controllers remember where a start at TRIM_HORIZON began, so that a
+ * later owner notices what expires before the first checkpoint. */
+void core_store_origin(struct core_lease *lease);
 void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now);
 /* Records are missing before what is read next. Before core_opened(), core_fetched(), core_ended(). */
 void core_note_gaps(struct core_lease *lease, uint32_t gaps);

@@ -90,6 +90,11 @@ void core_note_gaps(struct core_lease *lease, uint32_t gaps)
     }
 }
 
+void core_store_origin(struct core_lease *lease)
+{
+    lease->to_store_origin |= lease->from.kind == MARK_OLDEST;
+}
+
 void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, uint64_t now)
 {
     lease->reader = READER_OPEN;

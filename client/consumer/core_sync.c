@@ -77,11 +77,11 @@ void core_assigned_pending(struct core_lease *lease, struct mark pending, struct
     lease->has_pending = mark_compare(pending, lease->stored) > 0;
 }
 
-void core_assigned_start(struct core_lease *lease, bool from_first, uint32_t gaps,
+void core_assigned_start(struct core_lease *lease, struct mark origin, uint32_t gaps,
                          uint64_t begins_ms)
 {
-    if (from_first && lease->stored.kind == MARK_OLDEST) {
-        lease->origin = lease->from = mark_at(0, 0);
+    if (lease->stored.kind == MARK_OLDEST) {
+        lease->origin = lease->from = origin;
     }
     lease->origin_gaps = lease->gaps = gaps;
     lease->opened_due_ms = begins_ms;
@@ -392,6 +392,13 @@ bool core_next_checkpoint(struct core_lease *lease, uint64_t now)
         return false;
     }
     bool wants = now >= lease->due_ms && mark_compare(lease->wanted, lease->stored) > 0;
+    lease->sending_origin = lease->to_store_origin && now >= lease->origin_due_ms;
+    if (lease->sending_origin) {
+        lease->sending = true;
+        lease->to_store_origin = lease->sending_prepare = false;
+        lease->sent = lease->origin;
+        return true;
+    }
     if (!lease->to_prepare && !wants) {
         return false;
     }
@@ -454,6 +461,12 @@ void core_checkpointed(struct core *core, struct core_lease *lease, enum status 
     if (status == STATUS_FENCED || status == STATUS_EXPIRED) {
         core_lose(core, lease);
         core->sync_again = true;
+        return;
+    }
+    if (lease->sending_origin) { /* controllers of 1.0 answer INVALID */
+        lease->to_store_origin =
+            status != STATUS_OK && status != STATUS_INVALID && status != STATUS_DENIED;
+        lease->origin_due_ms = now + CHECKPOINT_RETRY_MS;
         return;
     }
     if (lease->sending_prepare) {

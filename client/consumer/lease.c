@@ -79,6 +79,7 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
         if (from.kind == MARK_AT && reader->offset > from.offset && !reader->is_gapless) {
             core_note_gaps(&lease->core, GAP_EXPIRED);
         }
+        core_store_origin(&lease->core);
         core_opened(&consumer->core, &lease->core, reader->offset, now);
     } else {
         report_read_error(lease, error);

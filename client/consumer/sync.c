@@ -105,7 +105,11 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
         free(lease);
         return;
     }
-    core_assigned_start(&lease->core, row->from_first, row->gaps, now + row->begins_in_ms);
+    struct mark origin = {.kind = MARK_OLDEST};
+    if (row->from_first) {
+        origin = mark_at(row->checkpoint != NULL ? row->checkpoint->offset : 0, 0);
+    }
+    core_assigned_start(&lease->core, origin, row->gaps, now + row->begins_in_ms);
     if (row->pending != NULL) {
         core_assigned_pending(&lease->core, mark_of(row->pending),
                               bytes_of(row->note.data, row->note.len));
@@ -245,7 +249,9 @@ static void answer_items(struct weir_consumer *consumer, enum status status,
         if (reply != NULL) {
             result = i < reply->n_results ? (enum status)reply->results[i] : STATUS_CORRUPT;
         }
-        count_checkpoint(consumer, result);
+        if (!consumer->item_leases[i]->core.sending_origin) {
+            count_checkpoint(consumer, result);
+        }
         core_checkpointed(&consumer->core, &consumer->item_leases[i]->core, result, now);
     }
 }
@@ -273,6 +279,9 @@ static void fill_item(struct core_lease *lease, Weir__LeaseCheckpointItem *out,
     position_of(lease->sent, &positions[0]);
     if (lease->sent.kind == MARK_END) {
         positions[0].sub_sequence = lease->gaps;
+    }
+    if (lease->sending_origin) {
+        positions[0].type = WEIR__LEASE_POSITION_TYPE__LEASE_TRIM_HORIZON;
     }
     if (!lease->sending_prepare) {
         out->checkpoint = &positions[0];

@@ -10,7 +10,8 @@
  *     NS E|S|L|X SHARD           ended, shutdown, lost, closed
  *
  * usage: weir-consume-worker APP STREAM LOG [push] [threads N] [sleep-us N] [every N] [records-max
- * N] [quiet] [behind] [automatic] [prepare N]
+ * N] [quiet] [behind] [automatic] [prepare N] [block]
+ * block     callbacks for records write "NS W SHARD" and never return
  * automatic the library checkpoints
  * prepare N checkpoints in two phases, and stops for good between those of the Nth
  * quiet     records are only counted, and their data is the nanosecond of their put: at
@@ -33,7 +34,7 @@ struct worker {
     int log;
     uint32_t sleep_us, every;   /* a checkpoint after so many callbacks of a shard */
     uint32_t prepare, prepared; /* 0: one phase; how many were */
-    bool quiet, behind, automatic;
+    bool quiet, behind, automatic, blocks;
     pthread_mutex_t lock;
     uint32_t *latencies; /* us */
     size_t latency_count;
@@ -151,6 +152,12 @@ static enum weir_processed on_records(struct weir_lease *lease,
         note_latencies(worker, delivery);
         return WEIR_PROCESSED;
     }
+    if (worker->blocks) {
+        event(worker, 'W', lease, 0, "");
+        for (;;) {
+            (void)pause();
+        }
+    }
     write_records(worker, lease, delivery);
     if (worker->behind) {
         char bytes[24];
@@ -235,6 +242,8 @@ static void take_options(int argc, char **argv, struct worker *worker,
             options->push = true;
         } else if (strcmp(argv[i], "quiet") == 0) {
             worker->quiet = true;
+        } else if (strcmp(argv[i], "block") == 0) {
+            worker->blocks = true;
         } else if (strcmp(argv[i], "automatic") == 0) {
             worker->automatic = true;
         } else if (strcmp(argv[i], "behind") == 0) {

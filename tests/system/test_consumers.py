@@ -1,5 +1,7 @@
 """Consumers whose surroundings change: starting points, deleted streams, expiry and outages."""
+import contextlib
 import signal
+import subprocess
 import time
 
 import pytest
@@ -14,6 +16,32 @@ def stream_of(cluster, shards=1):
     name = unique("s")
     cluster.create(name, shards)
     return name
+
+
+def restart_later(cluster, monkeypatch, hours):
+    cluster.local("down")
+    with monkeypatch.context() as later:
+        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": f"+{hours}h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+            later.setenv(name, value)
+        cluster.local("up")
+
+
+@contextlib.contextmanager
+def blocking_worker(cluster, stream, log, *options):
+    """Its callbacks for records never return. Yields a function that counts those that have begun."""
+    log.touch()
+    with subprocess.Popen(["weir-consume-worker", stream, stream, log, "block", *options], env=cluster.env) as process:
+        try:
+            yield lambda: log.read_text().count(" W ")
+        finally:
+            process.kill()
+
+
+def test_blocked_callbacks_delay_no_shard_that_has_a_thread(cluster, tmp_path):
+    stream = stream_of(cluster, 8)
+    put(cluster, stream, range(400))
+    with blocking_worker(cluster, stream, tmp_path / "log", "threads", "4096") as blocked:
+        wait_for("a callback of each shard", 30, lambda: blocked() == 8)
 
 
 def test_a_start_in_the_future_is_waited_for_over_a_split(cluster):
@@ -76,13 +104,30 @@ def test_records_that_expire_around_a_split_are_reported(own_cluster, monkeypatc
         put(own_cluster, stream, ["unread"] * 40 * (stream == "parent"))
         own_cluster.run("weirctl", "stream", "reshard", stream, "2")
         put(own_cluster, stream, ["unread"] * 40 * (stream == "child"))
-    own_cluster.local("down")
-    with monkeypatch.context() as later:
-        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
-            later.setenv(name, value)
-        own_cluster.local("up")
+    restart_later(own_cluster, monkeypatch, hours=2)
     for stream in "none", "parent", "child":
         put(own_cluster, stream, ["new"] * 40)
         done = own_cluster.run("weir", "consume", stream, stream, "--count", "40")
         assert done.stdout.split() == ["new"] * 40
         assert ("retention" in done.stderr or "expired" in done.stderr) == (stream != "none"), done.stderr
+
+
+def test_records_that_expire_before_the_first_checkpoint_are_reported(own_cluster, monkeypatch, tmp_path):
+    def begin_without_checkpoint(stream):
+        with blocking_worker(own_cluster, stream, tmp_path / stream) as blocked:
+            wait_for("a callback", 30, blocked)
+        wait_for("the worker has expired", 30, lambda: not leases(own_cluster, stream))
+        assert "TRIM_HORIZON" in own_cluster.run("weirctl", "app", "describe", stream, "--json").stdout
+
+    for stream in "early", "late":
+        own_cluster.run("weirctl", "stream", "create", stream, "--shards", "1", "--retention", "1h")
+        put(own_cluster, stream, ["unread"] * 40)
+    begin_without_checkpoint("early")
+    restart_later(own_cluster, monkeypatch, hours=2)
+    for stream in "early", "late":
+        put(own_cluster, stream, ["new"])
+    begin_without_checkpoint("late")  # what expired before its start is no loss
+    for stream in "early", "late":
+        done = own_cluster.run("weir", "consume", stream, stream, "--count", "1")
+        assert done.stdout.split() == ["new"]
+        assert ("retention" in done.stderr) == (stream == "early"), done.stderr

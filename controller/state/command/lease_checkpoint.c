@@ -47,6 +47,25 @@ static bool is_closed(struct db *db, uint64_t id)
            shard.lineage.state == DB_SHARD_SEALING || shard.lineage.state == DB_SHARD_CLOSED;
 }
 
+/* TRIM_HORIZON with an offset is no checkpoint: it says where the first owner began. */
+static bool is_origin(struct db *db, const struct db_lease *lease,
+                      const Weir__LeaseCheckpointItem *item)
+{
+    return item->checkpoint != NULL && item->pending == NULL && item->note.len == 0 &&
+           item->checkpoint->type == WEIR__LEASE_POSITION_TYPE__LEASE_TRIM_HORIZON &&
+           item->checkpoint->offset <= INT64_MAX >> DB_LEASE_FLAG_BITS &&
+           lease->checkpoint.type == DB_TRIM_HORIZON && command_has_reached(db, COMMAND_VERSION_6);
+}
+
+static void keep_origin(struct db *db, struct db_lease *lease, uint64_t offset)
+{
+    if ((lease->flags & DB_LEASE_FROM_FIRST) == 0) {
+        lease->flags |= DB_LEASE_FROM_FIRST;
+        lease->origin = offset;
+        db_lease_put(db, lease);
+    }
+}
+
 static enum status judge(struct db *db, const struct db_lease_worker *worker,
                          const Weir__LeaseCheckpointItem *item)
 {
@@ -56,6 +75,10 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
     if (!db_lease_get(db, worker->application, item->shard, &lease) ||
         (lease.counter != item->counter && !LEASE_MUTANT(MUTANT_UNFENCED_CHECKPOINT))) {
         return STATUS_FENCED;
+    }
+    if (lease.worker == worker->id && is_origin(db, &lease, item)) {
+        keep_origin(db, &lease, item->checkpoint->offset);
+        return STATUS_OK;
     }
     if ((!moves && !waits) || (moves && !read_position(item->checkpoint, &to)) ||
         (waits && !read_position(item->pending, &pending)) ||
@@ -78,6 +101,7 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
     if (moves) {
         bool has_gaps = to.type == DB_SHARD_END && command_has_reached(db, COMMAND_VERSION_6);
         lease.flags = has_gaps ? item->checkpoint->sub_sequence & DB_LEASE_GAPS : 0;
+        lease.origin = 0;
         lease.checkpoint = to;
         lease.checkpoint_ms = db_meta(db)->time_ms;
     }
@@ -192,6 +216,7 @@ static void reset_shard(struct reset *reset, uint64_t shard, struct db_result *r
     }
     lease.checkpoint = reset->position;
     lease.flags = 0;
+    lease.origin = 0;
     lease.has_pending = false;
     lease.checkpoint_ms = 0;
     lease_give(reset->db, &lease, 0);

@@ -58,7 +58,8 @@ static bool has_unread(const struct db_lease *lease, const struct db_lineage *li
     if (at->type == DB_AT_TIMESTAMP && at->timestamp_ms > lineage->closed_ms) {
         return false;
     }
-    return max_u64(at->offset, 1) + 1 < lineage->final_offset;
+    return max_u64(at->type == DB_AT_OFFSET ? at->offset : lease->origin, 1) + 1 <
+           lineage->final_offset;
 }
 
 static uint32_t gaps_at_end(struct db *db, uint64_t application, uint64_t id)
@@ -96,6 +97,9 @@ void lease_start_describe(struct db *db, const struct db_lease *lease, uint64_t 
 {
     const struct db_position *at = &lease->checkpoint;
     out->from_first = (lease->flags & DB_LEASE_FROM_FIRST) != 0;
+    if (out->from_first) {
+        out->checkpoint->offset = lease->origin;
+    }
     out->gaps = lease_start_gaps(db, lease);
     if (at->type == DB_AT_TIMESTAMP && at->timestamp_ms + SKEW_MS > now_ms &&
         !LEASE_MUTANT(CONSUMER_MUTANT_FUTURE_IS_NOW)) {

@@ -16,6 +16,6 @@ uint64_t lease_start_latest_in_ms(struct db *db, uint64_t application, const Wei
 /* The LeaseGap bits before a lease's first record; 0 once it has a checkpoint. */
 uint32_t lease_start_gaps(struct db *db, const struct db_lease *lease);
 
-/* Sets the fields that describe a lease without a checkpoint. */
+/* Sets the fields that describe a lease without a checkpoint. `out->checkpoint` must be set. */
 void lease_start_describe(struct db *db, const struct db_lease *lease, uint64_t now_ms,
                           Weir__LeaseAssigned *out);

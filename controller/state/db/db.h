@@ -403,7 +403,7 @@ struct db_lease_worker {
 };
 
 /* The gaps are those of LeaseGap: before a shard without a checkpoint, or at a finished one's end. */
-enum { DB_LEASE_GAPS = 3, DB_LEASE_FROM_FIRST = 4 };
+enum { DB_LEASE_GAPS = 3, DB_LEASE_FROM_FIRST = 4, DB_LEASE_FLAG_BITS = 3 };
 
 struct db_lease {
     uint64_t application, shard;
@@ -412,7 +412,8 @@ struct db_lease {
     uint64_t owned_ms; /* cluster time when the tenure began */
     struct db_position checkpoint, pending;
     bool has_pending;
-    uint32_t flags;         /* DB_LEASE_*; none with DB_AT_OFFSET, whose column they use */
+    uint32_t flags;  /* DB_LEASE_*; none with DB_AT_OFFSET, whose column they use */
+    uint64_t origin; /* with DB_LEASE_FROM_FIRST, the first offset wanted; stored above the flags */
     uint64_t checkpoint_ms; /* 0: never */
 };
 

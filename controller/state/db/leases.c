@@ -258,7 +258,8 @@ static bool lease_next(struct db *db, uint64_t application, uint64_t first, uint
         return false;
     }
     if (at->type != DB_AT_OFFSET) {
-        l.flags = (uint32_t)at->offset;
+        l.flags = (uint32_t)(at->offset & ((1U << DB_LEASE_FLAG_BITS) - 1));
+        l.origin = at->offset >> DB_LEASE_FLAG_BITS;
         at->offset = 0;
     }
     l.has_pending = pending_type >= 0;
@@ -288,7 +289,9 @@ void db_lease_put(struct db *db, const struct db_lease *lease)
     const struct db_position *at = &lease->checkpoint, none = {0};
     const struct db_position *pending = lease->has_pending ? &lease->pending : &none;
     int64_t pending_type = lease->has_pending ? (int64_t)pending->type : -1;
-    uint64_t offset = at->type != DB_AT_OFFSET && lease->flags != 0 ? lease->flags : at->offset;
+    uint64_t offset = at->type != DB_AT_OFFSET && lease->flags != 0
+                          ? lease->origin << DB_LEASE_FLAG_BITS | lease->flags
+                          : at->offset;
     note_lease(db, lease->application, lease->shard);
     DB_RUN(db, DB_LEASE_PUT, lease->application, lease->shard, lease->worker, lease->counter,
            lease->owned_ms, at->type, offset, at->sub_sequence, at->timestamp_ms, pending_type,

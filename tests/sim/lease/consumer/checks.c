@@ -126,6 +126,9 @@ void check_after(struct world *w)
              row.checkpoint.type, (unsigned)row.checkpoint.offset);
         if (row.checkpoint.type >= DB_AT_OFFSET) {
             check_position(&row);
+        } else if (row.checkpoint.type == DB_TRIM_HORIZON &&
+                   (row.flags & DB_LEASE_FROM_FIRST) != 0 && sim.log[track - w->track] != NULL) {
+            sim.log[track - w->track]->has_position = true;
         }
     }
 }

@@ -77,6 +77,32 @@ TEST(a_shard_that_is_read_to_its_end_before_its_start_is_checkpointed_is_process
     assert_int_equal(lease->job, JOB_ENDED);
 }
 
+TEST(the_origin_is_sent_until_it_is_answered_and_is_no_checkpoint)
+{
+    static const enum status answers[] = {STATUS_OK, STATUS_INVALID /* of 1.0 */};
+    for (size_t i = 0; i < 2; i++) {
+        struct scene s;
+        begin(&s, false);
+        struct core_lease *lease = assign(&s, 0, 7, (struct mark){.kind = MARK_OLDEST});
+        core_store_origin(lease);
+        core_opened(&s.core, lease, 500, s.now);
+        settle(&s);
+        assert_int_equal(lease->job, JOB_INITIALISED);
+        core_checkpointed(&s.core, lease, STATUS_UNAVAILABLE, s.now);
+        settle(&s);
+        assert_false(lease->sending);
+        s.now = lease->origin_due_ms;
+        core_tick(&s.core, s.now);
+        settle(&s);
+        assert_true(lease->sending_origin);
+        assert_int_equal(lease->sent.offset, 500);
+        core_checkpointed(&s.core, lease, answers[i], s.now);
+        settle(&s);
+        assert_false(lease->sending || lease->to_store_origin);
+        assert_int_equal(lease->stored.kind, MARK_OLDEST);
+    }
+}
+
 TEST(user_records_below_the_checkpoint_are_left_out)
 {
     struct scene s;
