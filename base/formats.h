@@ -24,11 +24,12 @@
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
  *             SQL state 2, SQL tasks 2         83394b6
+ *   the next  command 6                        968c09b
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
  *
- * docs/operating/upgrades.md explains them, `weirctl upgrade check` shows those of each process. */
+ * docs/reference/upgrade-notes.md lists them; `weirctl upgrade check` shows those of a process. */
 #pragma once
 
 #include <stddef.h>
