@@ -92,6 +92,7 @@ static void release_if_drained(struct core *core, struct core_lease *lease)
     if (lease->phase == CORE_DRAINING && is_idle(lease) && (!lease->owed || lease->told_last) &&
         mark_compare(lease->wanted, lease->stored) <= 0) {
         lease->phase = CORE_RELEASED;
+        core->released[core->release_count++ % CORE_RELEASES_KEPT] = lease->counter;
         core_answer(lease, mark_top(), STATUS_FENCED, "the shard's lease was released");
         core->sync_again = true;
     }

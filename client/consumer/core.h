@@ -167,6 +167,7 @@ struct core_options {
 };
 
 enum { CORE_READ_BYTES_MAX = 1024 * 1024, CORE_READ_BYTES_MIN = 64 * 1024 };
+enum { CORE_RELEASES_KEPT = 256 };
 
 /* What comes in costs no more with many leases than with few: only ticks and syncs look at all. */
 struct core {
@@ -189,6 +190,9 @@ struct core {
     enum status failed; /* why it ended by itself; OK: it did not */
     const char *failed_text;
     bool must_leave; /* it has failed, and one last sync has yet to free its leases */
+
+    uint64_t released[CORE_RELEASES_KEPT]; /* a ring of the counters that were released last */
+    uint64_t release_count;                /* ever */
 };
 
 enum core_effect_kind {
@@ -237,7 +241,8 @@ uint32_t core_read_bytes(const struct core *core);
 bool core_holds(const struct core_lease *lease);
 void core_sync_sent(struct core *core, uint64_t now);
 /* A lease that was assigned. False: not taken: it is known, or an earlier tenure of its shard has
- * not ended here; the controllers will say it again. */
+ * not ended here; the controllers will say it again. A counter that was released here begins as
+ * CORE_RELEASED, and gets no callback. */
 bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, uint64_t counter,
                    struct mark checkpoint, uint64_t now);
 /* ... and beside its checkpoint there was a pending one. Right after core_assigned(). */

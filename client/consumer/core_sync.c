@@ -33,6 +33,18 @@ void core_sync_sent(struct core *core, uint64_t now)
     }
 }
 
+/* A failover can lose a release that was answered, and the next controller then assigns the same
+ * counter. A delayed copy of the release would end that lease without a handoff. */
+static bool was_released(const struct core *core, uint64_t counter)
+{
+    for (size_t i = 0; i < core->release_count && i < CORE_RELEASES_KEPT; i++) {
+        if (core->released[i] == counter) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, uint64_t counter,
                    struct mark checkpoint, uint64_t now)
 {
@@ -42,17 +54,19 @@ bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, 
     if (idmap_find(&core->by_shard, shard) != NULL) {
         return false;
     }
-    *lease = (struct core_lease){.by_shard.key = shard,
-                                 .by_counter.key = counter,
-                                 .shard = shard,
-                                 .counter = counter,
-                                 .stored = checkpoint,
-                                 .delivered = checkpoint,
-                                 .wanted = checkpoint,
-                                 .start = checkpoint,
-                                 .from = checkpoint,
-                                 .checkpointed_ms = now,
-                                 .rate_ms = now};
+    *lease =
+        (struct core_lease){.by_shard.key = shard,
+                            .by_counter.key = counter,
+                            .shard = shard,
+                            .counter = counter,
+                            .phase = was_released(core, counter) ? CORE_RELEASED : CORE_RUNNING,
+                            .stored = checkpoint,
+                            .delivered = checkpoint,
+                            .wanted = checkpoint,
+                            .start = checkpoint,
+                            .from = checkpoint,
+                            .checkpointed_ms = now,
+                            .rate_ms = now};
     list_init(&lease->dirty);
     list_init(&lease->batches);
     list_init(&lease->dropped);

@@ -245,16 +245,27 @@ void command_answered(struct world *w, struct mail *mail, const struct db_result
 
 /* ---- at the worker ---- */
 
+/* False: the next call has no room for it. */
+static bool release(struct world *w, struct sim_worker *worker, uint64_t shard, uint64_t counter)
+{
+    if (worker->released_count == LISTED_MAX) {
+        return false;
+    }
+    worker->released[worker->released_count++] = counter;
+    worker->last_released[world_shard(w, shard)] = counter;
+    worker->next_ms = w->now_ms;
+    return true;
+}
+
 static void start(struct world *w, struct sim_worker *worker, uint64_t shard, uint64_t counter)
 {
     if (shard == worker->refuses || worker_processes(worker, shard, counter) ||
         worker->held_count == LISTED_MAX) {
         return;
     }
-    for (size_t i = 0; i < worker->released_count; i++) {
-        if (worker->released[i] == counter) {
-            return;
-        }
+    if (worker->last_released[world_shard(w, shard)] == counter) {
+        (void)release(w, worker, shard, counter); /* the first release may still arrive */
+        return;
     }
     worker->held[worker->held_count++] =
         (struct held){.shard = shard,
@@ -375,12 +386,9 @@ static void work(struct world *w, struct sim_worker *worker)
             held->ended = held->ended || ends;
         }
         bool bored = !w->quiet && rng_once_in(&w->rng, 20000);
-        if (bored || (held->release_ms != 0 && w->now_ms >= held->release_ms)) {
-            if (worker->released_count < LISTED_MAX) {
-                worker->released[worker->released_count++] = held->counter;
-                drop(worker, i - 1);
-                worker->next_ms = w->now_ms;
-            }
+        bool is_due = held->release_ms != 0 && w->now_ms >= held->release_ms;
+        if ((bored || is_due) && release(w, worker, held->shard, held->counter)) {
+            drop(worker, i - 1);
         }
     }
 }

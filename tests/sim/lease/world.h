@@ -43,6 +43,7 @@ struct sim_worker {
     size_t held_count;
     uint64_t released[LISTED_MAX];
     size_t released_count;
+    uint64_t last_released[SHARDS_MAX]; /* counters, by world_shard() */
 };
 
 enum mail_type { MAIL_SYNC, MAIL_SYNC_REPLY, MAIL_CHECKPOINT, MAIL_CHECKPOINT_REPLY };

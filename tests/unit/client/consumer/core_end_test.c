@@ -206,6 +206,32 @@ TEST(a_lease_that_is_released_during_the_last_sync_does_not_hold_up_the_stop)
     assert_true(s.stopped);
 }
 
+TEST(a_released_counter_that_is_assigned_again_is_released_again)
+{
+    struct scene s;
+    begin(&s, false);
+    struct core_lease *lease = running(&s, 0, 7, 10);
+    core_hand_over(&s.core, 7, 5000, s.now);
+    core_fetched_nothing(&s.core, lease);
+    settle(&s);
+    done(&s, lease, true); /* shutdown */
+    done(&s, lease, true); /* closed */
+    synced(&s);
+    forget(&s);
+    for (uint32_t failovers = 1; failovers <= 2; failovers++) {
+        assert_int_equal(s.freed, failovers);
+        assert_true(core_assigned(&s.core, lease, 100, 7, mark_at(10, 0), s.now));
+        synced(&s);
+        assert_int_equal(lease->phase, CORE_RELEASED);
+        assert_true(s.core.syncing && lease->named);
+        synced(&s);
+    }
+    assert_null(seen(&s, EFFECT_OPEN));
+    assert_null(seen(&s, EFFECT_RUN));
+    assert_true(core_holds(running(&s, 0, 8, 10)));
+    assert_true(core_holds(running(&s, 1, 6, 10)));
+}
+
 TEST(a_refused_join_ends_the_worker)
 {
     struct scene s;
