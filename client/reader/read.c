@@ -234,13 +234,15 @@ void reader_start(struct weir_reader *reader)
     reader_look(reader);
 }
 
-/* Any replica serves a backlog, and what is on its way would cross the link twice. */
+/* Any replica serves a backlog, and what is on its way would cross the link twice. That includes
+ * the first read, which goes to a follower if that one connects before the leader. */
 static bool is_worth_finishing(const struct weir_reader *reader)
 {
     const struct route_broker *target =
         route_broker(cluster_metadata(reader->client->cluster), reader->target);
-    return (reader->asked == ASK_READ || reader->asked == ASK_PUSH) && reader->bytes_behind > 0 &&
-           reader->failures == 0 && target != NULL && target->alive;
+    return (reader->asked == ASK_READ || reader->asked == ASK_PUSH) &&
+           (reader->bytes_behind > 0 || !reader->knows_lag) && reader->failures == 0 &&
+           target != NULL && target->alive;
 }
 
 /* A new leader, a lost session, a deleted stream. */
@@ -382,6 +384,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
     uint64_t offsets = commit > next ? commit - next : 0;
     reader->records_behind = offsets > behind_gaps ? offsets - behind_gaps : 0;
     reader->bytes_behind = behind_bytes;
+    reader->knows_lag = true;
     reader->is_behind = size >= BACKLOG_READ_BYTES && reader->bytes_behind >= size;
     reader->client->backlog_bytes += reader->is_behind ? size : 0;
     bool moved = next > reader->offset;

@@ -104,6 +104,7 @@ struct weir_reader {
     struct weir_records *ready; /* for the next get */
     struct list undecoded;      /* records_block.node: what follows `ready` */
     uint64_t records_behind, bytes_behind; /* by the last reply */
+    bool knows_lag;                        /* a read has been answered */
     uint64_t promised_ms;                  /* while the tip is told */
     struct reader_push push;
 
