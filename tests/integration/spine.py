@@ -36,11 +36,14 @@ def answers(cluster, *command):
 
 
 class Restored:
-    """The controller's directory as it was at an earlier time, and back."""
+    """The controller's state as it was at an earlier time, and back. Brokers accept an earlier one only from a restore."""
 
     def __init__(self, cluster):
         self.c = cluster
         self.data = os.path.join(cluster.dir, "controller-1", "data")
+        self.backup = os.path.join(cluster.dir, "backup")
+        with open(os.path.join(cluster.dir, "controller-1", "config"), "a", encoding="utf-8") as config:
+            config.write(f"restore-file = {self.backup}\n")
 
     def stop(self):
         for name in self.c.names():
@@ -52,11 +55,11 @@ class Restored:
         wait_for("the cluster after its restart", lambda: answers(self.c, "weirctl", "cluster", "status"))
 
     def keep(self, name):
-        shutil.copytree(self.data, os.path.join(self.c.dir, name))
+        self.c.run("weirctl", "controller", "backup", "--out", os.path.join(self.c.dir, name))
 
     def take(self, name):
         shutil.rmtree(self.data)
-        shutil.copytree(os.path.join(self.c.dir, name), self.data)
+        os.replace(os.path.join(self.c.dir, name), self.backup)
 
 
 def quarantine(bin_dir):
@@ -64,14 +67,12 @@ def quarantine(bin_dir):
         state = Restored(c)
         c.create("old", 2)
         put(c, "old")
-        state.stop()
         state.keep("earlier")
-        state.start()
         c.create("new", 2)
         put(c, "new")
         c.wait_in_sync("new")
-        state.stop()
         state.keep("later")
+        state.stop()
         state.take("earlier")
         state.start()
         wait_for("two shards in the quarantine of each broker",
