@@ -32,7 +32,7 @@ static void on_patience(struct net_timer *timer)
 
 /* A controller that lags would take us back in time, and streams would seem deleted. After a power
  * cut all of them lag until one is elected and the log is applied. So we believe an older image only
- * when none has had more for a while, although one was active. */
+ * from the active controller, or from another when we have tried for a while to reach that one. */
 static bool is_behind(struct cluster *cluster, const Weir__MetadataUpdate *update)
 {
     enum { CATCH_UP_MS = 2000 };
@@ -43,6 +43,10 @@ static bool is_behind(struct cluster *cluster, const Weir__MetadataUpdate *updat
                     memcmp(update->cluster.data, route_cluster(known), CLUSTER_ID_BYTES) == 0;
     if (!is_older || update->active_controller == 0) {
         return is_older;
+    }
+    size_t active = controller_of_id(cluster, update->active_controller);
+    if (active < cluster->peer_count && cluster->peers[active]->open) {
+        return active != watch->peer;
     }
     uint64_t now_ms = net_now_ms(cluster->loop);
     if (watch->catch_up_until_ms == 0) {
