@@ -77,6 +77,20 @@ void reply_no_memory(struct session_call *call)
     session_reply_error(call, STATUS_NO_MEMORY, NULL, "the controller is out of memory");
 }
 
+const struct db_shard *shard_for_call(const struct controller *c, struct session_call *call,
+                                      const char *stream_name, uint32_t shard)
+{
+    const struct db_stream *stream = watch_stream_find(c->watch, stream_name);
+    const struct db_shard *row =
+        stream == NULL ? NULL : watch_shard(c->watch, db_shard_id(stream->id, shard));
+    if (row == NULL || row->phase == DB_SHARD_DELETED) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no shard %u of stream %s",
+                            shard, stream_name);
+        return NULL;
+    }
+    return row;
+}
+
 /* "controller-2", or "" when unknown. */
 static void leader_name(const struct controller *c, char out[NODE_NAME_BYTES])
 {

@@ -106,6 +106,9 @@ void reply_no_memory(struct session_call *call);
 void reply_not_active(const struct controller *c, struct session_call *call);
 /* Returns false, and replies with an error, if the cluster has no cluster key. */
 bool has_cluster_key(const struct controller *c, struct session_call *call);
+/* Returns NULL, and replies with an error, if the stream has no such shard. */
+const struct db_shard *shard_for_call(const struct controller *c, struct session_call *call,
+                                      const char *stream_name, uint32_t shard);
 
 /* ---- commands ---- */
 

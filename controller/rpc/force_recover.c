@@ -38,12 +38,8 @@ static void answer(struct controller *c, struct session_call *call, struct bytes
 
 void handle_force_recover(struct controller *c, struct session_call *call, Weir__LeaderControl *in)
 {
-    const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
-    const struct db_shard *row =
-        stream == NULL ? NULL : watch_shard(c->watch, db_shard_id(stream->id, in->shard));
-    if (row == NULL || row->phase == DB_SHARD_DELETED) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no shard %u of stream %s",
-                            in->shard, in->stream);
+    const struct db_shard *row = shard_for_call(c, call, in->stream, in->shard);
+    if (row == NULL) {
         return;
     }
     const char *why = objection(c, in, row);

@@ -57,16 +57,12 @@ static void propose_skip(struct controller *c, struct session_call *call,
 
 void handle_skip_damage(struct controller *c, struct session_call *call, Weir__SkipDamage *in)
 {
-    const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
-    const struct db_shard *row =
-        stream == NULL ? NULL : watch_shard(c->watch, db_shard_id(stream->id, in->shard));
-    if (row == NULL || row->phase == DB_SHARD_DELETED) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no shard %u of stream %s",
-                            in->shard, in->stream);
+    const struct db_shard *row = shard_for_call(c, call, in->stream, in->shard);
+    if (row == NULL) {
         return;
     }
     uint64_t from = 0;
-    const char *why = why_not_skip(c, stream->name, row, &from);
+    const char *why = why_not_skip(c, in->stream, row, &from);
     Weir__SkippedDamage reply = WEIR__SKIPPED_DAMAGE__INIT;
     reply.records = damage_count(c, row, from);
     if (why != NULL) {
