@@ -185,6 +185,7 @@ def test_workers_that_could_not_start_again_are_named(c):
     certificate.unlink()
     said = {finding["subject"]["name"]: finding["what"] for finding in findings(c, "restart_would_fail", 3)}
     assert "memroy" in said["delivery-1"] and "not that of the certificate" in said["analyst-1"] and "cert-file" in said["archivist-1"]
+    assert all(f"worker {name} could not start again" in objections(c) for name in said)
     for path, text in sound.items():
         path.write_text(text)
     wait_green(c)

@@ -8,6 +8,8 @@
 #include "apps/cli/cluster/upgrade.h"
 #include "apps/status/risks.h"
 #include "base/cleanup.h"
+#include "client/admin/admin.h"
+#include "lib/flow/flow.h"
 
 enum { STREAM_REPLICAS = 3, ANSWER_MS = 5000, WARNINGS_MAX = 64 };
 
@@ -156,6 +158,26 @@ static enum weir_status judge_copies(struct program *program, struct verdict *v,
         const Weir__Risks__Stream *stream = risks->streams[i];
         against(v, "shard %u of stream %s %s: see weirctl health", stream->first, stream->name,
                 risk_text((enum risk_level)stream->level));
+    }
+    return WEIR_OK;
+}
+
+static enum weir_status judge_workers(struct program *program, struct verdict *v,
+                                      struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__GetFlows request = WEIR__GET_FLOWS__INIT;
+    struct admin_read call = {RPC_FLOWS, &request.base, &weir__flows__descriptor, &arena, NULL};
+    enum weir_status status = admin_read(program->client, &call, program->timeout_ms, error);
+    if (status != WEIR_OK) {
+        return status == WEIR_UNSUPPORTED || status == WEIR_DENIED ? WEIR_OK : status;
+    }
+    const Weir__Flows *flows = (const Weir__Flows *)call.reply;
+    for (size_t i = 0; i < flows->n_flows; i++) {
+        const Weir__Flow *flow = flows->flows[i];
+        if (flow->kind == FLOW_KIND(WORKER) && strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
+            against(v, "worker %s could not start again: %s", flow->name, flow->error);
+        }
     }
     return WEIR_OK;
 }
@@ -357,6 +379,7 @@ static enum weir_status judge_all(struct program *program, struct verdict *v,
     judge_processes(v, p);
     enum weir_status status = judge_releases(v, p, error);
     status = status == WEIR_OK ? judge_copies(program, v, error) : status;
+    status = status == WEIR_OK ? judge_workers(program, v, error) : status;
     return status == WEIR_OK ? judge_shards(program, v, error) : status;
 }
 
