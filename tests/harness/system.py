@@ -258,7 +258,8 @@ class System(contextlib.ExitStack):
                 if finding["code"] not in seen:
                     seen.add(finding["code"])
                     self.note(f"health: {finding['what']}")
-            if any(finding["code"] == "flow_dropping" for finding in health["findings"]):
+            allows_loss = any(flow.may_lose for flow in self.flows.values())
+            if allows_loss and any(finding["code"] == "flow_dropping" for finding in health["findings"]):
                 attempt(lambda: self.ctl("acknowledge", "all"))  # the checkers have judged the loss
             return health["healthy"]
         seen = set()
