@@ -163,6 +163,12 @@ static bool check_cluster(const struct health_options *options, const struct wei
                       weir_status_text(status));
         }
     }
+    const struct processes *all = &out->processes;
+    if (risks != NULL && judge_doubts_replicas(all->asks, all->answers, all->count)) {
+        for (size_t i = 0; i < risks->n_brokers; i++) {
+            risks->brokers[i]->needed++;
+        }
+    }
     const struct weir_cluster rest = archive_without_restoring(cluster, archive);
     judge_cluster_at_risk(&out->judge, &rest, risks, clock_unix_ms());
     if (archive != NULL) {

@@ -21,6 +21,10 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
 /* Data in memory or on a network file system, unless it is a trial cluster on one machine. */
 void judge_filesystems(struct judge *judge, const struct weir_process_ask *asks,
                        const struct weir_process_answer *answers, size_t count);
+/* Whether current replicas are no reason to wipe a disk: a broker
+ * is on such a file system, or a copy has displaced a newer disk. */
+bool judge_doubts_replicas(const struct weir_process_ask *asks,
+                           const struct weir_process_answer *answers, size_t count);
 /* Processes that would reject another's certificate on a new connection. */
 void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
                  const struct weir_process_answer *answers, size_t count);

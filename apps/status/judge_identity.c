@@ -44,6 +44,26 @@ static bool is_new(const struct judge *judge, const struct about *about)
     return judge_find(judge, &like) == judge->count;
 }
 
+static void judge_displaced_disks(struct judge *judge, const char *metrics)
+{
+    char peer[PROM_LABEL_BYTES], todo[PROM_LABEL_BYTES + 256];
+    double value = 0;
+    while (prom_next(&metrics, "weir_controller_displaced_disk", "peer", peer, &value)) {
+        const struct about *about = ABOUT("disk_displaced", "broker", peer);
+        if (is_new(judge, about)) {
+            (void)snprintf(
+                todo, sizeof(todo),
+                "keep the disk and the copy. To return to such disks, add the empty file accept-copy to each, and start "
+                "their brokers together. Only to give up what the copy lacks: weirctl acknowledge disks/%s",
+                peer);
+            judge_add(
+                judge, about, PROBLEM, todo,
+                "a rejected disk of %s is newer than a copy that has run in its place: records may be missing",
+                peer);
+        }
+    }
+}
+
 void judge_identity(struct judge *judge, const char *name, const char *metrics)
 {
     char peer[PROM_LABEL_BYTES], reason[PROM_LABEL_BYTES];
@@ -60,6 +80,7 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
             }
         }
     }
+    judge_displaced_disks(judge, metrics);
     if (prom_max(metrics, "weir_controller_restore_file_ignored") > 0) {
         judge_add(
             judge, ABOUT("restore_file_ignored", "controller", name), WARNING,

@@ -120,6 +120,21 @@ void judge_filesystems(struct judge *judge, const struct weir_process_ask *asks,
     }
 }
 
+bool judge_doubts_replicas(const struct weir_process_ask *asks,
+                           const struct weir_process_answer *answers, size_t count)
+{
+    char label[PROM_LABEL_BYTES];
+    bool is_trial = !has_several_machines(answers, count);
+    for (size_t i = 0; i < count; i++) {
+        if (first_label(&answers[i], "weir_controller_displaced_disk", "peer", label) ||
+            (!is_trial && strcmp(judge_kind_of(asks[i].name), "broker") == 0 &&
+             first_label(&answers[i], "weir_filesystem_unsafe", "path", label))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- certificate authorities ---- */
 
 enum { ISSUERS_MAX = 4 };

@@ -8,7 +8,7 @@
 
 enum {
     RECORD_EVERY_MS = 250,
-    RESTORE_RETRY_MS = 60 * 60 * 1000, /* a restore so soon after another is a second attempt */
+    RESTORE_RETRY_MS = 60 * 60 * 1000, /* a restore so soon after another may be a retry */
     DUPLICATE_PROOF_MS = 3000, /* a process that sends heartbeats for so long is not just ending */
 };
 
@@ -108,14 +108,16 @@ static bool is_unasked_restore(struct controller *c, const Weir__RegisterBroker 
                                struct origin theirs, struct origin ours)
 {
     uint64_t disk = get_u64(in->disk.data), file_ms = c->options.restore_file_ms;
-    if (theirs.restore == 0 || ours.restore <= theirs.restore + RESTORE_RETRY_MS ||
-        !controller_awaits_escrow(c)) {
+    if (theirs.restore == 0 || ours.restore <= theirs.restore || !controller_awaits_escrow(c)) {
         return false;
     }
     if (watch_settings(c->watch)->n_disks_ahead > 0) {
         return true;
     }
-    if (file_ms != 0 && file_ms < theirs.restore) {
+    /* A failed mount uncovers a directory that has been empty for longer. */
+    bool is_retry = ours.restore <= theirs.restore + RESTORE_RETRY_MS &&
+                    c->options.emptied_ms >= theirs.restore;
+    if (file_ms != 0 && file_ms < theirs.restore && !is_retry) {
         propose(c, disk);
         return true;
     }

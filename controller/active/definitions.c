@@ -260,7 +260,7 @@ static bool hide_queries(struct reply *reply)
     return good;
 }
 
-static void send(struct controller *c, struct session_call *call, struct reply *reply)
+static void send_definitions(struct controller *c, struct session_call *call, struct reply *reply)
 {
     bool good = call->caller.role == RPC_ROLE_WORKER || call->caller.role == RPC_ROLE_BROKER ||
                 hide_queries(reply);
@@ -304,7 +304,7 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
     uint64_t of = in->definition != NULL ? in->definition->id : 0;
     good = good && (!in->want_reports || add_reports(c, call, &reply, of));
     if (good) {
-        send(c, call, &reply);
+        send_definitions(c, call, &reply);
     } else {
         reply_no_memory(call);
     }
@@ -338,7 +338,7 @@ static void get(struct controller *c, struct session_call *call, const Weir__Def
     } else if (in->want_reports && !add_reports(c, call, &reply, reply.rows[0]->id)) {
         reply_no_memory(call);
     } else {
-        send(c, call, &reply);
+        send_definitions(c, call, &reply);
     }
 }
 

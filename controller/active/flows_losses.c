@@ -2,6 +2,7 @@
  * whatever restarts, or until FLOW_ACKNOWLEDGE. */
 #include "base/minmax.h"
 #include "controller/active/flows.h"
+#include "controller/active/stamps.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
 
@@ -116,6 +117,14 @@ static void on_acknowledged(struct controller *c, struct session_call *call, str
 void handle_flow_acknowledge(struct controller *c, struct session_call *call,
                              Weir__FlowAcknowledge *in)
 {
+    if (stamps_acknowledge(c, in->id)) {
+        Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
+        reply.ids = &in->id;
+        reply.n_ids = 1;
+        command_note(c, "the displaced %s were given up", in->id);
+        reply_message(call, &reply.base);
+        return;
+    }
     struct flows *all = duty_state(c, DUTY_FLOWS);
     Weir__CmdFlows__Acknowledged items[FLOW_LISTED_MAX], *list[FLOW_LISTED_MAX];
     Weir__CmdFlows command = WEIR__CMD_FLOWS__INIT;

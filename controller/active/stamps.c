@@ -2,109 +2,348 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/disk_set.h"
 #include "base/idmap.h"
+#include "base/minmax.h"
 #include "controller/active/duty.h"
+#include "controller/active/stamps_file.h"
 
-enum { STAMP_WORDS = 3 };
+enum { STAMP_STARTS = 8, STAMP_HINT_BYTES = 48 };
+
+/* It is sent and stored as words, in this order. */
+struct stamp_row {
+    uint64_t key;       /* broker << 32 | disk_gen */
+    uint64_t stamp;     /* the highest of start[0].boot */
+    uint64_t displaced; /* only rises; odd while a displaced disk is reported */
+    struct {
+        uint64_t boot, stamp; /* that boot began with this stamp, or a lower one */
+    } start[STAMP_STARTS];    /* the newest first */
+};
+
+enum { STAMP_WORDS = sizeof(struct stamp_row) / sizeof(uint64_t) };
 
 struct disk_stamp {
-    struct idmap_node node; /* by stamp_key() */
-    uint64_t boot, stamp;
+    struct idmap_node node;
+    struct stamp_row row;
 };
+
+struct stamps {
+    struct idmap disks;
+    bool is_dirty, is_closed;
+    struct stamps_file file;
+};
+
+/* ---- the table ---- */
+
+static struct stamps *stamps_of(const struct controller *c)
+{
+    return duty_state(c, DUTY_STAMPS);
+}
 
 static uint64_t stamp_key(uint32_t broker, uint32_t disk_gen)
 {
     return (uint64_t)broker << 32 | disk_gen;
 }
 
-static struct disk_stamp *find_stamp(const struct controller *c, uint64_t key)
+static struct stamp_row *stamp_row_at(struct idmap_node *node)
 {
-    struct idmap_node *node = idmap_find(duty_state(c, DUTY_STAMPS), key);
-    return node == NULL ? NULL : CONTAINER_OF(node, struct disk_stamp, node);
+    return &CONTAINER_OF(node, struct disk_stamp, node)->row;
+}
+
+static struct stamp_row get_stamp(const struct controller *c, uint64_t key)
+{
+    struct idmap_node *node = idmap_find(&stamps_of(c)->disks, key);
+    return node == NULL ? (struct stamp_row){.key = key} : *stamp_row_at(node);
+}
+
+static void put_stamp(struct controller *c, const struct stamp_row *row)
+{
+    struct stamps *all = stamps_of(c);
+    struct idmap_node *node = idmap_find(&all->disks, row->key);
+    if (node == NULL) {
+        struct disk_stamp *added = calloc(1, sizeof(*added));
+        if (added == NULL) {
+            return; /* it is reported again */
+        }
+        node = &added->node;
+        node->key = row->key;
+        idmap_insert(&all->disks, node);
+    }
+    all->is_dirty |= memcmp(stamp_row_at(node), row, sizeof(*row)) != 0;
+    *stamp_row_at(node) = *row;
+}
+
+static bool is_later_stamp(const struct stamp_row *row, uint64_t boot, uint64_t stamp)
+{
+    return boot != row->start[0].boot ? boot > row->start[0].boot : stamp > row->stamp;
 }
 
 static void note_stamp(struct controller *c, uint64_t key, uint64_t boot, uint64_t stamp)
 {
-    struct disk_stamp *known = find_stamp(c, key);
-    if (known == NULL) {
-        known = calloc(1, sizeof(*known));
-        if (known == NULL) {
-            return; /* it is reported again */
-        }
-        known->node.key = key;
-        idmap_insert(duty_state(c, DUTY_STAMPS), &known->node);
+    struct stamp_row row = get_stamp(c, key);
+    if (stamp == 0 || !is_later_stamp(&row, boot, stamp)) {
+        return;
     }
-    known->boot = boot;
-    known->stamp = stamp;
+    if (boot != row.start[0].boot) {
+        memmove(row.start + 1, row.start, sizeof(row.start) - sizeof(row.start[0]));
+        row.start[0].boot = boot;
+        row.start[0].stamp = stamp;
+    }
+    row.stamp = stamp;
+    put_stamp(c, &row);
+}
+
+static bool is_displaced(const struct stamp_row *row)
+{
+    return row->displaced % 2 == 1;
+}
+
+static void set_displaced(struct controller *c, uint64_t key, bool displaced)
+{
+    struct stamp_row row = get_stamp(c, key);
+    if (is_displaced(&row) != displaced) {
+        row.displaced++;
+        put_stamp(c, &row);
+    }
 }
 
 void stamps_note_beat(struct controller *c, uint32_t broker, const Weir__BrokerBeat *beat)
 {
     for (size_t i = 0; i < beat->n_disks && i < DISKS_MAX; i++) {
-        note_stamp(c, stamp_key(broker, beat->disks[i]->disk_gen), beat->boot,
-                   beat->disks[i]->stamp);
+        if (db_broker_has_disk(watch_broker(c->watch, broker), beat->disks[i]->disk_gen)) {
+            note_stamp(c, stamp_key(broker, beat->disks[i]->disk_gen), beat->boot,
+                       beat->disks[i]->stamp);
+        }
     }
 }
 
+/* ---- exchanging and storing it ---- */
+
 uint64_t *stamps_export(const struct controller *c, size_t *out_count)
 {
-    const struct idmap *all = duty_state(c, DUTY_STAMPS);
-    uint64_t *words = c->active ? calloc(all->count + 1U, STAMP_WORDS * sizeof(*words)) : NULL;
+    const struct idmap *all = &stamps_of(c)->disks;
+    uint64_t *words = calloc(all->count + 1U, STAMP_WORDS * sizeof(*words));
     *out_count = 0;
     if (words == NULL) {
         return NULL;
     }
     IDMAP_FOR_EACH (node, all) {
-        const struct disk_stamp *known = CONTAINER_OF(node, struct disk_stamp, node);
-        words[(*out_count)++] = node->key;
-        words[(*out_count)++] = known->boot;
-        words[(*out_count)++] = known->stamp;
+        memcpy(words + *out_count, stamp_row_at(node), sizeof(struct stamp_row));
+        *out_count += STAMP_WORDS;
     }
     return words;
 }
 
 void stamps_import(struct controller *c, const uint64_t *words, size_t count)
 {
-    for (size_t i = 0; !c->active && i + STAMP_WORDS <= count; i += STAMP_WORDS) {
-        note_stamp(c, words[i], words[i + 1], words[i + 2]);
+    for (size_t i = 0; i + STAMP_WORDS <= count; i += STAMP_WORDS) {
+        struct stamp_row theirs, ours = get_stamp(c, words[i]);
+        memcpy(&theirs, words + i, sizeof(theirs));
+        theirs.displaced = ours.displaced = max_u64(theirs.displaced, ours.displaced);
+        put_stamp(c, is_later_stamp(&ours, theirs.start[0].boot, theirs.stamp) ? &theirs : &ours);
     }
 }
 
-/* A stamp holds only until the disk registers again: after the loss of its file, it begins anew. */
-static bool has_gone_back(const struct controller *c, const Weir__RegisterBroker *in, size_t i)
+void stamps_load(struct controller *c)
 {
-    const ProtobufCBinaryData id = i < in->n_disks ? in->disks[i]->id : in->disk;
-    struct db_disk disk;
-    if (in->stamps[i] == 0 || id.len != DB_DISK_ID_BYTES || !db_disk_get(c->db, id.data, &disk)) {
+    size_t count = 0;
+    uint64_t *words = stamps_file_read(&stamps_of(c)->file, c->options.dir, &count);
+    stamps_import(c, words, count);
+    stamps_of(c)->is_dirty = false;
+    free(words);
+}
+
+/* An absent disk may return, which matters for as long as a shard counts on it. */
+static bool is_removed_disk(const struct controller *c, uint32_t broker, uint32_t disk_gen)
+{
+    const struct db_broker *row = watch_broker(c->watch, broker);
+    if (row == NULL || (row->mode != DB_BROKER_REMOVED && db_broker_has_disk(row, disk_gen))) {
         return false;
     }
-    const struct disk_stamp *known = find_stamp(c, stamp_key(disk.broker, disk.disk_gen));
-    return known != NULL && known->boot == disk.boot && in->boot > disk.boot &&
-           in->stamps[i] < known->stamp;
+    size_t count = 0;
+    const struct db_shard *const *shards = watch_shards(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (shards[i]->phase != DB_SHARD_DELETED &&
+            (db_config_voter(&shards[i]->cfg, broker, disk_gen) != NULL ||
+             db_config_voter(&shards[i]->prev_cfg, broker, disk_gen) != NULL)) {
+            return false;
+        }
+    }
+    return db_disk_gen_is_taken(c->db, broker, disk_gen); /* else our metadata is behind */
 }
 
+static void write_stamps(struct controller *c)
+{
+    struct stamps *all = stamps_of(c);
+    size_t count = 0;
+    bool is_due =
+        (all->is_dirty || all->file.has_failed) && !all->file.is_writing && !all->is_closed;
+    uint64_t *words = is_due ? stamps_export(c, &count) : NULL;
+    if (words != NULL) {
+        all->is_dirty = false;
+        stamps_file_write(&all->file, net_loop_uv(c->options.loop), words, count);
+        free(words);
+    }
+}
+
+void stamps_save(struct controller *c)
+{
+    struct stamps *all = stamps_of(c);
+    IDMAP_FOR_EACH (node, &all->disks) {
+        /* An acknowledgement stays, or a controller that has missed it would report the disk again. */
+        if (c->db != NULL && stamp_row_at(node)->displaced == 0 &&
+            is_removed_disk(c, (uint32_t)(node->key >> 32), (uint32_t)node->key)) {
+            idmap_remove(&all->disks, node);
+            free(node);
+            all->is_dirty = true;
+        }
+    }
+    write_stamps(c);
+}
+
+static void wait_for_stamps(struct controller *c)
+{
+    while (stamps_of(c)->file.is_writing) {
+        (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
+    }
+}
+
+void stamps_close(struct controller *c)
+{
+    wait_for_stamps(c);
+    write_stamps(c);
+    stamps_of(c)->is_closed = true;
+    wait_for_stamps(c);
+}
+
+/* ---- registrations ---- */
+
+static size_t stamps_to_check(const struct controller *c, const Weir__RegisterBroker *in)
+{
+    return c->active ? min_u64(in->n_stamps, DISKS_MAX) : 0;
+}
+
+/* False: the broker has never registered its disk `i`. */
+static bool find_stamped_disk(const struct controller *c, const Weir__RegisterBroker *in, size_t i,
+                              struct db_disk *out_disk, struct stamp_row *out_row)
+{
+    const ProtobufCBinaryData id = i < in->n_disks ? in->disks[i]->id : in->disk;
+    if (id.len != DB_DISK_ID_BYTES || !db_disk_get(c->db, id.data, out_disk) ||
+        out_disk->broker != in->broker) {
+        return false;
+    }
+    *out_row = get_stamp(c, stamp_key(out_disk->broker, out_disk->disk_gen));
+    return true;
+}
+
+/* An old copy has at most the stamp that any later boot began with. */
+static bool is_ahead_of_later_boot(const struct stamp_row *row, uint64_t last_boot, uint64_t stamp)
+{
+    for (size_t i = 0; i < STAMP_STARTS; i++) {
+        if (row->start[i].boot > last_boot && row->start[i].stamp < stamp) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool stamps_reject_displaced(struct controller *c, struct session_call *call,
+                             const Weir__RegisterBroker *in, const Weir__CmdRegisterBroker *command)
+{
+    struct db_result result = {0};
+    size_t count = stamps_to_check(c, in);
+    unsigned long long stale = count == 0 ? 0 : command_restored_disks(c->db, command, &result);
+    unsigned long long displaced = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct db_disk disk;
+        struct stamp_row row;
+        uint64_t last_boot = i < in->n_disks ? in->disks[i]->previous_boot : in->boot - 1;
+        if ((stale >> i & 1) != 0 && find_stamped_disk(c, in, i, &disk, &row) &&
+            is_ahead_of_later_boot(&row, last_boot, in->stamps[i])) {
+            displaced |= 1ULL << i;
+            set_displaced(c, row.key, true);
+        }
+    }
+    if (displaced != 0) {
+        char hint[STAMP_HINT_BYTES];
+        (void)snprintf(hint, sizeof(hint), "restored-%llx-%llx", stale, displaced);
+        write_stamps(c);
+        session_reply_error(call, STATUS_STALE, hint, "a disk of broker-%u " DISPLACED_DISK_ADVICE,
+                            in->broker);
+    }
+    return displaced != 0;
+}
+
+/* The stamp 0 stands for `accept-copy`, or for the loss of the file, after which it begins anew. */
 bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in)
 {
     unsigned long long copies = 0;
-    for (size_t i = 0; c->active && i < in->n_stamps && i < DISKS_MAX; i++) {
-        copies |= has_gone_back(c, in, i) ? 1ULL << i : 0;
+    uint64_t starting[DISKS_MAX] = {0}; /* the keys of known disks with a new boot ID */
+    size_t count = stamps_to_check(c, in);
+    for (size_t i = 0; i < count; i++) {
+        struct db_disk disk;
+        struct stamp_row row;
+        if (find_stamped_disk(c, in, i, &disk, &row) && in->boot > disk.boot) {
+            bool has_gone_back =
+                in->stamps[i] != 0 && row.start[0].boot >= disk.boot && in->stamps[i] < row.stamp;
+            copies |= has_gone_back ? 1ULL << i : 0;
+            starting[i] = row.key;
+        }
     }
     if (copies != 0) {
-        char hint[32];
+        char hint[STAMP_HINT_BYTES];
         (void)snprintf(hint, sizeof(hint), "restored-%llx", copies);
         session_reply_error(
             call, STATUS_STALE, hint,
             "broker-%u lacks writes that it has reported: the disk was restored from a copy; " OLD_COPY_ADVICE,
             in->broker);
+        return true;
     }
-    return copies != 0;
+    for (size_t i = 0; i < count; i++) {
+        if (starting[i] != 0 && in->stamps[i] == 0) {
+            set_displaced(c, starting[i], false);
+        } else if (starting[i] != 0) {
+            note_stamp(c, starting[i], in->boot, in->stamps[i]);
+        }
+    }
+    return false;
+}
+
+/* ---- displaced disks ---- */
+
+void stamps_write_metrics(const struct controller *c, struct metrics *m)
+{
+    metrics_family(m, "weir_controller_displaced_disk", METRIC_GAUGE,
+                   "1: that disk was rejected because an older copy of it has run in its place.");
+    IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
+        if (c->active && is_displaced(stamp_row_at(node))) {
+            char peer[NODE_NAME_BYTES], disk[sizeof("4294967295")];
+            (void)snprintf(peer, sizeof(peer), "broker-%u", (uint32_t)(node->key >> 32));
+            (void)snprintf(disk, sizeof(disk), "%u", (uint32_t)node->key);
+            metrics_put(m, 1, "peer", peer, "disk", disk, NULL);
+        }
+    }
+}
+
+bool stamps_acknowledge(struct controller *c, const char *id)
+{
+    bool is_found = false;
+    IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
+        char name[sizeof("disks/broker-4294967295")];
+        (void)snprintf(name, sizeof(name), "disks/broker-%u", (uint32_t)(node->key >> 32));
+        if (is_displaced(stamp_row_at(node)) && strcmp(name, id) == 0) {
+            set_displaced(c, node->key, false);
+            is_found = true;
+        }
+    }
+    return is_found;
 }
 
 static void release_stamps(struct controller *c)
 {
-    idmap_free_nodes(duty_state(c, DUTY_STAMPS));
+    idmap_free_nodes(&stamps_of(c)->disks);
 }
 
-const struct duty stamps_duty = {.state_bytes = sizeof(struct idmap), .release = release_stamps};
+const struct duty stamps_duty = {.state_bytes = sizeof(struct stamps), .release = release_stamps};

@@ -75,6 +75,7 @@ struct controller_options {
     const void *config;             /* and the values: what is told of them to operators; or NULL */
     struct scaling_config scaling;  /* window_ms 0: the defaults above */
     uint64_t restore_file_ms;       /* when that file was last changed or moved; 0: there is none */
+    uint64_t emptied_ms;            /* with that file: when `dir` was emptied or made */
     bool ignores_restore_file;      /* it is not the backup that the log began with */
     bool (*has_restore_file)(void); /* in its configuration, by now; may be NULL */
     /* The controller cannot go on: the process must end soon, with this code. */

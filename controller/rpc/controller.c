@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
+#include "controller/active/stamps.h"
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
 #include "controller/gateway/key_pairs.h"
@@ -417,6 +418,9 @@ bool controller_is_active(const struct controller *c)
 
 void controller_close(struct controller *c)
 {
+    if (net_timer_is_set(&c->node->hashes_timer)) { /* it has started */
+        stamps_close(c);
+    }
     while (c->node->checkpoint != NULL || c->node->hash_job != NULL ||
            c->node->signing_key_job != NULL || key_pairs_are_busy(c) || backup_under_way(c)) {
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);

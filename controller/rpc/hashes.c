@@ -57,6 +57,7 @@ enum status hashes_open(struct controller *c, struct error *error)
 {
     char path[VERDICT_PATH_BYTES];
     verdict_path(c, path);
+    stamps_load(c);
     agreement_init(&c->node->agreement, c->options.id, c->options.server_count);
     if (access(path, F_OK) == 0) {
         return error_set(
@@ -117,6 +118,7 @@ void hashes_send(struct controller *c)
 static void resend_fired(struct net_timer *timer)
 {
     struct controller *c = CONTAINER_OF(timer, struct node, hashes_timer)->controller;
+    stamps_save(c);
     hashes_send(c);
     status_ignore(
         net_timer_start(c->options.loop, timer, controller_now(c) + RESEND_MS, resend_fired),

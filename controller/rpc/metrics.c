@@ -1,6 +1,7 @@
 /* A controller's metrics: docs/reference/metrics.md has them all. And whether it is ready. */
 #include <stdio.h>
 
+#include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
 #include "lib/risk/risk.h"
 #include "proto/schema/cluster_limits.h"
@@ -187,6 +188,7 @@ static void write_metrics(void *context, struct metrics *m)
         write_raft(c, m);
         write_stalls(c, m);
         write_restore_file(c, m);
+        stamps_write_metrics(c, m);
         trust_metrics(c, m);
         write_shards(c, m);
         write_brokers(c, m);

@@ -2,12 +2,15 @@
  *
  *   identity   "weir controller 1\ncluster UUID\nid N\n"   written once
  *   boot       "N\n"                                       raised at every start
+ *   emptied    "MS\n"                                      when it was last changed before its first use
  *   rejoin     "BOOT INDEX\n"                              the log is to be set aside
  *   rejoined   the same file, once that is done
  *   lock       empty; locked while the process lives */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -156,9 +159,30 @@ static enum status raise_boot(int dir, const char *path, uint64_t *out_boot, str
     return status;
 }
 
+/* The last change of the directory's entries, or of its parent's if it does not exist. */
+static uint64_t last_change_ms(const char *path)
+{
+    char copy[PATH_MAX];
+    struct stat st;
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    bool exists = stat(path, &st) == 0 || stat(dirname(copy), &st) == 0;
+    return exists ? server_file_time_ms(st.st_mtim) : 0;
+}
+
+uint64_t server_directory_emptied_ms(const char *path)
+{
+    char text[TEXT_BYTES];
+    struct error error;
+    AUTO(close_fd) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_known = dir >= 0 && read_text(dir, path, "emptied", text, &error) == STATUS_OK;
+    return is_known ? strtoull(text, NULL, 10) : 0;
+}
+
 enum status server_directory_open(const char *path, const uint8_t cluster[CLUSTER_ID_BYTES],
                                   uint32_t id, uint64_t *out_boot, struct error *error)
 {
+    char changed[TEXT_BYTES];
+    (void)snprintf(changed, sizeof(changed), "%llu\n", (unsigned long long)last_change_ms(path));
     if (mkdir(path, 0700) != 0 && errno != EEXIST) {
         return error_set(error, STATUS_IO, "%s: cannot create the directory: %s", path,
                          strerror(errno));
@@ -171,6 +195,9 @@ enum status server_directory_open(const char *path, const uint8_t cluster[CLUSTE
     enum status status = lock(dir, path, error);
     if (status == STATUS_OK) {
         status = claim(dir, path, cluster, id, error);
+    }
+    if (status == STATUS_OK && !has_file(dir, "boot") && !has_file(dir, "emptied")) {
+        status = write_text(dir, path, "emptied", changed, error);
     }
     if (status == STATUS_OK) {
         status = raise_boot(dir, path, out_boot, error);
@@ -193,8 +220,8 @@ enum status server_rejoin_begin(const char *path, uint64_t boot, uint64_t index,
 
 static bool belongs_to_log(const char *name)
 {
-    static const char *const prefixes[] = {"raft.",    "state.db", "snapshot-",
-                                           "restored", "starts",   "own-starts"};
+    static const char *const prefixes[] = {"raft.",  "state.db",   "snapshot-", "restored",
+                                           "starts", "own-starts", "stamps"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;

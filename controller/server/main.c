@@ -150,7 +150,8 @@ static void describe_restore_file(const struct server *server, struct controller
     struct stat file;
     if (stat(server->config.restore_file, &file) == 0) {
         options->ignores_restore_file = server->restored.index == 0 && server->rejoin_index == 0;
-        options->restore_file_ms = (uint64_t)file.st_ctime * 1000;
+        options->restore_file_ms = server_file_time_ms(file.st_ctim);
+        options->emptied_ms = server_directory_emptied_ms(server->config.data_dir);
     }
 }
 

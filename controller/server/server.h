@@ -1,6 +1,8 @@
 /* The parts of weir-controller's main program. */
 #pragma once
 
+#include <time.h>
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -104,3 +106,11 @@ NODISCARD enum status server_rejoin_finish(const char *path, uint64_t *boot, uin
 NODISCARD enum status server_restore(const char *file, bool from_archive, const char *directory,
                                      const uint8_t cluster[CLUSTER_ID_BYTES],
                                      struct raft_node_restored *out, struct error *error);
+
+/* When the directory was last changed before a controller first used it, in Unix time. 0: unknown. */
+uint64_t server_directory_emptied_ms(const char *path);
+
+static inline uint64_t server_file_time_ms(struct timespec time)
+{
+    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+}

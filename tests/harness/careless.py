@@ -197,6 +197,15 @@ class Operator:
         self.unmounted |= names
         return self.mount(names)
 
+    def accept_displaced(self, name: str, _advice: re.Match[str]) -> bool:
+        marks = list(self.path(name).glob("disk*/displaced"))
+        if marks:
+            self.site.kill(name)
+            for mark in marks:
+                mark.with_name("accept-copy").touch()
+            self.start(name)
+        return bool(marks)
+
     def stop_copy(self, name: str, _advice: re.Match[str]) -> bool:
         return self.stop_clones([name])
 
@@ -216,6 +225,7 @@ class Operator:
 
     # The first that matches, and whose conditions hold, is followed.
     ADVICE = (("restore a backup", recover_controllers),
+              ("is newer than a copy", accept_displaced),
               ("is mounted|unmounted disk|its mount|mount it|mount the newer", check_mounts),
               ("aside and keep it", keep_directory),
               ("accept-copy", accept_copies),
@@ -367,7 +377,7 @@ class Operator:
         everyone = [name for machine in machines for name in machine]
         self.may_have_forked = (slip.directory, slip.extent, slip.fate) == ("recent", "two", "unmounted") and slip.role != "broker"
         if (slip.directory, slip.role, slip.extent, slip.fate) == ("empty", "controller", "all", "unmounted"):
-            # Within an hour of a restore, a leftover restore-file counts as a retry. The mounts then hide the newest directories.
+            # Within an hour of a restore, newly made directories count as a retry. The mounts then hide the newest directories.
             self.may_have_forked = "restore-file" in self.site.configuration(everyone[0])
         copied = self.wait_replicated() if slip.loses_all_brokers else None
         delivered = self.wait_replicated() if slip.hides_cluster and slip.directory != "empty" and "delivery" in s.flows else None

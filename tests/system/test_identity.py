@@ -1,5 +1,6 @@
 """Controllers and brokers that start with empty, old and copied directories."""
 import contextlib
+import itertools
 import json
 import re
 import select
@@ -223,6 +224,64 @@ def test_a_delivery_replaces_no_object_after_a_rollback_of_all_machines(c):
     assert delivered() == {"record", "undone", "after"}
 
 
+def stamps(c, name="controller-1"):
+    """Those in the controller's file, by broker and disk."""
+    file = data(c, name) / "stamps"
+    words = [int(line) for line in file.read_text().splitlines()[1:-1]] if file.exists() else []
+    return {divmod(key, 2**32): stamp for key, stamp in zip(words[::19], words[1::19])}
+
+
+def outdated_snapshot(c, names):
+    """Copies the brokers' disks, and waits until all controllers have stored higher stamps."""
+    def has_risen():
+        c.run("weirctl", "stream", "retention", "kept", f"{next(hours)}h")
+        # When the copies were taken, one write may not have been reported, and one not stored.
+        return all(stamps(c, name).get(disk, 0) > stamp + 2 for name in CONTROLLERS[:c.controllers] for disk, stamp in before.items())
+
+    c.wait_in_sync("kept")
+    wait_for("all disks have stamps", 30, lambda: len({broker for broker, _ in stamps(c)}) == len(BROKERS))
+    snapshot(c, names)
+    before, hours = stamps(c), itertools.count(25)
+    wait_until(has_risen, 60, "the stamps do not rise", every=0.5)
+
+
+def test_recent_copies_are_rejected_after_a_crash_of_all_controllers(c):
+    outdated_snapshot(c, BROKERS)
+    each(c, "kill", CONTROLLERS + BROKERS)
+    for name in CONTROLLERS[:2]:
+        (data(c, name) / "stamps").write_text("weir stamps 1\n7\n7\n")
+    each(c, "start", CONTROLLERS)
+    wait_for("the damaged files are rebuilt", 30, lambda: all(stamps(c, name) for name in CONTROLLERS))
+    for name in BROKERS:
+        for words in "lacks writes", "accept-copy":
+            assert words in c.run(*like(c, name, "--data-dir", data(c, name, "copy")), check=False).stderr
+    each(c, "start", BROKERS)
+    wait_whole(c)
+    swap(c, BROKERS[:1], "lost")
+    wait_for("the replaced disk is forgotten", 60, lambda: all((1, 1) not in stamps(c, name) for name in CONTROLLERS))
+    assert (2, 1) in stamps(c)
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_displaced_disk_is_reported_until_it_is_given_up(c):
+    outdated_snapshot(c, BROKERS[:1])
+    c.local("kill", "controller-1")
+    (data(c, "controller-1") / "stamps").unlink()
+    swap(c, BROKERS[:1], "true", "copy")
+    c.local("start", "controller-1")
+    wait_whole(c)
+    c.local("restart", "broker-1")
+    wait_whole(c)
+    c.local("term", "broker-1")
+    assert "is newer than a copy" in c.run(*like(c, "broker-1", "--data-dir", data(c, "broker-1", "true")), check=False).stderr
+    c.local("term", "controller-1")
+    each(c, "start", ["controller-1", "broker-1"])
+    c.run("weirctl", "acknowledge", "all")
+    wait_finding(c, "disk_displaced")
+    c.run("weirctl", "acknowledge", "disks/broker-1")
+    wait_whole(c)
+
+
 @pytest.mark.cluster(controllers=1)
 def test_health_leads_back_to_the_true_disks_after_copies_were_accepted(c):
     def advice():
@@ -233,14 +292,14 @@ def test_health_leads_back_to_the_true_disks_after_copies_were_accepted(c):
             c.run(*command.split(), check=False)
         return ask(c, "health").get("healthy")
 
-    c.wait_in_sync("kept")
-    snapshot(c, BROKERS)
+    outdated_snapshot(c, BROKERS)
     wait_whole(c)
     c.create("later", 1)
     for stream in "kept", "later":
         c.run("weir", "put", stream, stdin="newer\n")
         c.wait_in_sync(stream)
-    c.local("kill", "controller-1")  # which forgets the stamps
+    c.local("kill", "controller-1")
+    (data(c, "controller-1") / "stamps").unlink()
     swap(c, BROKERS, "true", "copy")
     c.local("start", "controller-1")
     deletions = wait_for("health misses the stream", 60, lambda: [text for text in advice() if "stream delete" in text])
@@ -249,7 +308,10 @@ def test_health_leads_back_to_the_true_disks_after_copies_were_accepted(c):
     for name in BROKERS:
         shutil.rmtree(data(c, name))
         data(c, name, "true").rename(data(c, name))
-        assert "aside and keep it" in c.run(*like(c, name), check=False).stderr
+        for _ in "by the controller", "by its mark":
+            refusal = c.run(*like(c, name), check=False).stderr
+            assert "keep both" in refusal and "accept-copy" in refusal and "aside" not in refusal
+        wait_finding(c, "disk_displaced")
         for group in c.groups(name):
             Path(group, "accept-copy").touch()
     each(c, "start", BROKERS)
@@ -322,6 +384,25 @@ def test_a_controller_from_before_a_restore_joins_the_restored_ones(c):
     swap(c, ["controller-2"], "lost")  # and restores the newer backup alone
     wait_whole(c)
     assert rejoins(c, "controller-2") == 1
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_failed_mount_soon_after_a_restore_is_no_retry(c):
+    one = CONTROLLERS[:1]
+    data(c, "controller-1", "mount-point").mkdir()
+    restore(c, one)
+    wait_whole(c)
+    c.run("weirctl", "stream", "tag", "kept", "since=backup")
+    each(c, "term", BROKERS)
+    swap(c, one, "true", "mount-point")
+    c.local("term", "controller-1")
+    each(c, "start", SERVERS)
+    wait_finding(c, "restore_repeated")
+    swap(c, one, "false", "true")
+    wait_whole(c)
+    assert "since" in c.run("weirctl", "stream", "describe", "kept").stdout
+    swap(c, one, "emptied")  # a retry
+    wait_whole(c)
 
 
 @pytest.mark.cluster(controllers=1, analysts=1)

@@ -13,7 +13,7 @@ import urllib.request
 import pytest
 
 from harness import wait_for, wait_until
-from harness.base import LOCAL, TREE
+from harness.base import LOCAL, TREE, expect_throughout
 from harness.bridged import bridged_cluster, setting
 from harness.network import address
 from harness.site import enter_namespaces
@@ -454,5 +454,11 @@ def test_data_in_memory_is_a_finding_on_more_than_one_machine(namespaces, c, tmp
         c.local("term", "broker-1")
         c.run("unshare", "-m", "sh", "-c", f'mount --bind "$0" {boot_id} && exec "$@"', tmp_path / "boot", LOCAL, "start", "broker-1", "--dir", c.dir)
         wait_until(lambda: f"{memory}/data on a memory file system" in str(health(c)), 30, lambda: str(health(c)), every=0.5)
+        assert not health(c)["healthy"]
+        fill(c, 1)
+        os.rename(f"{c.dir}/broker-2/data", f"{c.dir}/broker-2/away")
+        findings(c, "disk_lost")
+        c.run("weir", "put", "s", stdin="the others go on\n")
+        expect_throughout(3, lambda: "empty directory" not in str(health(c)), "a replica in memory counts as safe")
     finally:
         c.run("umount", "-l", memory)

@@ -188,10 +188,14 @@ NODISCARD static enum status open_group(const struct disks *disks, struct group_
               disk->path);
         disk->previous_boot = disks->boot - 1;
         options.is_old_copy = true;
+    } else if (rejection_is_marked(disks->files, disk->path, "displaced")) {
+        return error_set(&disk->error, STATUS_STALE, "%s " DISPLACED_DISK_ADVICE, disk->path);
     } else if (disk->previous_boot < roster_boot_of(roster, disk->id) ||
                rejection_is_marked(disks->files, disk->path, "restored")) {
         return error_set(&disk->error, STATUS_STALE,
-                         "%s was restored from a copy: " OLD_COPY_ADVICE, disk->path);
+                         "%s was restored from a copy: " OLD_COPY_ADVICE
+                         ". The only or newest copy needs the file " ACCEPT_COPY,
+                         disk->path);
     } else if (rejection_is_marked(disks->files, disk->path, "duplicate")) {
         return error_set(&disk->error, STATUS_STALE,
                          "%s was started while another broker-%u ran: empty it, and give this "

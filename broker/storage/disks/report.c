@@ -61,9 +61,15 @@ void disks_on_rejected(const struct disks *disks, const char *hint)
     if (!is_duplicate && (hint == NULL || strncmp(hint, prefix, strlen(prefix)) != 0)) {
         return;
     }
-    uint64_t rejected = is_duplicate ? UINT64_MAX : strtoull(hint + strlen(prefix), NULL, 16);
+    char *rest = NULL;
+    uint64_t rejected = is_duplicate ? UINT64_MAX : strtoull(hint + strlen(prefix), &rest, 16);
+    uint64_t displaced = rest != NULL && *rest == '-' ? strtoull(rest + 1, NULL, 16) : 0;
     for (uint32_t i = 0; i < disks->count; i++) {
-        if ((rejected >> i & 1) != 0) {
+        if ((displaced >> i & 1) != 0) {
+            enum status status = rejection_mark(disks->files, disks->disk[i].path, "displaced");
+            trace(TRACE_ERROR, "disks", "marking %s as displaced by a copy: %s",
+                  disks->disk[i].path, status_text(status));
+        } else if ((rejected >> i & 1) != 0) {
             enum status status = rejection_mark(disks->files, disks->disk[i].path,
                                                 is_duplicate ? "duplicate" : "restored");
             trace(TRACE_ERROR, "disks", "marking %s as %s: %s", disks->disk[i].path,
@@ -78,9 +84,10 @@ void disks_on_registered(const struct disks *disks, uint32_t group)
     const struct group_disk *disk = &disks->disk[group];
     if (disk->is_accepted_copy && !(rejection_unmark(disks->files, disk->path, "restored") &&
                                     rejection_unmark(disks->files, disk->path, "duplicate") &&
+                                    rejection_unmark(disks->files, disk->path, "displaced") &&
                                     rejection_unmark(disks->files, disk->path, ACCEPT_COPY))) {
         trace(TRACE_ERROR, "disks",
-              "cannot delete the files restored, duplicate and " ACCEPT_COPY
+              "cannot delete the files restored, duplicate, displaced and " ACCEPT_COPY
               " in %s: do that before the next start",
               disk->path);
     }

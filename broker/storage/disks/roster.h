@@ -6,8 +6,9 @@
  *   0 u32 magic "WROS"   4 u32 crc of the rest   8 entries: 16 B disk id, u64 boot id
  *
  * The empty file `restored` records the same finding of the controllers, and `duplicate` that
- * the directory was started beside a running broker with its ID. With the file `accept-copy`, an
- * operator overrides all three, until the broker has registered. */
+ * the directory was started beside a running broker with its ID. `displaced` says that an older copy
+ * has run in its place. With the file `accept-copy`, an operator overrides all of these,
+ * until the broker has registered. */
 #pragma once
 
 #include "broker/storage/disks/disks.h"
