@@ -283,6 +283,31 @@ def test_a_displaced_disk_is_reported_until_it_is_given_up(c):
 
 
 @pytest.mark.cluster(controllers=1)
+def test_the_true_disk_returns_after_an_operator_has_accepted_a_copy(c):
+    def accept(which):
+        for identity in data(c, "broker-1", which).rglob("identity"):
+            identity.with_name("accept-copy").touch()
+
+    outdated_snapshot(c, BROKERS[:1])
+    accept("copy")
+    swap(c, BROKERS[:1], "true", "copy")
+    wait_whole(c)
+    c.local("term", "broker-1")
+    c.local("start", "broker-1")
+    wait_whole(c)
+    c.local("term", "broker-1")
+    true = like(c, "broker-1", "--data-dir", data(c, "broker-1", "true"))
+    assert "is newer than a copy" in c.run(*true, check=False).stderr
+    accept("true")
+    refusal = c.run(*true, check=False).stderr
+    assert "start it again" in refusal and "aside" not in refusal
+    shutil.rmtree(data(c, "broker-1"))
+    data(c, "broker-1", "true").rename(data(c, "broker-1"))
+    c.local("start", "broker-1")
+    wait_whole(c)
+
+
+@pytest.mark.cluster(controllers=1)
 def test_health_leads_back_to_the_true_disks_after_copies_were_accepted(c):
     def advice():
         return [finding.get("what_to_do") or "" for finding in ask(c, "health").get("findings", [])]

@@ -312,7 +312,12 @@ static void registration_done(struct session_request *request, const struct sess
     } else if (is_final(reply->status)) {
         disks_on_rejected(c->options.disks, reply->hint);
         struct error why = reply->error;
-        if (has_hint(reply, "restored-")) {
+        if (has_hint(reply, "restored-") && disks_has_accepted_copy(c->options.disks)) {
+            /* Each such start raises the boot ID, until it passes that of a copy accepted before. */
+            (void)error_set(&why, STATUS_CORRUPT,
+                            "keep the file accept-copy, and start it again. The reason was: %.*s",
+                            (int)strcspn(reply->error.text, ";"), reply->error.text);
+        } else if (has_hint(reply, "restored-")) {
             why.status = STATUS_CORRUPT; /* the next start leaves those disks out */
         }
         c->options.refused(c->options.context, &why);

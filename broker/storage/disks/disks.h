@@ -68,6 +68,8 @@ NODISCARD enum status disks_take_registration(struct disks *disks,
 /* The registration was rejected with this hint, which may be NULL. Marks the directories that it
  * names as restored or as those of a duplicate, so that no later start uses them. Blocks. */
 void disks_on_rejected(const struct disks *disks, const char *hint);
+/* Whether one had the file `accept-copy` at this start. */
+bool disks_has_accepted_copy(const struct disks *disks);
 
 /* After the first registration, on the thread of the group. */
 void disks_on_registered(const struct disks *disks, uint32_t group);

@@ -78,6 +78,16 @@ void disks_on_rejected(const struct disks *disks, const char *hint)
     }
 }
 
+bool disks_has_accepted_copy(const struct disks *disks)
+{
+    for (uint32_t i = 0; i < disks->count; i++) {
+        if (disks->disk[i].is_accepted_copy) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void disks_on_registered(const struct disks *disks, uint32_t group)
 {
     CHECK(group < disks->count);
