@@ -46,15 +46,15 @@ static bool is_new(const struct judge *judge, const struct about *about)
 
 static void judge_displaced_disks(struct judge *judge, const char *metrics)
 {
-    char peer[PROM_LABEL_BYTES], todo[PROM_LABEL_BYTES + 256];
+    char peer[PROM_LABEL_BYTES], todo[PROM_LABEL_BYTES + 300];
     double value = 0;
     while (prom_next(&metrics, "weir_controller_displaced_disk", "peer", peer, &value)) {
         const struct about *about = ABOUT("disk_displaced", "broker", peer);
         if (is_new(judge, about)) {
             (void)snprintf(
                 todo, sizeof(todo),
-                "keep the disk and the copy. To return to such disks, add the empty file accept-copy to each, and start "
-                "their brokers together. Only to give up what the copy lacks: weirctl acknowledge disks/%s",
+                "keep the disk and the copy. If several brokers ran on copies, add the empty file accept-copy to each such disk, and start "
+                "their brokers together. If only this one did, or to give up what the copies lack: weirctl acknowledge disks/%s",
                 peer);
             judge_add(
                 judge, about, PROBLEM, todo,

@@ -308,6 +308,19 @@ def test_the_true_disk_returns_after_an_operator_has_accepted_a_copy(c):
 
 
 @pytest.mark.cluster(controllers=1)
+def test_an_old_copy_stays_old_after_the_disk_has_lost_its_stamp(c):
+    outdated_snapshot(c, BROKERS[:1])
+    c.local("term", "broker-1")
+    before = stamps(c)[1, 1]
+    for file in data(c, "broker-1").rglob("origin"):
+        file.unlink()
+    c.local("start", "broker-1")
+    wait_for("the stamp begins higher", 30, lambda: stamps(c)[1, 1] > before + 100)
+    c.local("term", "broker-1")
+    assert "mount the newer disk" in c.run(*like(c, "broker-1", "--data-dir", data(c, "broker-1", "copy")), check=False).stderr
+
+
+@pytest.mark.cluster(controllers=1)
 def test_health_leads_back_to_the_true_disks_after_copies_were_accepted(c):
     def advice():
         return [finding.get("what_to_do") or "" for finding in ask(c, "health").get("findings", [])]

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/formats.h"
 #include "base/minmax.h"
@@ -175,7 +176,9 @@ void seen_flush(struct seen *seen)
         write->loop = seen->loop;
         write->dir = seen->disks->disk[i].path;
         write->stamp = &seen->disks->disk[i].stamp;
-        write->next_stamp = *write->stamp + seen->was_registered;
+        /* It begins at the time, so that it stays above old copies after the loss of the file. */
+        uint64_t raised = *write->stamp == 0 ? clock_unix_ms() : *write->stamp + 1;
+        write->next_stamp = seen->was_registered ? raised : *write->stamp;
         write->size = pack(seen, write->next_stamp, write->file);
         write->is_dirty = false;
         write->is_writing = true;
