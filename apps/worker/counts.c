@@ -56,9 +56,7 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
     }
     struct waiting_count *waiting = malloc(sizeof(*waiting));
     CHECK(waiting != NULL); /* a restart begins at the checkpoints */
-    *waiting = (struct waiting_count){.node.key = key,
-                                      .ticket = like->lane != 0 ? ++box->tickets : 0,
-                                      .increment = increment_of(like->owner)};
+    *waiting = (struct waiting_count){.node.key = key, .increment = increment_of(like->owner)};
     waiting->increment.lane = like->lane;
     waiting->increment.run = like->run;
     waiting->increment.reason = NULL;
@@ -68,8 +66,25 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
         waiting->increment.subscription = (ProtobufCBinaryData){UUID_BYTES, waiting->subscription};
     }
     idmap_insert(&box->waiting, &waiting->node);
-    list_push(like->lane != 0 ? &box->urgent : &box->others, &waiting->in_order);
+    list_push(&box->others, &waiting->in_order);
     return waiting;
+}
+
+static void make_urgent(struct count_outbox *box, struct waiting_count *waiting)
+{
+    if (waiting->ticket == 0) {
+        waiting->ticket = ++box->tickets;
+        list_remove(&waiting->in_order);
+        list_push(&box->urgent, &waiting->in_order);
+        (void)pthread_cond_signal(&box->has_work);
+    }
+}
+
+static void make_others_urgent(struct count_outbox *box)
+{
+    for (size_t i = 0; i < FLOW_INCREMENTS_MAX && !list_empty(&box->others); i++) {
+        make_urgent(box, CONTAINER_OF(box->others.next, struct waiting_count, in_order));
+    }
 }
 
 static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *from)
@@ -104,13 +119,28 @@ uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement 
         return 0;
     }
     (void)pthread_mutex_lock(&box->lock);
-    bool wakes = increment->lane != 0 || box->waiting.count == 0;
+    bool wakes = box->waiting.count == 0;
     struct waiting_count *waiting = find_waiting(box, increment);
+    if ((increment->lane | increment->rejected | increment->given_up) != 0) {
+        make_urgent(box, waiting);
+    }
     uint64_t ticket = waiting->ticket;
     merge_increment(&waiting->increment, increment);
     if (wakes) {
         (void)pthread_cond_signal(&box->has_work);
     }
+    (void)pthread_mutex_unlock(&box->lock);
+    return ticket;
+}
+
+uint64_t worker_counts_flush(struct worker_process *process)
+{
+    struct count_outbox *box = &runtime_of(process)->counts;
+    (void)pthread_mutex_lock(&box->lock);
+    if (box->waiting.count <= FLOW_INCREMENTS_MAX) {
+        make_others_urgent(box);
+    }
+    uint64_t ticket = box->tickets;
     (void)pthread_mutex_unlock(&box->lock);
     return ticket;
 }
@@ -153,11 +183,11 @@ enum weir_status worker_counted_position(struct worker_process *process,
 
 /* ---- the thread; all with the lock ---- */
 
-static void take_waiting(struct count_outbox *box, struct list *from, Weir__FlowCount *call)
+static void take_urgent(struct count_outbox *box, Weir__FlowCount *call)
 {
-    while (call->n_increments < FLOW_INCREMENTS_MAX && !list_empty(from)) {
+    while (call->n_increments < FLOW_INCREMENTS_MAX && !list_empty(&box->urgent)) {
         struct waiting_count *waiting =
-            CONTAINER_OF(list_pop(from), struct waiting_count, in_order);
+            CONTAINER_OF(list_pop(&box->urgent), struct waiting_count, in_order);
         idmap_remove(&box->waiting, &waiting->node);
         call->increments[call->n_increments++] = &waiting->increment;
     }
@@ -189,7 +219,7 @@ static void send_counts(struct worker_runtime *runtime, Weir__FlowCount *call)
     for (size_t i = 0; i < call->n_increments; i++) {
         struct waiting_count *sent =
             CONTAINER_OF(call->increments[i], struct waiting_count, increment);
-        box->stored = sent->ticket != 0 ? sent->ticket : box->stored;
+        box->stored = sent->ticket;
         free(sent->increment.reason);
         free(sent);
     }
@@ -207,11 +237,11 @@ static void *run_outbox(void *context)
     (void)pthread_mutex_lock(&box->lock);
     for (uint64_t others_at_ms = 0; box->close_at_ms == 0 || box->waiting.count > 0;) {
         uint64_t now_ms = clock_steady_ms();
-        take_waiting(box, &box->urgent, &call);
         if (!list_empty(&box->others) && (now_ms >= others_at_ms || box->close_at_ms != 0)) {
-            take_waiting(box, &box->others, &call);
+            make_others_urgent(box);
             others_at_ms = now_ms + COUNTS_PAUSE_MS;
         }
+        take_urgent(box, &call);
         if (call.n_increments > 0) {
             send_counts(runtime, &call);
         } else if (box->waiting.count > 0) {

@@ -12,9 +12,12 @@ Weir__FlowIncrement increment_of(uint64_t owner);
 void increment_add(Weir__FlowIncrement *increment, enum flow_outcome outcome, uint64_t count,
                    const char *reason);
 
-/* Copies it, and does not block. One with a lane is sent at once, and the result is its ticket.
- * Others follow within a quarter of a second, at up to 2,000 flows a second. */
+/* Copies it, and does not block. One with a lane or a loss is sent at once, and the result is its
+ * ticket. Others follow within a quarter of a second, at up to 2,000 flows a second. */
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment);
+/* A ticket for all increments so far, which are sent at once. If more flows wait than one call takes,
+ * it is only for those with a lane or a loss. Does not block. */
+uint64_t worker_counts_flush(struct worker_process *process);
 /* Waits up to `ms`. True: the ticket's increment is stored, or the controllers do not take counts,
  * as during their upgrade from 1.0. */
 bool worker_count_wait(struct worker_process *process, uint64_t ticket, uint32_t ms);

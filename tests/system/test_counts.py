@@ -3,6 +3,7 @@ import base64
 import datetime
 import json
 import re
+import time
 
 import pytest
 from console_client import Browser
@@ -140,7 +141,7 @@ def test_a_skipped_record_is_a_finding_while_its_window_waits(cluster, admin, na
     def loss():
         return (finding(cluster, "flow_dropping", mapping) or {"what": ""})["what"]
 
-    subscriber.respond, statuses = respond, {b"ab": 500, b"a": 500, b"b": 503}
+    subscriber.respond, statuses = respond, {b"ab": 500, b"a": 500, b"b": 429}
     cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
     admin.kinesis.put_records(StreamName=name, Records=[{"PartitionKey": "k", "Data": data} for data in "ab"])
     mapping = "mapping." + admin.client("lambda").create_event_source_mapping(
@@ -217,6 +218,30 @@ def test_a_loss_stays_until_it_is_acknowledged(cluster, admin, console, name):
     assert not finding(cluster, "flow_dropping", name) and not finding(cluster, "flow_rejecting", name)
     publish()
     wait_for("the new loss", 30, lambda: has_lost(9))
+
+
+def test_no_checkpoint_passes_an_uncounted_message(cluster, admin, name):
+    def subscribe(queue, **attributes):
+        admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{queue}", Attributes=attributes)
+
+    def totals():
+        rows = cluster.json("weirctl", "topic", "describe", name)["subscriptions"]
+        return [sum(row["counts"][outcome] for outcome in OUTCOMES) for row in rows]
+
+    topic, sent = admin.sns.create_topic(Name=name)["TopicArn"], 0
+    url = admin.sqs.create_queue(QueueName=name)["QueueUrl"]
+    subscribe(name)
+    subscribe("missing")
+    for number in range(90):  # the more there are, the longer filtered messages wait to be counted
+        subscribe(f"choosy-{number}", FilterPolicy='{"n": [1]}')
+    for _ in range(3):
+        admin.sns.publish(TopicArn=topic, Message="m")
+        sent += 1
+        wait_for("the messages", 60, lambda n=sent: admin.sqs.get_queue_attributes(
+            QueueUrl=url, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"] == str(n))
+        time.sleep(0.9)  # likely past a checkpoint
+        crash(cluster, "delivery-1")
+    wait_until(lambda: min(totals()) >= sent, 60, lambda: f"{totals()} of {sent}", every=0.5)
 
 
 @pytest.mark.parametrize("tasks", ["1", "2"])

@@ -10,6 +10,9 @@
 /* With many subscriptions it is rarer, so that it takes a twentieth of what the worker can send. */
 enum { FILTERED_EVERY_MS = 250, FILTERED_MS_PER_SUBSCRIPTION = 10 };
 
+enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 }; /* up to here, it is also taken for each ticket */
+enum { STORED_POLL_MS = 10 };
+
 struct filtering {
     struct list node; /* topics.filterings */
     struct topic *topic;
@@ -127,4 +130,33 @@ void counts_tick(struct topics *topics)
             counts_flush(f->topic);
         }
     }
+}
+
+uint64_t counts_ticket(const struct pass *pass)
+{
+    struct topics *topics = pass->slice->topics;
+    LIST_FOR_EACH_SAFE (node, &topics->filterings) {
+        struct topic *topic = CONTAINER_OF(node, struct filtering, node)->topic;
+        if (topic->slice == pass->slice &&
+            topic->subscriptions.count <= SMALL_TOPIC_SUBSCRIPTIONS) {
+            counts_flush(topic);
+        }
+    }
+    return worker_counts_flush(topics->options.process);
+}
+
+static void on_counts_timer(struct net_timer *timer)
+{
+    pass_wake(CONTAINER_OF(timer, struct pass, counts_timer));
+}
+
+bool counts_are_stored(struct pass *pass, uint64_t ticket)
+{
+    struct topics *topics = pass->slice->topics;
+    bool are_stored = worker_count_wait(topics->options.process, ticket, 0);
+    if (!are_stored) {
+        topics_timer(topics, &pass->counts_timer, net_now_ms(topics->loop) + STORED_POLL_MS,
+                     on_counts_timer);
+    }
+    return are_stored;
 }

@@ -15,6 +15,7 @@ struct cursor_call {
     struct cluster_call call;
     bool is_busy;
     uint64_t retry_ms;
+    uint64_t ticket; /* of the counts that are stored before these writes */
     Weir__TopicCursors request;
     uint8_t id[REQUEST_ID_BYTES];
 
@@ -172,7 +173,8 @@ void cursors_run(struct pass *pass)
         pass->is_listing = true;
     }
     struct cursor_call *call = pass->call;
-    if (call == NULL || call->is_busy || net_now_ms(topics->loop) < call->retry_ms) {
+    if (call == NULL || call->is_busy || net_now_ms(topics->loop) < call->retry_ms ||
+        !counts_are_stored(pass, call->ticket)) {
         return;
     }
     for (; call->page != NULL && call->restored < call->page->n_cursors; call->restored++) {
@@ -258,6 +260,7 @@ void cursors_write(struct pass *pass)
         free_call(call);
         return;
     }
+    call->ticket = counts_ticket(pass);
     random_fill(call->id, sizeof(call->id));
     call->request.request = (ProtobufCBinaryData){sizeof(call->id), call->id};
     pass_wake(pass);

@@ -206,6 +206,12 @@ struct pass {
     uint64_t cursors, oldest_ms; /* as of the last sweep */
     bool has_ended, is_interrupted, is_over, is_stopped;
 
+    struct { /* the next one, which waits for its counts */
+        uint64_t offset, ticket;
+        bool is_due, is_end;
+    } checkpoint;
+    struct net_timer counts_timer;
+
     /* How far it is in the consumer's records. */
     size_t record;
     struct message *message;
@@ -406,6 +412,11 @@ void counts_add(const struct send *send, uint32_t index, enum flow_outcome outco
 void counts_add_filtered(const struct pass *pass);
 void counts_flush(struct topic *topic); /* before it is freed */
 void counts_tick(struct topics *topics);
+/* Nobody reads a message again once a checkpoint or cursor has passed it. So whoever has chosen such a
+ * position takes a ticket, and stores the position only after that ticket's counts. */
+uint64_t counts_ticket(const struct pass *pass);
+bool counts_are_stored(struct pass *pass,
+                       uint64_t ticket); /* if not, the pass is woken to ask again */
 
 /* probe.c */
 /* A request to the source's HTTP subscriber or function has had no response. */

@@ -236,12 +236,29 @@ static bool is_stored(const struct pass *pass, uint64_t offset)
     return offset == 0 || (stored->kind == MARK_AT && stored->offset >= offset);
 }
 
-static void checkpoint(struct pass *pass)
+static void choose_checkpoint(struct pass *pass)
 {
     uint64_t offset = fanout_checkpoint(&pass->own.core);
     bool is_end = pass->has_ended && offset == pass->own.core.next && pass->call == NULL;
-    const struct weir_read_record last = {.position.offset = offset - 1};
-    if ((is_end || !is_stored(pass, offset)) && !pass->lease->core.sending) {
+    if ((is_end || !is_stored(pass, offset)) && !pass->checkpoint.is_due &&
+        !pass->lease->core.sending) {
+        pass->checkpoint.offset = offset;
+        pass->checkpoint.is_end = is_end;
+        pass->checkpoint.ticket = counts_ticket(pass);
+        pass->checkpoint.is_due = true;
+        pass_wake(pass);
+    }
+}
+
+static void store_checkpoint(struct pass *pass)
+{
+    if (!pass->checkpoint.is_due || !counts_are_stored(pass, pass->checkpoint.ticket)) {
+        return;
+    }
+    const struct weir_read_record last = {.position.offset = pass->checkpoint.offset - 1};
+    bool is_end = pass->checkpoint.is_end;
+    pass->checkpoint.is_due = false;
+    if (!is_end || pass->call == NULL) {
         enum weir_status status =
             weir_lease_checkpoint_async(pass->lease, is_end ? NULL : &last, on_checkpointed, NULL);
         (void)status; /* as above */
@@ -259,7 +276,7 @@ static void sweep(struct pass *pass)
         }
     }
     cursors_write(pass);
-    checkpoint(pass);
+    choose_checkpoint(pass);
 }
 
 static uint64_t age_ms(const struct pass *pass, uint64_t arrival_ms)
@@ -329,6 +346,7 @@ static void free_pass(struct pass *pass)
         free(CONTAINER_OF(node, struct shard_log, node));
     }
     weir_lease_set_data(pass->lease, NULL);
+    net_timer_stop(pass->slice->topics->loop, &pass->counts_timer);
     net_turn_cancel(&pass->turn);
     list_remove(&pass->node);
     free(pass->matches);
@@ -377,6 +395,7 @@ static void on_turn(struct net_turn *turn)
     struct weir_lease *lease = pass->lease;
     void (*finish_job)(void *lease) = pass->finish_job;
     if (!pass->is_over) {
+        store_checkpoint(pass);
         cursors_run(pass);
     }
     if (finish_job != NULL && work(pass)) {
