@@ -7,6 +7,7 @@
 
 enum invocation_result {
     INVOCATION_NOT_STARTED, /* an outage or throttling: the function has not got the event */
+    INVOCATION_DECLINED,    /* most likely the same, but the response may be about this event */
     INVOCATION_UNCERTAIN,   /* an outage behind a proxy, or the event has crashed the function */
     INVOCATION_FAILED,      /* the function reports an error, or has timed out */
     INVOCATION_SUCCEEDED,   /* but for the records that it lists */
@@ -26,3 +27,11 @@ static inline bool invocation_has_run(enum invocation_result result)
 /* Whether records that were not processed have used one of their attempts. `uncertain_ms`: for how long
  * they have had uncertain results. `is_up`: the function has just responded to another event. */
 bool invocation_uses_attempt(enum invocation_result result, uint64_t uncertain_ms, bool is_up);
+
+/* Declined records that hold up others, as in a shard or a FIFO group, cannot wait for ever. They have a
+ * count of declines, 0 at first. From SUSPECT on, the caller finds out whether the function is up. Only if
+ * it is, each time, does the count reach PROVEN, from where a decline uses an attempt. */
+enum { INVOCATION_DECLINES_SUSPECT = 10, INVOCATION_DECLINES_PROVEN = 13 };
+
+/* Returns the count after this result. */
+uint32_t invocation_count_declines(uint32_t declines, enum invocation_result result, bool is_up);

@@ -58,7 +58,8 @@ static enum invocation_result result_of_head(CURL *curl, long status)
     bool has_failed = has_header(curl, "X-Amz-Function-Error") ||
                       has_header(curl, "Lambda-Runtime-Function-Error-Type") ||
                       (result == INVOCATION_SUCCEEDED && has_header(curl, "X-Amzn-ErrorType"));
-    return has_failed ? INVOCATION_FAILED : result;
+    bool is_throttled = result == INVOCATION_DECLINED && has_header(curl, "Retry-After");
+    return has_failed ? INVOCATION_FAILED : is_throttled ? INVOCATION_NOT_STARTED : result;
 }
 
 static enum invocation_result result_without_response(CURL *curl, CURLcode code)

@@ -140,6 +140,36 @@ def test_a_crash_at_one_record_is_told_from_a_long_outage(new_flow):
         assert not flow.given_up()
 
 
+def test_a_declined_record_is_told_from_a_long_outage(new_flow):
+    is_over = threading.Event()
+    down = [new_flow("stream", lambda texts, _, status=status: 200 if is_over.is_set() or (status == 429 and not texts) else status).start().send("waits")
+            for status in (404, 503, 429)]
+    declining = [new_flow("stream", lambda texts, _, status=status: status if "bad" in texts else 200).send("bad", "good").start(**settings)
+                 for status, settings in ((404, {}), (503, {}), (403, {"BatchSize": 2, "BisectBatchOnFunctionError": True}))]
+    for flow in declining:
+        wait_for("the dead letter", 150, flow.given_up)
+        wait_for("the next record", 30, lambda flow=flow: flow.seen[-1] == "good")
+    for flow in down:
+        flow.wait("waits", 16)
+    is_over.set()
+    for flow in down:
+        flow.send("next").wait("next")
+    assert [flow.given_up() for flow in down + declining] == [0, 0, 0, 1, 1, 1]
+
+
+def test_a_declined_message_does_not_block_its_fifo_group(admin, new_flow):
+    flow, fifo = new_flow("queue", lambda texts, _: 404 if "bad" in texts else 200), {"FifoQueue": "true", "ContentBasedDeduplication": "true"}
+    flow.dead_url = admin.sqs.create_queue(QueueName=flow.name + "-dead.fifo", Attributes=fifo)["QueueUrl"]
+    redrive = json.dumps({"deadLetterTargetArn": flow.dead + ".fifo", "maxReceiveCount": 1})
+    url = admin.sqs.create_queue(QueueName=flow.name + ".fifo", Attributes=fifo | {"VisibilityTimeout": "1", "RedrivePolicy": redrive})["QueueUrl"]
+    flow.start(EventSourceArn=flow.source + ".fifo")
+    for text in "bad", "good":
+        admin.sqs.send_message(QueueUrl=url, MessageBody=text, MessageGroupId="g")
+    wait_for("the dead letter", 420, flow.given_up)
+    flow.wait("good")
+    assert flow.seen == ["bad"] * 13 + ["good"]
+
+
 @pytest.mark.parametrize("status", [500, 502, 503])
 def test_bad_messages_hold_up_no_good_one(new_flow, status):
     flows = [new_flow(kind, lambda texts, _: status if "bad" in texts else 200).start().send(*["bad"] * 40, "good") for kind in ("topic", "queue")]
@@ -241,6 +271,20 @@ def test_a_consumer_reports_its_failures_to_a_topic(admin, new_flow):
     wait_for_result("PROBLEM: Function call failed")
     flow.send("good")
     wait_for_result("OK")
+
+
+def test_a_mapping_stops_when_its_consumer_is_deregistered(cluster, admin, new_flow):
+    flow, witness = new_flow("stream"), new_flow("stream")
+    consumer = admin.kinesis.register_stream_consumer(StreamARN=flow.source, ConsumerName="c")["Consumer"]["ConsumerARN"]
+    flow.start(EventSourceArn=consumer).send("before").wait("before")
+    admin.kinesis.deregister_stream_consumer(ConsumerARN=consumer)
+    wait_for("the problem", 30, lambda: flow.api.get_event_source_mapping(UUID=flow.mapping["UUID"])["LastProcessingResult"] ==
+             "PROBLEM: The stream consumer is deregistered")
+    admin.kinesis.register_stream_consumer(StreamARN=flow.source, ConsumerName="c")
+    flow.send("after")
+    witness.start(EventSourceArn=flow.source).wait("after")
+    wait_for("the finding", 90, lambda: "consumer is deregistered" in " ".join(cluster.run("weirctl", "health", check=False).stdout.split()))
+    assert flow.seen == ["before"]
 
 
 def test_filters_see_metadata_and_can_be_removed(admin, new_flow):

@@ -204,7 +204,7 @@ enum status mapping_give_up(const struct sending *s, struct progress *p, struct 
     } else if (progress_refuse_invoked(s, p, batch.count, batch.condition) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    p->most = p->failures = p->uncertain_since_ms = 0;
+    p->most = p->failures = p->uncertain_since_ms = p->declines = 0;
     transfer_retry_done(s, &p->retry);
     return STATUS_OK;
 }

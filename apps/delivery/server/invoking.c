@@ -1,6 +1,8 @@
 /* What the functions of streams and of queues share: their plans, their filters, and the evidence by
  * which lib/function decides whether a failure uses an attempt. */
+#include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
@@ -59,6 +61,49 @@ enum status plan_prepare_invoking(struct plan *plan, const struct weir_definitio
     enum status status =
         node_parse(&arena, bytes_of(row->body, row->body_size), JSON_DEPTH_MAX, &body, error);
     return status == STATUS_OK ? read_mapping(plan, node_get(body, "mapping"), error) : status;
+}
+
+/* ---- stream consumers ---- */
+
+/* `id` is NAME:CREATED, the end of an ARN. A new consumer of the same name is another one. */
+static bool has_stream_consumer(const struct weir_stream_settings *stream, const char *id)
+{
+    for (size_t i = 0; i < stream->consumer_count; i++) {
+        char own[SPEC_NAME_BYTES * 2];
+        (void)snprintf(own, sizeof(own), "%s:%" PRIu64, stream->consumers[i].name,
+                       stream->consumers[i].created_ms / 1000);
+        if (strcmp(own, id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool delivery_lacks_stream_consumer(struct delivery *delivery)
+{
+    const struct spec *spec = delivery->plan == NULL ? NULL : &delivery->plan->spec;
+    const char *last_slash = spec != NULL && spec->has_mapping ? strrchr(spec->arn, '/') : NULL;
+    if (last_slash == NULL || last_slash == strchr(spec->arn, '/')) {
+        return false;
+    }
+    struct weir_stream_settings *stream = NULL;
+    bool has_lacked = delivery->last_result == REPORT_NO_CONSUMER;
+    if (weir_stream_settings_cached(delivery->worker->client, spec->source, WORKER_CALL_MS, &stream,
+                                    NULL) != WEIR_OK) {
+        return has_lacked; /* reading the stream reports why */
+    }
+    bool lacks = !has_stream_consumer(stream, last_slash + 1);
+    weir_stream_settings_free(stream);
+    if (lacks) {
+        delivery->last_result = REPORT_NO_CONSUMER;
+        delivery_block(
+            delivery,
+            "its stream consumer is deregistered: delete the mapping, and create one for the stream or another consumer");
+    } else if (has_lacked) { /* the cache was older than the consumer */
+        delivery->last_result = REPORT_NOT_INVOKED;
+        delivery_block(delivery, "");
+    }
+    return lacks;
 }
 
 /* ---- filters ---- */
@@ -129,7 +174,9 @@ void attempt_begin(struct attempt *attempt, struct sink *sink, const struct targ
     bool counts_attempts = spec->from_queue || spec->batch_tries != 0 || spec->bisects;
     attempt->delivery->invocations++;
     attempt->started_ms = clock_steady_ms();
-    attempt->is_up = counts_attempts && uncertain_ms(attempt) >= INVOCATION_GRACE_MS &&
+    bool is_suspect = uncertain_ms(attempt) >= INVOCATION_GRACE_MS ||
+                      attempt->declines >= INVOCATION_DECLINES_SUSPECT;
+    attempt->is_up = counts_attempts && is_suspect &&
                      (attempt->delivery->responded_ms + RECENT_MS > attempt->started_ms ||
                       responds_to_empty_event(sink, target, spec));
 }
@@ -145,7 +192,8 @@ bool attempt_end(struct attempt *attempt, enum invocation_result result)
     } else if (result == INVOCATION_UNCERTAIN && attempt->uncertain_since_ms == 0) {
         attempt->uncertain_since_ms = attempt->started_ms;
     }
-    return counts;
+    attempt->declines = invocation_count_declines(attempt->declines, result, attempt->is_up);
+    return counts || attempt->declines == INVOCATION_DECLINES_PROVEN;
 }
 
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing)

@@ -77,7 +77,7 @@ void members_assign(struct worker *worker, uint64_t now_ms)
             count_shards(worker, delivery, now_ms);
             counted++;
         }
-        if (!atomic_load(&delivery->must_rejoin) &&
+        if (!atomic_load(&delivery->must_rejoin) && !delivery_lacks_stream_consumer(delivery) &&
             is_assigned(worker, delivery->id, polls ? 1 : WORKERS_MIN + delivery->shards)) {
             delivery_open(delivery, now_ms);
         } else if (delivery_is_open(delivery)) {

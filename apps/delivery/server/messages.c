@@ -23,25 +23,51 @@ enum {
 
 /* ---- invocations ---- */
 
-/* Returns the earliest time that is known of these messages, or 0. The others get `since_ms`, unless that
- * is 0. */
-static uint64_t track_suspects(struct suspects *suspects, const struct function_call *call,
-                               uint64_t since_ms)
+/* The attempt takes the longest history among its messages. */
+static void recall_suspects(struct suspects *suspects, const struct function_call *call,
+                            struct attempt *attempt)
 {
     uint64_t earliest_ms = UINT64_MAX;
     (void)pthread_mutex_lock(&suspects->lock);
     for (size_t i = 0; i < call->event->count; i++) {
         uint64_t hash = hash_name(bytes_of_string(call->ids[i]));
-        struct suspect *suspect = &suspects->items[hash % MESSAGES_SUSPECTS];
-        if (suspect->hash == hash) {
-            earliest_ms = min_u64(earliest_ms, suspect->since_ms);
-        } else if (since_ms != 0 &&
-                   (suspect->since_ms == 0 || suspect->since_ms + SUSPECT_KEPT_MS < since_ms)) {
-            *suspect = (struct suspect){hash, since_ms};
+        const struct suspect *suspect = &suspects->items[hash % MESSAGES_SUSPECTS];
+        if (suspect->hash != hash) {
+            continue;
+        }
+        attempt->declines = (uint32_t)max_u64(attempt->declines, suspect->declines);
+        if (suspect->uncertain_since_ms != 0) {
+            earliest_ms = min_u64(earliest_ms, suspect->uncertain_since_ms);
         }
     }
     (void)pthread_mutex_unlock(&suspects->lock);
-    return earliest_ms == UINT64_MAX ? 0 : earliest_ms;
+    attempt->uncertain_since_ms = earliest_ms == UINT64_MAX ? 0 : earliest_ms;
+}
+
+static void note_suspects(struct suspects *suspects, const struct function_call *call,
+                          const struct attempt *attempt)
+{
+    bool is_uncertain = call->result == INVOCATION_UNCERTAIN;
+    uint32_t declines =
+        weir_queue_kind_of(call->spec->source) == WEIR_QUEUE_FIFO ? attempt->declines : 0;
+    (void)pthread_mutex_lock(&suspects->lock);
+    for (size_t i = 0; (is_uncertain || declines > 0) && i < call->event->count; i++) {
+        uint64_t hash = hash_name(bytes_of_string(call->ids[i]));
+        struct suspect *suspect = &suspects->items[hash % MESSAGES_SUSPECTS];
+        if (suspect->hash != hash) {
+            if (suspect->noted_ms != 0 &&
+                suspect->noted_ms + SUSPECT_KEPT_MS >= attempt->started_ms) {
+                continue;
+            }
+            *suspect = (struct suspect){.hash = hash};
+        }
+        suspect->noted_ms = attempt->started_ms;
+        suspect->declines = declines;
+        if (is_uncertain && suspect->uncertain_since_ms == 0) {
+            suspect->uncertain_since_ms = attempt->started_ms;
+        }
+    }
+    (void)pthread_mutex_unlock(&suspects->lock);
 }
 
 /* Returns whether it has used an attempt. */
@@ -54,8 +80,8 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     if (place == NULL) {
         return false;
     }
-    struct attempt attempt = {.delivery = delivery,
-                              .uncertain_since_ms = track_suspects(batch->suspects, call, 0)};
+    struct attempt attempt = {.delivery = delivery};
+    recall_suspects(batch->suspects, call, &attempt);
     attempt_begin(&attempt, sink, &place->target, call->spec);
     if (sink_invoke(sink, &place->target, call, &batch->error) == STATUS_OK) {
         delivery->objects++;
@@ -63,10 +89,9 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     place_drop(place);
     trial_note_response(delivery, sink, false);
     batch->retry_after_ms = min_u64(sink_retry_after_ms(sink), RETRY_AFTER_MAX_MS);
-    if (call->result == INVOCATION_UNCERTAIN) {
-        (void)track_suspects(batch->suspects, call, attempt.started_ms);
-    }
-    return attempt_end(&attempt, call->result);
+    bool counts = attempt_end(&attempt, call->result);
+    note_suspects(batch->suspects, call, &attempt);
+    return counts;
 }
 
 /* In a FIFO queue nothing after a failed message of its group counts as processed. */
@@ -262,8 +287,8 @@ void messages_settle(struct message_batch *batch)
     settle_fate(batch, FATE_PROCESSED);
     settle_fate(batch, FATE_FILTERED);
     settle_fate(batch, FATE_UNTRIED);
-    settle_fate(batch, FATE_FAILED);
     count_dead_letters(batch);
+    settle_fate(batch, FATE_FAILED);
 }
 
 bool messages_renew(const struct message_batch *batch)

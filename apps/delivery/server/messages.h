@@ -6,12 +6,14 @@
 
 enum { MESSAGES_HELD_MS = 30000, MESSAGES_SUSPECTS = 4096 };
 
-/* Since when messages have had uncertain results, by the hashes of their IDs. A collision forgets one,
+/* Messages that have had uncertain results or were declined, by the hashes of their IDs. A collision forgets one,
  * which costs it no attempt. */
 struct suspects {
     pthread_mutex_t lock;
     struct suspect {
-        uint64_t hash, since_ms;
+        uint64_t hash, noted_ms;
+        uint64_t uncertain_since_ms; /* these two: as in struct attempt */
+        uint32_t declines;
     } items[MESSAGES_SUSPECTS];
 };
 

@@ -187,7 +187,8 @@ static enum status advance(const struct sending *s, const struct target *target,
         return status;
     }
     struct attempt attempt = {.delivery = s->transfer->lane->delivery,
-                              .uncertain_since_ms = p->uncertain_since_ms};
+                              .uncertain_since_ms = p->uncertain_since_ms,
+                              .declines = p->declines};
     if (attempt.delivery->is_pausing && p->retry.attempts > 0) {
         p->receipt.tried = 0;
         return error_set(error, STATUS_UNAVAILABLE, "it is being paused");
@@ -196,8 +197,9 @@ static enum status advance(const struct sending *s, const struct target *target,
     status = send_pending(s, target, p, error);
     bool counts = attempt_end(&attempt, p->receipt.invocation);
     /* The other half of a bisected batch is still suspect. */
-    p->uncertain_since_ms =
-        p->receipt.settled > 0 && !s->plan->spec.bisects ? 0 : attempt.uncertain_since_ms;
+    bool is_cleared = p->receipt.settled > 0 && !s->plan->spec.bisects;
+    p->uncertain_since_ms = is_cleared ? 0 : attempt.uncertain_since_ms;
+    p->declines = is_cleared ? 0 : attempt.declines;
     p->failures = p->receipt.settled > 0 ? 0 : p->failures;
     return status != STATUS_OK && counts && mapping_note_failure(s, p, status) ? STATUS_OK : status;
 }

@@ -134,7 +134,8 @@ struct progress {
     size_t most;       /* records in a request; 0: the target's limit */
     bool is_bisecting; /* a function's batch is halved until the record that fails is alone */
     uint64_t failures; /* invocations of a mapping's function with the `most` records at `first` */
-    uint64_t uncertain_since_ms; /* as in struct attempt */
+    uint64_t uncertain_since_ms; /* these two: as in struct attempt */
+    uint32_t declines;
     struct receipt receipt;
     struct retry retry;
     enum target_type type;

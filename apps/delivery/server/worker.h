@@ -177,20 +177,24 @@ NODISCARD enum status plan_prepare_invoking(struct plan *plan, const struct weir
 bool plan_wants_record(const struct plan *plan, const struct weir_read_record *record);
 bool plan_wants_message(const struct plan *plan, const struct weir_queue_message *message);
 
-/* One try of a batch. The caller sets the first two members. Times are steady. */
+/* One try of a batch. The caller sets the first three members. Times are steady. */
 struct attempt {
     struct delivery *delivery;
     uint64_t uncertain_since_ms; /* the first uncertain result of these records; 0: none */
+    uint32_t declines;           /* as in lib/function/attempt.h; 0 if they hold up no others */
     uint64_t started_ms;
     bool is_up;
 };
 /* Just before the invocation. It may block, to try the function with an empty event. */
 void attempt_begin(struct attempt *attempt, struct sink *sink, const struct target *target,
                    const struct spec *spec);
-/* Returns whether it counts for the records that have failed, and updates `uncertain_since_ms`. */
+/* Returns whether it counts for the records that have failed, and updates what the caller has set. */
 bool attempt_end(struct attempt *attempt, enum invocation_result result);
 /* Lets a stream's function finish its batches before a pause. True: some are still running. */
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing);
+/* Whether it is a mapping whose stream consumer is deregistered, and so must not read. That becomes its
+ * trouble. Blocks. */
+bool delivery_lacks_stream_consumer(struct delivery *delivery);
 
 /* poller.c */
 

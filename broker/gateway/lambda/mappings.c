@@ -57,6 +57,9 @@ static const char *last_result(const Weir__DefinitionReply *reported, uint64_t i
             report_parse(bytes_of(from->body.data, from->body.len), &report) != STATUS_OK) {
             continue;
         }
+        if (report.last_result == REPORT_NO_CONSUMER) {
+            return "PROBLEM: The stream consumer is deregistered";
+        }
         if (report.last_result == REPORT_FAILED) {
             return "PROBLEM: Function call failed";
         }

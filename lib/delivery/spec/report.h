@@ -8,7 +8,7 @@ enum { REPORT_TROUBLE_BYTES = 256, REPORT_WORKER_BYTES = 33 };
 /* What workers report of themselves is of no definition: their ids, every two seconds. */
 #define MEMBERS_DEFINITION UINT64_MAX
 
-enum report_result { REPORT_NOT_INVOKED, REPORT_SUCCEEDED, REPORT_FAILED };
+enum report_result { REPORT_NOT_INVOKED, REPORT_SUCCEEDED, REPORT_FAILED, REPORT_NO_CONSUMER };
 
 struct report {
     uint64_t shards;                       /* that the worker delivers */
