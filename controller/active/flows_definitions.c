@@ -250,7 +250,9 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     whole.is_failing = whole.error[0] != '\0';
     whole.is_unattended = newest == NULL;
     if (flow != NULL) {
-        flow->facts.has_old_rules = settings->rules < number_of(newest, "revision", &arena);
+        /* Rules after the fence are only for the texts that need them. */
+        flow->facts.has_old_rules =
+            settings->rules < min_u64(number_of(newest, "revision", &arena), SQL_FENCE_REVISION);
     }
     add_tasks(all, flow, newest, whole.has_work, &arena);
     flow_track_lane(&all->tracker, flow, &whole);

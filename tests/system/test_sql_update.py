@@ -317,6 +317,28 @@ def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tm
     assert update("MIN") == 4
 
 
+def test_only_new_applications_unnest_the_only_field(own_cluster):
+    def store(program, verb, name, *options):
+        return own_cluster.run(program, "sql", verb, name, "-", *options, stdin="CREATE TABLE e (l ARRAY<ROW<x INT>>);"
+                               f"CREATE STREAM o WITH ('stream' = '{name}') AS SELECT i.x FROM e, UNNEST(l) AS i(x);")
+
+    def expect_rows(count):
+        own_cluster.run("weir", "put", "e", stdin='{"l": [{"x": 7}]}\n')
+        for name, value in ("new", 7), ("old", {"x": 7}):
+            lines = own_cluster.run("weir", "get", name, "--follow", "--count", str(count), timeout=60).stdout.splitlines()
+            assert [json.loads(line)["x"] for line in lines] == [value] * count
+            assert not own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")
+
+    for name in "e", "new", "old":
+        own_cluster.create(name, 1)
+    store(f"{programs_of('2ec14c71')}/weirctl", "create", "old", "--from", "trim-horizon")
+    store("weirctl", "create", "new", "--from", "trim-horizon")
+    expect_rows(1)
+    assert ["whole ROW" in store("weirctl", "update", name).stderr for name in ("new", "old")] == [False, True]
+    expect_rows(2)
+    assert "sql_old_rules" not in own_cluster.run("weirctl", "health", "--json", check=False).stdout
+
+
 @pytest.mark.cluster(controllers=1, analysts=1, deliveries=1)
 def test_old_rules_beside_a_delivery(own_cluster, tmp_path):
     """weirctl 1.0.0 takes a delivery's report for that of an old SQL worker."""

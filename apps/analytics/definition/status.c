@@ -53,7 +53,7 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     if (row->body_size > 0 &&
         definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {
         out->loss_version = body.loss_version;
-        out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_NEWEST;
+        out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_USUAL;
     }
     arena_release(&arena);
     if (row->paused) {

@@ -118,7 +118,7 @@ static bool is_about_application(const struct weir_definitions *list,
 }
 
 /* The most senior worker reports, and in an upgrade that is an old one until the last has gone. */
-bool preparation_has_old_workers(const struct preparation *p)
+static bool workers_lack_rules(const struct preparation *p, enum sql_rules rules)
 {
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
@@ -136,11 +136,31 @@ bool preparation_has_old_workers(const struct preparation *p)
             definition_report_read(bytes_of(from->body, from->body_size), &p->plan->arena,
                                    &report) == STATUS_OK) {
             age_ms = from->age_ms;
-            is_old = report.revision < DEFINITION_REVISION;
+            is_old = report.revision < rules;
         }
     }
     weir_definitions_free(list);
     return is_old;
+}
+
+bool preparation_has_old_workers(const struct preparation *p)
+{
+    return workers_lack_rules(p, SQL_RULES_USUAL);
+}
+
+/* As replace_old(). SQL_RULES_3 change the types of output columns, so only new applications get them. */
+static enum weir_status replace_keeping_types(const struct preparation *p,
+                                              struct definition_body *body, struct forecast *out,
+                                              struct weir_error *error)
+{
+    bool keeps = p->plan->rules == SQL_RULES_3 && definition_rules(p->old) < SQL_RULES_3 &&
+                 (p->old->sql.size > 0 || workers_lack_rules(p, SQL_RULES_3));
+    struct plan *usual = keeps ? plan_new(body->sql, &(struct plan_given){.rules = SQL_RULES_USUAL},
+                                          &(struct sql_errors){0})
+                               : NULL;
+    enum weir_status status = replace_old(p, usual ? usual : p->plan, body, out, error);
+    plan_free(usual);
+    return status;
 }
 
 /* For a body that is complete under the newest rules. */
@@ -191,8 +211,13 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     body->handover = (struct handover){0};
     body->by_shard = plan->order == ORDER_BY_SHARD ||
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
-    status = replace_old(p, plan, body, out, error);
+    status = replace_keeping_types(p, body, out, error);
     status = status == WEIR_OK ? choose_rules(p, body, out, error) : status;
+    if (plan->rules == SQL_RULES_3 && body->revision < SQL_RULES_3) {
+        sql_error_add(
+            &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
+            "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
+    }
     body->loss_version = p->starts_over ? 0 : out->lost > 0 ? p->version : p->old->loss_version;
     return status;
 }

@@ -262,7 +262,8 @@ static void match(const struct traced *before, const struct traced *after, struc
     struct op_diff *own = diff_of(after, op);
     const struct lineage *to = lineage_of(after, op);
     /* An old client's update goes back to older rules, whose windows cannot read newer state. */
-    if (after->side->plan->rules < before->side->plan->rules && (op->own_time || !op->expiries)) {
+    if (after->side->plan->rules == SQL_RULES_1 && before->side->plan->rules != SQL_RULES_1 &&
+        (op->own_time || !op->expiries)) {
         return;
     }
     for (size_t i = 0; !own->other && i < before->count; i++) {

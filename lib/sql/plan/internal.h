@@ -142,6 +142,11 @@ struct planner {
     unsigned view_depth, source_depth;
     struct demand demand;
     enum table_use table_use;
+
+    struct { /* ROWs of one field that UNNEST has given whole, unlike SQL_RULES_3 */
+        bool shapes[SQL_SHAPES_MAX];
+        bool exist, are_accessed;
+    } whole_rows;
 };
 
 struct binder {

@@ -528,7 +528,9 @@ static void build(struct planner *planner)
     }
 }
 
-struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
+static struct plan *plan_under(enum sql_rules rules, struct bytes code,
+                               const struct plan_given *given, struct sql_errors *errors,
+                               bool *out_wants_newer)
 {
     struct plan *plan = calloc(1, sizeof(*plan));
     if (!plan) {
@@ -536,7 +538,7 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     }
     struct planner planner = {.plan = plan, .given = given, .errors = errors, .pump = ""};
     struct bytes kept = arena_copy(&plan->arena, code); /* names and literals lie in it */
-    plan->rules = given && given->rules ? given->rules : SQL_RULES_NEWEST;
+    plan->rules = rules;
     plan->flow.rules = plan->rules;
     plan->select = SIZE_MAX;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
@@ -561,11 +563,32 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
         errors->count = 0; /* they may only follow from that */
         (void)plan_has_budget(&planner);
     }
+    *out_wants_newer = planner.whole_rows.exist && !planner.whole_rows.are_accessed;
     if (planner.failed || plan->arena.failed || errors->count > 0) {
         plan_free(plan);
         return NULL;
     }
     return plan;
+}
+
+/* A text that was written for the whole ROW keeps working: it takes the field itself, or is invalid under
+ * the newest rules. */
+struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
+{
+    bool has_rules = given && given->rules, wants_newer = false;
+    struct plan *usual =
+        plan_under(has_rules ? given->rules : SQL_RULES_USUAL, code, given, errors, &wants_newer);
+    if (has_rules || !wants_newer) {
+        return usual;
+    }
+    errors->count = 0;
+    struct plan *newest = plan_under(SQL_RULES_NEWEST, code, given, errors, &wants_newer);
+    if (usual && !newest) {
+        errors->count = 0;
+        return usual;
+    }
+    plan_free(usual);
+    return newest;
 }
 
 void plan_free(struct plan *plan)

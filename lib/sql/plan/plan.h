@@ -70,6 +70,7 @@ struct plan_table {
 struct plan {
     struct arena arena;
     enum sql_rules rules;
+    struct place single_field;       /* under SQL_RULES_3: a name whose meaning they have changed */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;
@@ -111,7 +112,7 @@ struct plan_given {
     bool is_lenient;
     /* The text was accepted before, maybe by a release that counted no steps: it may take more. */
     bool is_stored;
-    enum sql_rules rules; /* 0: the newest */
+    enum sql_rules rules; /* 0: the usual ones, or newer ones that correct its result */
 };
 
 /* NULL: errors were added, or memory is short (then none was). */

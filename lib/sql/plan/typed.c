@@ -7,6 +7,7 @@
 /* What is declared of the first argument. NULL: it cannot be JSON, and an error was added. */
 static const struct json_shape *shape_of(struct call *call)
 {
+    struct planner *planner = call->binder->planner;
     struct type type = call->arguments[0]->type;
     if (!type_is_text(type) && type.kind != TYPE_NULL) {
         (void)call_refuse(
@@ -14,7 +15,8 @@ static const struct json_shape *shape_of(struct call *call)
             "this value has no members or elements");
         return NULL;
     }
-    return &call->binder->planner->script->shapes[type.precision];
+    planner->whole_rows.are_accessed |= planner->whole_rows.shapes[type.precision];
+    return &planner->script->shapes[type.precision];
 }
 
 static struct expression *part(struct call *call, struct type type, scalar_fn *run,

@@ -23,17 +23,23 @@ static void add_item(struct naming *naming, struct node *value, struct bytes nam
     }
 }
 
-/* Stored applications rely on the whole ROW, so this cannot follow Flink. */
-static void check_single_field(struct planner *planner, const struct source *source,
-                               const struct definition *field)
+/* Whether the only name stands for the whole ROW. In Flink it does not if that has one field. */
+static bool names_whole_row(struct planner *planner, const struct source *source, struct type row)
 {
-    if (field && !field->next && !bytes_equal(source->columns.list[0]->name, source->alias)) {
-        plan_warn(planner->plan, source->columns.list[0]->place,
-                  "write UNNEST(…) AS item, and select item.field",
-                  "%.*s is the whole ROW, but in Flink it is the only field, %.*s",
-                  NAME_ARGUMENTS(source->columns.list[0]->spelling),
-                  NAME_ARGUMENTS(field->spelling));
+    const struct definition *field = planner->script->shapes[row.precision].fields;
+    const struct node *name = source->columns.list[0];
+    if (field->next || bytes_equal(name->name, source->alias)) {
+        return true;
     }
+    if (planner->plan->rules >= SQL_RULES_3) {
+        planner->plan->single_field = name->place;
+        return false;
+    }
+    planner->whole_rows.exist = planner->whole_rows.shapes[row.precision] = true;
+    plan_warn(planner->plan, name->place, "write UNNEST(…) AS item, and select item.field",
+              "%.*s is the whole ROW, but in Flink it is the only field, %.*s",
+              NAME_ARGUMENTS(name->spelling), NAME_ARGUMENTS(field->spelling));
+    return true;
 }
 
 /* The element in its type, or the fields of a row if there is a name for each; and its position. */
@@ -48,8 +54,8 @@ static bool name_columns(struct planner *planner, const struct source *source, s
     element->type = type.kind == TYPE_NULL ? type_string() : type;
     const struct definition *field =
         type_is_json(type) ? planner->script->shapes[type.precision].fields : NULL;
-    if (!field || source->columns.count == 1U + source->has_ordinality) {
-        check_single_field(planner, source, field);
+    if (!field || (source->columns.count == 1U + source->has_ordinality &&
+                   names_whole_row(planner, source, type))) {
         add_item(&naming, element, bytes_of_string("element"));
         field = NULL;
     }
