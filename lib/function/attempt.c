@@ -16,7 +16,7 @@ enum invocation_result invocation_result_of_status(long status)
         {421, 421, INVOCATION_NOT_STARTED},
         {429, 429, INVOCATION_NOT_STARTED},
         {502, 502, INVOCATION_UNCERTAIN},
-        {503, 503, INVOCATION_DECLINED},
+        {503, 503, INVOCATION_UNAVAILABLE},
         {504, 504, INVOCATION_UNCERTAIN},
         {520, 530, INVOCATION_UNCERTAIN}, /* what CDNs send in place of 502 and 504 */
     };
@@ -36,7 +36,7 @@ bool invocation_uses_attempt(enum invocation_result result, uint64_t uncertain_m
 
 uint32_t invocation_count_declines(uint32_t declines, enum invocation_result result, bool is_up)
 {
-    if (result != INVOCATION_DECLINED) {
+    if (!invocation_is_declined(result)) {
         return (uint32_t)min_u64(declines, INVOCATION_DECLINES_SUSPECT);
     }
     return (uint32_t)min_u64(declines + 1,

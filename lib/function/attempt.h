@@ -8,6 +8,7 @@
 enum invocation_result {
     INVOCATION_NOT_STARTED, /* an outage or throttling: the function has not got the event */
     INVOCATION_DECLINED,    /* most likely the same, but the response may be about this event */
+    INVOCATION_UNAVAILABLE, /* a decline that may also be about what the function depends on */
     INVOCATION_UNCERTAIN,   /* an outage behind a proxy, or the event has crashed the function */
     INVOCATION_FAILED,      /* the function reports an error, or has timed out */
     INVOCATION_SUCCEEDED,   /* but for the records that it lists */
@@ -22,6 +23,11 @@ enum invocation_result invocation_result_of_status(long status);
 static inline bool invocation_has_run(enum invocation_result result)
 {
     return result == INVOCATION_FAILED || result == INVOCATION_SUCCEEDED;
+}
+
+static inline bool invocation_is_declined(enum invocation_result result)
+{
+    return result == INVOCATION_DECLINED || result == INVOCATION_UNAVAILABLE;
 }
 
 /* Whether records that were not processed have used one of their attempts. `uncertain_ms`: for how long

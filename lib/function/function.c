@@ -58,7 +58,7 @@ static enum invocation_result result_of_head(CURL *curl, long status)
     bool has_failed = has_header(curl, "X-Amz-Function-Error") ||
                       has_header(curl, "Lambda-Runtime-Function-Error-Type") ||
                       (result == INVOCATION_SUCCEEDED && has_header(curl, "X-Amzn-ErrorType"));
-    bool is_throttled = result == INVOCATION_DECLINED && has_header(curl, "Retry-After");
+    bool is_throttled = invocation_is_declined(result) && has_header(curl, "Retry-After");
     return has_failed ? INVOCATION_FAILED : is_throttled ? INVOCATION_NOT_STARTED : result;
 }
 

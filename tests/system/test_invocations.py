@@ -144,13 +144,15 @@ def test_a_declined_record_is_told_from_a_long_outage(new_flow):
     is_over = threading.Event()
     down = [new_flow("stream", lambda texts, _, status=status: 200 if is_over.is_set() or (status == 429 and not texts) else status).start().send("waits")
             for status in (404, 503, 429)]
+    no_database = new_flow("stream", lambda texts, _: 503 if texts and not is_over.is_set() else 200).start().send("blamed", "waits")
     declining = [new_flow("stream", lambda texts, _, status=status: status if "bad" in texts else 200).send("bad", "good").start(**settings)
                  for status, settings in ((404, {}), (503, {}), (403, {"BatchSize": 2, "BisectBatchOnFunctionError": True}))]
     for flow in declining:
         wait_for("the dead letter", 150, flow.given_up)
         wait_for("the next record", 30, lambda flow=flow: flow.seen[-1] == "good")
-    for flow in down:
-        flow.wait("waits", 16)
+    for flow in *down, no_database:
+        wait_for("further tries", 150, lambda flow=flow: flow.seen.count("waits") >= 15)
+    assert no_database.given_up() == 1
     is_over.set()
     for flow in down:
         flow.send("next").wait("next")

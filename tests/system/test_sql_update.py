@@ -318,9 +318,9 @@ def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tm
 
 
 def test_only_new_applications_unnest_the_only_field(own_cluster):
-    def store(program, verb, name, *options):
-        return own_cluster.run(program, "sql", verb, name, "-", *options, stdin="CREATE TABLE e (l ARRAY<ROW<x INT>>);"
-                               f"CREATE STREAM o WITH ('stream' = '{name}') AS SELECT i.x FROM e, UNNEST(l) AS i(x);")
+    def store(program, verb, name, *options, value="i.x", check=True):
+        return own_cluster.run(program, "sql", verb, name, "-", *options, check=check, stdin="CREATE TABLE e (l ARRAY<ROW<x INT>>);"
+                               f"CREATE STREAM o WITH ('stream' = '{name}') AS SELECT {value} AS x FROM e, UNNEST(l) AS i(x);")
 
     def expect_rows(count):
         own_cluster.run("weir", "put", "e", stdin='{"l": [{"x": 7}]}\n')
@@ -335,6 +335,8 @@ def test_only_new_applications_unnest_the_only_field(own_cluster):
     store("weirctl", "create", "new", "--from", "trim-horizon")
     expect_rows(1)
     assert ["whole ROW" in store("weirctl", "update", name).stderr for name in ("new", "old")] == [False, True]
+    for name, value in ("new", "i.x.x"), ("old", "i.x + 1"):
+        assert "in this application" in store("weirctl", "update", name, value=value, check=False).stderr
     expect_rows(2)
     assert "sql_old_rules" not in own_cluster.run("weirctl", "health", "--json", check=False).stdout
 

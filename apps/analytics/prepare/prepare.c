@@ -148,18 +148,29 @@ bool preparation_has_old_workers(const struct preparation *p)
     return workers_lack_rules(p, SQL_RULES_USUAL);
 }
 
-/* As replace_old(). SQL_RULES_3 change the types of output columns, so only new applications get them. */
+/* As replace_old(). SQL_RULES_3 change the types of output columns, so no update adds or removes them. */
 static enum weir_status replace_keeping_types(const struct preparation *p,
                                               struct definition_body *body, struct forecast *out,
                                               struct weir_error *error)
 {
-    bool keeps = p->plan->rules == SQL_RULES_3 && definition_rules(p->old) < SQL_RULES_3 &&
-                 (p->old->sql.size > 0 || workers_lack_rules(p, SQL_RULES_3));
-    struct plan *usual = keeps ? plan_new(body->sql, &(struct plan_given){.rules = SQL_RULES_USUAL},
-                                          &(struct sql_errors){0})
-                               : NULL;
-    enum weir_status status = replace_old(p, usual ? usual : p->plan, body, out, error);
-    plan_free(usual);
+    bool is_newest = p->old->sql.size > 0
+                         ? definition_rules(p->old) >= SQL_RULES_3
+                         : p->plan->rules == SQL_RULES_3 && !workers_lack_rules(p, SQL_RULES_3);
+    if (is_newest == (p->plan->rules == SQL_RULES_3)) {
+        return replace_old(p, p->plan, body, out, error);
+    }
+    const struct plan_given given = {.rules = is_newest ? SQL_RULES_3 : SQL_RULES_USUAL};
+    struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
+    if (!plan || (is_newest && plan->single_field.line != 0)) {
+        plan_free(plan);
+        return fail(
+            error, WEIR_INVALID,
+            is_newest
+                ? "in this application, UNNEST(…) AS t(x) gives the only field of a ROW: write AS item, and select item.field"
+                : "in this application, UNNEST(…) AS t(x) gives the whole ROW: write AS item, and select item.field");
+    }
+    enum weir_status status = replace_old(p, plan, body, out, error);
+    plan_free(plan);
     return status;
 }
 

@@ -192,8 +192,17 @@ bool attempt_end(struct attempt *attempt, enum invocation_result result)
     } else if (result == INVOCATION_UNCERTAIN && attempt->uncertain_since_ms == 0) {
         attempt->uncertain_since_ms = attempt->started_ms;
     }
+    /* A function whose database is down still accepts the empty event. That must not drain a backlog. */
+    if (result == INVOCATION_UNAVAILABLE && delivery->has_blamed_records &&
+        attempt->declines < INVOCATION_DECLINES_PROVEN) {
+        attempt->is_up = false;
+    }
     attempt->declines = invocation_count_declines(attempt->declines, result, attempt->is_up);
-    return counts || attempt->declines == INVOCATION_DECLINES_PROVEN;
+    bool is_proven = attempt->declines == INVOCATION_DECLINES_PROVEN;
+    if (is_proven || result == INVOCATION_SUCCEEDED) {
+        delivery->has_blamed_records = is_proven;
+    }
+    return counts || is_proven;
 }
 
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing)

@@ -48,10 +48,10 @@ static void note_suspects(struct suspects *suspects, const struct function_call 
                           const struct attempt *attempt)
 {
     bool is_uncertain = call->result == INVOCATION_UNCERTAIN;
-    uint32_t declines =
-        weir_queue_kind_of(call->spec->source) == WEIR_QUEUE_FIFO ? attempt->declines : 0;
+    bool blocks_group =
+        attempt->declines > 0 && weir_queue_kind_of(call->spec->source) == WEIR_QUEUE_FIFO;
     (void)pthread_mutex_lock(&suspects->lock);
-    for (size_t i = 0; (is_uncertain || declines > 0) && i < call->event->count; i++) {
+    for (size_t i = 0; (is_uncertain || blocks_group) && i < call->event->count; i++) {
         uint64_t hash = hash_name(bytes_of_string(call->ids[i]));
         struct suspect *suspect = &suspects->items[hash % MESSAGES_SUSPECTS];
         if (suspect->hash != hash) {
@@ -62,7 +62,9 @@ static void note_suspects(struct suspects *suspects, const struct function_call 
             *suspect = (struct suspect){.hash = hash};
         }
         suspect->noted_ms = attempt->started_ms;
-        suspect->declines = declines;
+        suspect->declines = blocks_group ? invocation_count_declines(suspect->declines,
+                                                                     call->result, attempt->is_up)
+                                         : 0;
         if (is_uncertain && suspect->uncertain_since_ms == 0) {
             suspect->uncertain_since_ms = attempt->started_ms;
         }

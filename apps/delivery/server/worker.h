@@ -120,13 +120,14 @@ struct delivery {
     uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
     struct report told;            /* and when, to the controllers */
     uint64_t told_ms;
-    atomic_uint_least64_t rounded; /* values, by a table's columns */
-    struct unmatched unmatched;    /* members without a column; worker.lock */
-    atomic_uint released_version;  /* windows of earlier versions may move on: release_order */
-    atomic_uint last_result;       /* enum report_result */
-    atomic_uint invocations;       /* of its function that are running */
-    atomic_ullong responded_ms;    /* steady: the start of the last one that has reached it */
-    atomic_bool is_pausing;        /* its lanes begin no further window, and retry nothing */
+    atomic_uint_least64_t rounded;  /* values, by a table's columns */
+    struct unmatched unmatched;     /* members without a column; worker.lock */
+    atomic_uint released_version;   /* windows of earlier versions may move on: release_order */
+    atomic_uint last_result;        /* enum report_result */
+    atomic_uint invocations;        /* of its function that are running */
+    atomic_ullong responded_ms;     /* steady: the start of the last one that has reached it */
+    atomic_bool has_blamed_records; /* for a decline, and no records have succeeded since */
+    atomic_bool is_pausing;         /* its lanes begin no further window, and retry nothing */
 
     pthread_mutex_t lock;
     uint32_t run;

@@ -149,6 +149,10 @@ struct planner {
     } whole_rows;
 };
 
+/* As plan_new(). `out_wants_newer`: the newest rules would correct its result. */
+struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct plan_given *given,
+                        struct sql_errors *errors, bool *out_wants_newer);
+
 struct binder {
     struct planner *planner;
     const struct relation *relation;
