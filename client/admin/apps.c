@@ -27,7 +27,8 @@ static void parse_position(const Weir__LeasePosition *from, struct weir_app_posi
         to->type = (enum weir_app_position_type)from->type;
         to->offset = from->offset;
         to->sub_sequence = from->sub_sequence;
-        to->timestamp_ms = from->timestamp_ms;
+        to->timestamp_ms =
+            from->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP ? from->timestamp_ms : 0;
     }
 }
 

@@ -51,8 +51,9 @@ struct weir_lease {
     char shard_id[WEIR_SHARD_ID_BYTES];
     uint32_t number;
     uint64_t created_s;
-    struct weir_reader *reader; /* also while it is being opened */
-    bool is_cut_off;            /* reads fail although the shard has a leader */
+    struct weir_reader *reader;  /* also while it is being opened */
+    struct read_history history; /* from the stored checkpoint and all its readers */
+    bool is_cut_off;             /* reads fail although the shard has a leader */
     /* How far the last thing read was behind the newest, then. */
     uint64_t tip_records, tip_bytes, tip_ms;
     uint64_t newest_ms; /* arrival of the last record read */

@@ -140,9 +140,11 @@ struct core_lease {
     uint32_t origin_gaps, gaps; /* before `origin`; before `from`, and in no batch yet */
     bool to_store_origin, sending_origin; /* the controllers lack `origin`; `sent` is that */
     uint64_t origin_due_ms;
-    bool reopen; /* the reader is of no use any more */
-    bool begun;  /* JOB_INITIALISED of this run was given */
-    bool owed;   /* ... of any run: so is JOB_CLOSED */
+    struct mark rewind;             /* after core_rewind() */
+    bool to_rewind, sending_rewind; /* the controllers lack it; `sent` is that */
+    bool reopen;                    /* the reader is of no use any more */
+    bool begun;                     /* JOB_INITIALISED of this run was given */
+    bool owed;                      /* ... of any run: so is JOB_CLOSED */
     bool told_end, told_last, closed;
     bool over;             /* the reader has come to the shard's end */
     bool restart;          /* from `stored`, once nothing is under way */
@@ -264,6 +266,9 @@ void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, u
 /* Before core_opened(): has the controllers remember where a start at TRIM_HORIZON began, so that a
  * later owner notices what expires before the first checkpoint. */
 void core_store_origin(struct core_lease *lease);
+/* The shard was rolled back to `offset`. Stores a checkpoint that is not above it, which drops a
+ * prepared one, and then loses the lease. The controllers assign it again. */
+void core_rewind(struct core *core, struct core_lease *lease, uint64_t offset);
 void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now);
 /* Records are missing before what is read next. Before core_opened(), core_fetched(), core_ended(). */
 void core_note_gaps(struct core_lease *lease, uint32_t gaps);

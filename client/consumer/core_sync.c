@@ -400,10 +400,24 @@ void core_checkpoint(struct core *core, struct core_lease *lease, struct core_re
     core_touch(core, lease);
 }
 
+void core_rewind(struct core *core, struct core_lease *lease, uint64_t offset)
+{
+    struct mark done = lease->stored.kind == MARK_AT ? lease->stored : lease->origin;
+    lease->rewind = done.offset < offset ? mark_at(done.offset, done.sub) : mark_at(offset, 0);
+    lease->to_rewind = true;
+    core_touch(core, lease);
+}
+
 bool core_next_checkpoint(struct core_lease *lease, uint64_t now)
 {
     if (lease->sending || lease->phase > CORE_DRAINING) {
         return false;
+    }
+    if (lease->to_rewind) {
+        lease->sending = lease->sending_rewind = true;
+        lease->sending_origin = lease->sending_prepare = false;
+        lease->sent = lease->rewind;
+        return true;
     }
     bool wants = now >= lease->due_ms && mark_compare(lease->wanted, lease->stored) > 0;
     lease->sending_origin = lease->to_store_origin && now >= lease->origin_due_ms;
@@ -472,7 +486,7 @@ void core_checkpointed(struct core *core, struct core_lease *lease, enum status 
     if (lease->phase > CORE_DRAINING) {
         return; /* everybody who waited was told */
     }
-    if (status == STATUS_FENCED || status == STATUS_EXPIRED) {
+    if (status == STATUS_FENCED || status == STATUS_EXPIRED || lease->sending_rewind) {
         core_lose(core, lease);
         core->sync_again = true;
         return;

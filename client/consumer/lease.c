@@ -55,6 +55,13 @@ static void report_read_error(struct weir_lease *lease, const struct weir_error 
     if (lease->core.phase != CORE_RUNNING || error->status == WEIR_CANCELLED) {
         return;
     }
+    if (lease->reader != NULL && lease->reader->verify.has_diverged) {
+        core_rewind(&consumer->core, &lease->core, lease->reader->verify.diverged_at);
+        consumer_trouble(
+            consumer, lease, STATUS_UNAVAILABLE,
+            "the shard was rolled back: it resumes before the first record that differs");
+        return;
+    }
     lease->is_cut_off =
         lease->reader != NULL && reader_is_unanswered(lease->reader) && has_leader(lease);
     if (error->status != WEIR_DENIED) {
@@ -135,6 +142,7 @@ void lease_open(struct weir_lease *lease)
         return;
     }
     lease->reader->opening.awaits_reply = true;
+    lease->reader->history = lease->history;
     lease->reader->coder = &consumer->coder;
     reader_limit(lease->reader, core_read_bytes(&consumer->core));
 }
@@ -197,6 +205,9 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
 {
     struct weir_lease *lease = context;
     struct weir_consumer *consumer = lease->consumer;
+    if (lease->reader != NULL) {
+        lease->history = lease->reader->history;
+    }
     if (records != NULL) {
         note_health(lease, records);
         core_note_gaps(&lease->core,

@@ -30,6 +30,12 @@ static struct mark mark_of(const Weir__LeasePosition *position)
     }
 }
 
+/* The offset after the last record that the mark covers, also in part. 0 unless it is an offset. */
+static uint64_t covered_end(struct mark mark)
+{
+    return mark.kind == MARK_AT ? mark.offset + (mark.sub > 0) : 0;
+}
+
 static void position_of(struct mark mark, Weir__LeasePosition *out)
 {
     weir__lease_position__init(out);
@@ -110,6 +116,12 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
         origin = mark_at(row->checkpoint != NULL ? row->checkpoint->offset : 0, 0);
     }
     core_assigned_start(&lease->core, origin, row->gaps, now + row->begins_in_ms);
+    if (row->checkpoint != NULL && row->checkpoint->timestamp_ms != 0 &&
+        lease->core.stored.kind != MARK_TIME) {
+        lease->history.end =
+            max_u64(covered_end(lease->core.stored), covered_end(mark_of(row->pending)));
+        lease->history.newest_ms = row->checkpoint->timestamp_ms;
+    }
     if (row->pending != NULL) {
         core_assigned_pending(&lease->core, mark_of(row->pending),
                               bytes_of(row->note.data, row->note.len));
@@ -282,6 +294,13 @@ static void fill_item(struct core_lease *lease, Weir__LeaseCheckpointItem *out,
     }
     if (lease->sending_origin) {
         positions[0].type = WEIR__LEASE_POSITION_TYPE__LEASE_TRIM_HORIZON;
+    }
+    const struct read_history *history = &CONTAINER_OF(lease, struct weir_lease, core)->history;
+    if (lease->sending_rewind) {
+        positions[0].type = WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP;
+        positions[0].timestamp_ms = history->newest_ms + 1;
+    } else if (lease->sent.kind == MARK_AT && covered_end(lease->sent) <= history->end) {
+        positions[0].timestamp_ms = history->newest_ms;
     }
     if (!lease->sending_prepare) {
         out->checkpoint = &positions[0];

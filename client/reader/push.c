@@ -34,6 +34,9 @@ void reader_ask_push(struct weir_reader *reader)
         reader_back_off(reader);
         return;
     }
+    if (reader_verify_first(reader, session)) {
+        return;
+    }
     random_fill(&push->id, sizeof(push->id));
     push->over = push->moves_at_tip = false;
     push->fault = STATUS_OK;

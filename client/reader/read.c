@@ -33,7 +33,7 @@ struct session *reader_choose(struct weir_reader *reader)
     }
     bool trust_leader =
         reader->failures % (LEADER_TRIES + 1) != LEADER_TRIES && !reader->avoids_leader;
-    struct session *session = cluster_replica(cluster, row, row->leader_broker, &serial);
+    struct session *session = cluster_replica(cluster, row, row->leader_broker, &reader->serial);
     if (session != NULL && trust_leader) {
         reader->target = row->leader_broker;
         return session;
@@ -46,6 +46,7 @@ struct session *reader_choose(struct weir_reader *reader)
         if (other != NULL && broker != row->leader_broker) {
             reader->turns += i + 1;
             reader->target = broker;
+            reader->serial = serial;
             return other;
         }
     }
@@ -91,6 +92,9 @@ static void ask(struct weir_reader *reader, enum reader_question question, enum 
                 const ProtobufCMessage *body, uint32_t timeout_ms)
 {
     struct session *session = reader_choose(reader);
+    if (session != NULL && reader_verify_first(reader, session)) {
+        return;
+    }
     struct session_payload payload = {.body = body};
     enum status status = STATUS_UNAVAILABLE;
     if (session != NULL) {
@@ -141,11 +145,14 @@ static bool ask_fetcher(struct weir_reader *reader, const Weir__Read *read)
     if (!reader->is_behind || client->backlog_bytes < BACKLOG_BYTES) {
         return false;
     }
-    const struct session *session = reader_choose(reader);
+    struct session *session = reader_choose(reader);
     const struct route_broker *broker =
         route_broker(cluster_metadata(client->cluster), reader->target);
     if (session == NULL || broker == NULL) {
         return false;
+    }
+    if (reader_verify_first(reader, session)) {
+        return true;
     }
     struct fetch_request request = {.broker = broker->id,
                                     .disk_gen = session_disk_gen(session),
@@ -309,6 +316,10 @@ NODISCARD static enum status take_start(struct weir_reader *reader, struct bytes
     reader->is_gapless = position->gapless;
     weir__position__free_unpacked(position, NULL);
     reader->resolve_again = false;
+    if (reader->opening.from == WEIR_LATEST) { /* it may read nothing for long */
+        reader->history = (struct read_history){.end = reader->offset};
+        reader->verify.serial = 0; /* the check learns the time */
+    }
     reader_opened(reader);
     return STATUS_OK;
 }
@@ -370,6 +381,10 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
     if (block->decoded.count > 0) {
         reader->fitting_bytes =
             (uint64_t)block->batches.size * reader->decoded_max / decoded_bytes(&block->decoded);
+    }
+    if (next > reader->offset) {
+        reader->history.end = max_u64(reader->history.end, next);
+        reader->history.newest_ms = max_u64(reader->history.newest_ms, block->decoded.newest_ms);
     }
     if (block->rest != NULL) {
         list_push(reader->undecoded.next, &block->rest->node); /* to the front */
@@ -502,6 +517,14 @@ static void take_reply(struct weir_reader *reader, const struct session_reply *r
     }
     reader->is_behind = false;
     reader->asked = reply->more ? asked : ASK_NOTHING;
+    if (asked == ASK_VERIFY && !reader->closing) {
+        status = reader_verify_reply(reader, reply);
+        if (status == STATUS_OK) { /* the failures still count, so the choice of a replica stays */
+            reader_look(reader);
+            reader_end_if_over(reader);
+            return;
+        }
+    }
     reader->avoids_leader =
         status == STATUS_OK && asked == ASK_READ &&
         stays_with_follower(reader, block != NULL ? block->batches.size : reply->attachment.size);

@@ -98,7 +98,8 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->over = reader->until.reached;
         records->damaged = reader->corrupt > 0;
         records->unreachable = reader_is_unreachable(reader);
-        records->working = !at_tip && reader->asked == ASK_READ && !reader->is_long_poll;
+        records->working = !at_tip && (reader->asked == ASK_VERIFY ||
+                                       (reader->asked == ASK_READ && !reader->is_long_poll));
         records->millis_behind = behind_ms;
         records->records_behind = reader->records_behind;
         records->bytes_behind = reader->bytes_behind;

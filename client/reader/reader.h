@@ -32,7 +32,21 @@ enum {
     CORRUPT_MAX = 10,                /* in a row, from any replica */
 };
 
-enum reader_question { ASK_NOTHING, ASK_START, ASK_READ, ASK_TIP, ASK_PUSH };
+enum reader_question { ASK_NOTHING, ASK_START, ASK_READ, ASK_TIP, ASK_PUSH, ASK_VERIFY };
+
+/* Everything below `end` had arrived by `newest_ms`. Only a rollback makes that false. */
+struct read_history {
+    uint64_t end, newest_ms; /* 0: not known */
+};
+
+enum verify_step { VERIFY_READ, VERIFY_RESOLVE, VERIFY_READ_AGAIN };
+
+struct reader_verify {
+    enum verify_step step;
+    uint32_t serial;      /* sessions up to this one agree with the history */
+    bool has_diverged;    /* the reader has failed, because the shard was rolled back ... */
+    uint64_t diverged_at; /* ... to this offset */
+};
 
 /* A get that waits for its answer. */
 struct reader_get {
@@ -107,10 +121,13 @@ struct weir_reader {
     bool knows_lag;                        /* a read has been answered */
     uint64_t promised_ms;                  /* while the tip is told */
     struct reader_push push;
+    struct read_history history; /* may be set right after reader_open() */
+    struct reader_verify verify;
 
     enum reader_question asked; /* what `request` is about; ASK_NOTHING: none under way */
     bool is_long_poll;
     uint32_t target; /* the broker asked last */
+    uint32_t serial; /* of the session with it */
     uint32_t turns;  /* which replica comes next when there is no leader */
     uint32_t failures, corrupt;
     bool avoids_leader;             /* it did not answer, and a follower has records */
@@ -143,6 +160,13 @@ void reader_start(struct weir_reader *reader); /* RESOLVE; then reader_opened() 
 void reader_changed(struct cluster_watcher *watcher);
 void reader_stop(struct weir_reader *reader);
 void reader_drop_undecoded(struct weir_reader *reader);
+
+/* verify.c */
+/* After reader_choose(). True: the session is checked first, and nothing else may be asked now. */
+bool reader_verify_first(struct weir_reader *reader, struct session *session);
+/* Takes the reply to ASK_VERIFY. It may ask again, or fail the reader. */
+NODISCARD enum status reader_verify_reply(struct weir_reader *reader,
+                                          const struct session_reply *reply);
 
 /* health.c */
 void reader_note_reply(struct weir_reader *reader, enum status status,

@@ -30,9 +30,10 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
     const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(shard >> 32));
     const struct db_shard *row = watch_shard(c->watch, shard);
     const struct lag_shard *size = lag_find(sizes_lag(c), shard);
-    struct flow_lane lane = {.id = shard,
-                             .position = idmap_mix(checkpoint->offset) + checkpoint->sub_sequence +
-                                         checkpoint->timestamp_ms};
+    struct flow_lane lane = {
+        .id = shard,
+        .position = idmap_mix(checkpoint->offset) + checkpoint->sub_sequence +
+                    (checkpoint->type == DB_AT_TIMESTAMP ? checkpoint->timestamp_ms : 0)};
     uint64_t next = 0;
     if (stream == NULL || row == NULL || row->phase == DB_SHARD_DELETED) {
         return lane;

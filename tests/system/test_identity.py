@@ -5,6 +5,7 @@ import json
 import re
 import select
 import shutil
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -201,6 +202,7 @@ def test_a_delivery_loses_no_row_after_a_rollback_of_all_machines(c):
         put_and_see("undone-1", "undone-2")
         swap(c, SERVERS, "true", "copy")
         put_and_see("after")
+        assert database.ask("SELECT count(*) FROM weir_delivery") == "1"  # of two leases
 
 
 @pytest.mark.cluster(controllers=1, deliveries=1)
@@ -318,6 +320,72 @@ def test_an_old_copy_stays_old_after_the_disk_has_lost_its_stamp(c):
     wait_for("the stamp begins higher", 30, lambda: stamps(c)[1, 1] > before + 100)
     c.local("term", "broker-1")
     assert "mount the newer disk" in c.run(*like(c, "broker-1", "--data-dir", data(c, "broker-1", "copy")), check=False).stderr
+
+
+def put_many(c, name, count):
+    records = [f"{name}-{i}" for i in range(count)]
+    c.run("weir", "put", "kept", stdin="".join(f"{record}\n" for record in records))
+    return records
+
+
+@pytest.mark.cluster(controllers=1)
+@pytest.mark.parametrize("count", [2, 30])  # the new log ends below the old position, or above it
+def test_suspended_clients_notice_a_rollback(c, count):
+    def wait_printed(file, records):
+        wait_for(f"{file.name} has {records}", 40, lambda: set(records) <= set(file.read_text().split()))
+
+    consumed, read = Path(c.dir, "consumed"), Path(c.dir, "read")
+    with (consumed.open("w") as one, running([f"{c.bin}/weir", "consume", "app", "kept"], env=c.env, stdout=one) as consumer,
+          read.open("w") as two, running([f"{c.bin}/weir", "get", "kept", "--follow"], env=c.env, stdout=two, stderr=two) as reader):
+        wait_printed(consumed, ["record"])
+        wait_printed(read, ["record"])
+        each(c, "kill", BROKERS)  # a restart is no rollback
+        each(c, "start", BROKERS)
+        wait_printed(read, put_many(c, "restarted", 1))
+        snapshot(c, SERVERS)
+        undone = put_many(c, "undone", 10)
+        for process, file in (consumer, consumed), (reader, read):
+            wait_printed(file, undone)
+            process.send_signal(signal.SIGSTOP)
+        swap(c, SERVERS, "true", "copy")
+        after = put_many(c, "after", count)
+        for process in consumer, reader:
+            process.send_signal(signal.SIGCONT)
+        wait_printed(consumed, after)
+        assert reader.wait(patient(30)) != 0
+        assert "was rolled back" in read.read_text() and "after-" not in read.read_text()
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1)
+@pytest.mark.parametrize("stored", ["checkpoint", "prepared"])
+def test_a_delivery_skips_nothing_if_the_controllers_are_ahead_of_the_brokers(c, stored):
+    def wait_rows(records):
+        wait_for(f"the table has {records}", 40, lambda: set(records) <= set(database.ask("TABLE kept").split()))
+
+    with contextlib.closing(Postgres()) as database:
+        database.run("CREATE TABLE kept (data text)")
+        c.run("weirctl", "delivery", "target", "create", "db", "--postgres", f"postgresql://weir@127.0.0.1:{database.port}/postgres")
+        c.run("weirctl", "delivery", "create", "rows", "--stream", "kept", "--target", "db", "--table", "kept", "--interval", "200ms")
+        before = put_many(c, "before", 1)
+        wait_rows(before)
+        snapshot(c, BROKERS)
+        if stored == "prepared":
+            database.run("ALTER TABLE kept RENAME TO away")
+        undone = put_many(c, "undone", 10)
+        if stored == "prepared":
+            wait_for("the window waits", 30, lambda: "does not exist" in c.log("delivery-1"))
+            snapshot(c, ["controller-1"])
+            database.run("ALTER TABLE away RENAME TO kept")
+        wait_rows(undone)
+        c.local("term", "delivery-1")
+        if stored == "checkpoint":
+            snapshot(c, ["controller-1"])
+        swap(c, SERVERS, "true", "copy")
+        after = put_many(c, "after", 30)
+        c.local("start", "delivery-1")
+        wait_rows(after)
+        assert sorted(database.ask("SELECT * FROM kept WHERE data <> 'record'").split()) == sorted(before + undone + after)
+        assert database.ask("SELECT count(*) FROM weir_delivery") == "1"
 
 
 @pytest.mark.cluster(controllers=1)

@@ -217,6 +217,12 @@ static void move_or_wait(struct course *c, struct retry *retry)
     retry_wait(retry, c->lane, t->sink, why);
 }
 
+static bool is_lease_held(const void *lease)
+{
+    enum weir_lease_state state = weir_lease_get_state(lease);
+    return state == WEIR_LEASE_HELD || state == WEIR_LEASE_LEAVING;
+}
+
 bool send_window(struct lane *lane, struct sink *sink, const struct window_span *span)
 {
     struct delivery *delivery = lane->delivery;
@@ -239,6 +245,9 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
                                                    .shard = lane->shard,
                                                    .offset = span->from.offset,
                                                    .sub_sequence = span->from.sub_sequence},
+                                        .is_leased = is_lease_held,
+                                        .lease = lane->lease,
+                                        .is_repeated = span->again,
                                         .to_offset = span->to.offset,
                                         .to_sub_sequence = span->to.sub_sequence,
                                         .shard_created_s = lane->shard_created_s,

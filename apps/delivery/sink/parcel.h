@@ -45,6 +45,10 @@ struct parcel {
     struct skipped_rows *skipped; /* ditto: to fill, or NULL. A trial then skips all bad rows */
     /* Of a redrive: by an item's index the id that its document had before, or NULL. */
     const char *const *documents;
+    /* Of a window, else NULL: whether no other worker can have its shard by now. */
+    bool (*is_leased)(const void *lease);
+    const void *lease;
+    bool is_repeated; /* an earlier lease has prepared the window */
 };
 
 /* What came of it. A zeroed struct is empty. */

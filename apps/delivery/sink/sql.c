@@ -89,6 +89,42 @@ static void write_mark_id(const struct parcel *parcel, char id[MARK_BYTES])
     }
 }
 
+/* A lease prepares its first window when all earlier ones are checkpointed, so their marks can go.
+ * Only tags have ten digits. The marks of runs stay, for workers of 1.0. */
+static enum status delete_old_marks(struct sql *sql, const struct target *target, const char *id,
+                                    struct error *error)
+{
+    PGresult *result = NULL;
+    enum status status =
+        sql_query(sql, target, "SELECT 1 WHERE has_table_privilege('weir_delivery', 'DELETE')",
+                  &result, error);
+    bool may_delete = status == STATUS_OK && PQntuples(result) > 0;
+    PQclear(result);
+    if (!may_delete) {
+        return status;
+    }
+    size_t tag = strcspn(id, "/") + 1;
+    char text[4 * MARK_BYTES];
+    (void)snprintf(
+        text, sizeof(text),
+        "DELETE FROM weir_delivery WHERE replace(id, '/rejected', '') LIKE '%.*s__________%s' AND id <> '%s'",
+        (int)tag, id, id + tag + strcspn(id + tag, "/"), id);
+    return sql_run(sql, target, text, error);
+}
+
+/* The mark was missing. Unless the lease still holds after these statements, a successor may have
+ * delivered the window and deleted its mark, and the deleted marks may be the successor's. */
+static enum status replace_old_marks(struct sql *sql, const struct target *target,
+                                     const struct parcel *parcel, const char *id,
+                                     struct error *error)
+{
+    enum status status = parcel->is_repeated ? STATUS_OK : delete_old_marks(sql, target, id, error);
+    if (status == STATUS_OK && !parcel->is_leased(parcel->lease)) {
+        return error_set(error, STATUS_UNAVAILABLE, "the shard's lease was not renewed in time");
+    }
+    return status;
+}
+
 /* Whether the window is still to be written; then the mark says that it is, once it is committed. */
 static enum status set_mark(struct sql *sql, const struct target *target,
                             const struct parcel *parcel, bool *out_is_due, struct error *error)
@@ -105,12 +141,17 @@ static enum status set_mark(struct sql *sql, const struct target *target,
     enum status status = target->type == TARGET_REDSHIFT
                              ? sql_run(sql, target, "LOCK weir_delivery", error)
                              : STATUS_OK;
-    status = status == STATUS_OK ? sql_run(sql, target, text, error) : status;
+    PGresult *inserted = NULL, *result = NULL;
+    status = status == STATUS_OK ? sql_query(sql, target, text, &inserted, error) : status;
+    bool is_new = status == STATUS_OK && strtoull(PQcmdTuples(inserted), NULL, 10) > 0;
+    PQclear(inserted);
+    if (is_new && target->type == TARGET_POSTGRES && parcel->is_leased != NULL) {
+        status = replace_old_marks(sql, target, parcel, id, error);
+    }
     if (status != STATUS_OK) {
         return status;
     }
     unsigned long long from = origin->offset;
-    PGresult *result = NULL;
     (void)snprintf(text, sizeof(text),
                    "UPDATE weir_delivery SET next_offset = %llu, next_part = %u WHERE id = '%s' "
                    "AND (next_offset < %llu OR (next_offset = %llu AND next_part <= %u))",

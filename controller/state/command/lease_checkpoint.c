@@ -1,5 +1,6 @@
 /* Checkpoints move only forward, and only by the owner with its present counter; operators may
- * reset them, which takes the lease from its owner first (docs/internals/leases.md). */
+ * reset them, which takes the lease from its owner first (docs/internals/leases.md). The owner
+ * moves one back only after a rollback of its shard. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -68,6 +69,41 @@ static void keep_origin(struct db *db, struct db_lease *lease, uint64_t offset)
     }
 }
 
+/* AT_TIMESTAMP with an offset: the shard was rolled back. The time is above that of the checkpoint
+ * which it corrects, and not above any later one's, so a delayed copy has no effect. */
+static bool is_rewind(struct db *db, const struct db_lease *lease,
+                      const Weir__LeaseCheckpointItem *item)
+{
+    const Weir__LeasePosition *to = item->checkpoint;
+    return to != NULL && item->pending == NULL &&
+           to->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP && to->offset <= INT64_MAX &&
+           to->timestamp_ms <= INT64_MAX && lease->checkpoint.timestamp_ms != 0 &&
+           to->timestamp_ms > lease->checkpoint.timestamp_ms &&
+           command_has_reached(db, COMMAND_VERSION_6);
+}
+
+static void rewind_lease(struct db *db, struct db_lease *lease, const Weir__LeasePosition *to)
+{
+    lease->checkpoint = (struct db_position){.type = DB_AT_OFFSET,
+                                             .offset = to->offset,
+                                             .sub_sequence = to->sub_sequence,
+                                             .timestamp_ms = to->timestamp_ms};
+    lease->checkpoint_ms = db_meta(db)->time_ms;
+    lease->has_pending = false;
+    db_lease_put(db, lease);
+}
+
+/* All records below the checkpoint and the prepared one had arrived by this time; 0: not known. */
+static void keep_arrival(struct db *db, struct db_lease *lease,
+                         const Weir__LeaseCheckpointItem *item)
+{
+    const Weir__LeasePosition *last = item->pending != NULL ? item->pending : item->checkpoint;
+    if (last != NULL && lease->checkpoint.type != DB_AT_TIMESTAMP &&
+        command_has_reached(db, COMMAND_VERSION_6)) {
+        lease->checkpoint.timestamp_ms = last->timestamp_ms <= INT64_MAX ? last->timestamp_ms : 0;
+    }
+}
+
 static enum status judge(struct db *db, const struct db_lease_worker *worker,
                          const Weir__LeaseCheckpointItem *item)
 {
@@ -80,6 +116,10 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
     }
     if (lease.worker == worker->id && is_origin(db, &lease, item)) {
         keep_origin(db, &lease, item->checkpoint->offset);
+        return STATUS_OK;
+    }
+    if (lease.worker == worker->id && is_rewind(db, &lease, item)) {
+        rewind_lease(db, &lease, item->checkpoint);
         return STATUS_OK;
     }
     if ((!moves && !waits) || (moves && !read_position(item->checkpoint, &to)) ||
@@ -107,6 +147,7 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
         lease.checkpoint = to;
         lease.checkpoint_ms = db_meta(db)->time_ms;
     }
+    keep_arrival(db, &lease, item);
     lease.has_pending = waits && to.type != DB_SHARD_END;
     lease.pending = pending;
     if (lease.has_pending) {
