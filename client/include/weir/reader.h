@@ -130,6 +130,7 @@ WEIR_NODISCARD enum weir_status weir_reader_open_async(struct weir_client *clien
  * waits for the answer of a broker). One get at a time for each reader: BUSY otherwise.
  *
  * NOT_FOUND  the stream was deleted
+ * INVALID    the shard was rolled back to a snapshot that lacks records which were read
  * CORRUPT    the brokers' bytes fail their check again and again
  * DENIED     our certificate's role may not read
  * UNAVAILABLE  `wait_ms` is 0, and reads have failed for 5 s; the reader keeps trying
