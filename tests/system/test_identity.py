@@ -356,6 +356,23 @@ def test_suspended_clients_notice_a_rollback(c, count):
         assert "was rolled back" in read.read_text() and "after-" not in read.read_text()
 
 
+@pytest.mark.cluster(controllers=1)
+def test_a_reader_takes_no_forced_recovery_for_a_rollback(c):
+    c.wait_in_sync("kept")
+    c.local("term", "broker-3")
+    put_many(c, "lost", 10)
+    output = Path(c.dir, "read")
+    with output.open("w") as file, running([f"{c.bin}/weir", "get", "kept", "--follow"], env=c.env, stdout=file):
+        wait_for("it reads what will be lost", 30, lambda: "lost-9" in output.read_text())
+        each(c, "kill", BROKERS[:2])
+        c.local("start", "broker-3")
+        recover = "weirctl", "shard", "force-recover", "kept", "0", "--survivor", "broker-3", "--accept-loss", "--insist"
+        wait_for("the recovery is accepted", 60, lambda: c.run(*recover, check=False).returncode == 0)
+        each(c, "start", BROKERS[:2])
+        put_many(c, "after", 1)
+        wait_for("it goes on", 30, lambda: "after-0" in output.read_text())
+
+
 @pytest.mark.cluster(controllers=1, deliveries=1)
 @pytest.mark.parametrize("stored", ["checkpoint", "prepared"])
 def test_a_delivery_skips_nothing_if_the_controllers_are_ahead_of_the_brokers(c, stored):
@@ -370,11 +387,16 @@ def test_a_delivery_skips_nothing_if_the_controllers_are_ahead_of_the_brokers(c,
         wait_rows(before)
         snapshot(c, BROKERS)
         if stored == "prepared":
+            c.local("term", "delivery-1")  # the next lease has no mark yet
             database.run("ALTER TABLE kept RENAME TO away")
+            c.local("start", "delivery-1")
         undone = put_many(c, "undone", 10)
         if stored == "prepared":
             wait_for("the window waits", 30, lambda: "does not exist" in c.log("delivery-1"))
             snapshot(c, ["controller-1"])
+            c.local("stop", "controller-1")
+            wait_for("it replaces no marks without its lease", 60, lambda: "not renewed" in c.log("delivery-1"))
+            c.local("cont", "controller-1")
             database.run("ALTER TABLE away RENAME TO kept")
         wait_rows(undone)
         c.local("term", "delivery-1")
