@@ -142,6 +142,7 @@ void lease_open(struct weir_lease *lease)
         return;
     }
     lease->reader->opening.awaits_reply = true;
+    lease->reader->opening.learns_history = true;
     lease->reader->history = lease->history;
     lease->reader->coder = &consumer->coder;
     reader_limit(lease->reader, core_read_bytes(&consumer->core));

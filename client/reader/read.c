@@ -316,7 +316,9 @@ NODISCARD static enum status take_start(struct weir_reader *reader, struct bytes
     reader->is_gapless = position->gapless;
     weir__position__free_unpacked(position, NULL);
     reader->resolve_again = false;
-    if (reader->opening.from == WEIR_LATEST) { /* it may read nothing for long */
+    bool learns = reader->opening.learns_history && reader->history.end == 0 &&
+                  reader->opening.from != WEIR_TRIM_HORIZON;
+    if (learns || reader->opening.from == WEIR_LATEST) { /* it may read nothing for long */
         reader->history = (struct read_history){.end = reader->offset};
         reader->verify.serial = 0; /* the check learns the time */
     }

@@ -66,7 +66,8 @@ struct reader_opening {
     void *context;
     struct stream_find find;
     enum weir_from from;
-    bool awaits_reply; /* a question that is under way outlasts timeout_ms */
+    bool awaits_reply;   /* a question that is under way outlasts timeout_ms */
+    bool learns_history; /* reads the batch before its start, as it always does at LATEST */
     uint64_t from_ms;
     bool has_position; /* of a sequence number: */
     uint64_t position_created_s, position_offset;

@@ -77,8 +77,7 @@ static bool is_rewind(struct db *db, const struct db_lease *lease,
     const Weir__LeasePosition *to = item->checkpoint;
     return to != NULL && item->pending == NULL &&
            to->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP && to->offset <= INT64_MAX &&
-           to->timestamp_ms <= INT64_MAX && lease->checkpoint.timestamp_ms != 0 &&
-           to->timestamp_ms > lease->checkpoint.timestamp_ms &&
+           to->timestamp_ms <= INT64_MAX && to->timestamp_ms > lease->checkpoint.timestamp_ms &&
            command_has_reached(db, COMMAND_VERSION_6);
 }
 
