@@ -402,6 +402,7 @@ def test_a_delivery_skips_nothing_if_the_controllers_are_ahead_of_the_brokers(c,
         c.local("term", "delivery-1")
         if stored == "checkpoint":
             snapshot(c, ["controller-1"])
+        (data(c, "controller-1", "copy") / "stamps").unlink(missing_ok=True)  # as if the snapshots were too close to tell
         swap(c, SERVERS, "true", "copy")
         after = put_many(c, "after", 30)
         c.local("start", "delivery-1")
