@@ -107,13 +107,18 @@ NODISCARD static enum status decide(const struct transfer *t, const Weir__QueueR
     char queue[ARN_BYTES];
     (void)snprintf(queue, sizeof(queue), "%s", t->request->queue_arn);
     rights_adopt_arn(judge->rights, queue);
-    const struct iam_service_request request = {.service = service,
-                                                .source_arn = t->request->topic_arn,
-                                                .action = "sqs:SendMessage",
-                                                .resource = queue,
-                                                .account = settings->account_id,
-                                                .region = settings->region,
-                                                .now_ms = health_cluster_ms(judge->health)};
+    struct iam_service_request request = {.service = service,
+                                          .source_arn = t->request->topic_arn,
+                                          .action = "sqs:SendMessage",
+                                          .resource = queue,
+                                          .account = settings->account_id,
+                                          .region = settings->region,
+                                          .now_ms = health_cluster_ms(judge->health)};
+    for (size_t i = 0; i < row->n_tags && i < IAM_SERVICE_TAGS_MAX; i++) {
+        request.tags[i].key = row->tags[i]->key;
+        request.tags[i].value = row->tags[i]->value;
+        request.tag_count++;
+    }
     struct iam_policy *policy = NULL;
     enum status status =
         rights_compile(judge->rights, row->settings->policy, IAM_RESOURCE, &policy, error);

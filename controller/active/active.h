@@ -40,6 +40,13 @@ bool brokers_is_gone(const struct controller *c, const struct db_broker *broker)
 /* Spells a zone as the brokers' rows do, whatever its quotes and letters' case. */
 void brokers_spell_zone(struct controller *c, char *zone);
 
+/* ---- applications of KCL ---- */
+
+/* KCL 3.0 to 3.4 has two more tables, which mean nothing without its lease table. */
+enum { KCL_COMPANIONS = 2, KCL_COMPANION_BYTES = 300 };
+/* `index` is below KCL_COMPANIONS. */
+void kcl_companion_name(const char *lease_table, size_t index, char out[KCL_COMPANION_BYTES]);
+
 /* ---- shards ---- */
 
 /* Whether its leader takes records. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/active/active.h"
 #include "controller/active/kcl.h"
 #include "lib/dynamodb/write.h"
 #include "proto/wire/seqnum.h"
@@ -219,17 +220,21 @@ static bool has_workers(const Weir__AppReply *app)
     return false;
 }
 
-/* Versions 3.0 to 3.4 have two more tables, which mean nothing without the first. */
+void kcl_companion_name(const char *lease_table, size_t index, char out[KCL_COMPANION_BYTES])
+{
+    static const char *const endings[KCL_COMPANIONS] = {"CoordinatorState", "WorkerMetricStats"};
+    (void)snprintf(out, KCL_COMPANION_BYTES, "%.255s-%s", lease_table, endings[index]);
+}
+
 static void answer_delete(struct controller *c, struct session_call *call, struct bytes body)
 {
-    static const char *const more[] = {"CoordinatorState", "WorkerMetricStats"};
     Weir__TableDescription *gone = weir__table_description__unpack(NULL, body.size, body.data);
-    for (size_t i = 0; gone != NULL && gone->table != NULL && i < 2; i++) {
-        char name[300];
+    for (size_t i = 0; gone != NULL && gone->table != NULL && i < KCL_COMPANIONS; i++) {
+        char name[KCL_COMPANION_BYTES];
         Weir__TableInfo table = WEIR__TABLE_INFO__INIT;
         Weir__TableControl control = WEIR__TABLE_CONTROL__INIT;
         Weir__CmdTableControl command_body = WEIR__CMD_TABLE_CONTROL__INIT;
-        (void)snprintf(name, sizeof(name), "%s-%s", gone->table->name, more[i]);
+        kcl_companion_name(gone->table->name, i, name);
         if (db_table_find(c->db, name) != NULL) {
             table.name = name;
             control.action = WEIR__TABLE_CONTROL__ACTION__DELETE;

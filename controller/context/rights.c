@@ -195,7 +195,11 @@ struct access_resource rights_resource(const struct controller *c, enum arn_kind
             name, row, row == NULL ? NULL : watch_attributes(c->watch, access_topic_stream(row)));
     }
     struct access_resource resource = {.kind = kind, .name = name};
-    if (kind == ARN_DELIVERY || kind == ARN_SQL) {
+    const struct db_table *table = kind == ARN_TABLE ? db_table_find(c->db, name) : NULL;
+    if (table != NULL) {
+        resource.tags = table->info->tags;
+        resource.tag_count = table->info->n_tags;
+    } else if (kind == ARN_DELIVERY || kind == ARN_SQL) {
         const char *stored_as = kind == ARN_SQL ? "sql" : "delivery";
         definition_add_tags(&resource, definition_body(c, stored_as, name, arena, NULL), arena);
     }
@@ -233,9 +237,13 @@ bool rights_see(struct controller *c, const struct session_call *call, const cha
 bool rights_see_application(struct controller *c, const struct session_call *call, const char *name)
 {
     char source[NET_SOURCE_BYTES];
+    if (stream_is_hidden(name) || call->caller.role != RPC_ROLE_USER) {
+        return !stream_is_hidden(name);
+    }
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
     const struct access_caller caller = rights_caller_of(c, call, source);
-    return !stream_is_hidden(name) && (call->caller.role != RPC_ROLE_USER ||
-                                       access_shows_label(&caller, "application", name, NULL));
+    const struct access_resource application = find_application(c, name, &arena);
+    return !arena.failed && access_shows_application(&caller, &application);
 }
 
 /* ---- the metadata ---- */

@@ -47,10 +47,29 @@ static bool is_shown(const struct event_page *page, const char *stream)
                           rights_stream(page->c, stream))));
 }
 
+/* An event of a stream can name a consumer or an application. Only its stored text tells which. */
+static bool is_reader_shown(const struct event_page *page, const Weir__Event *event)
+{
+    char name[128 + 1], source[NET_SOURCE_BYTES];
+    if (page->call->caller.role != RPC_ROLE_USER || event->stream[0] == '\0') {
+        return true;
+    }
+    if (sscanf(event->text, "application %128s", name) == 1) {
+        return page->shows_all || rights_see_application(page->c, page->call, name);
+    }
+    if (sscanf(event->text, "consumer %128s", name) != 1 &&
+        sscanf(event->text, "resource policy of the consumer %128s", name) != 1) {
+        return true;
+    }
+    const struct access_caller caller = rights_caller_of(page->c, page->call, source);
+    const struct access_resource stream = rights_stream(page->c, event->stream);
+    return access_shows_consumers(&caller, &stream);
+}
+
 static bool add(const Weir__Event *event, void *context)
 {
     struct event_page *page = context;
-    if (!is_shown(page, event->stream)) {
+    if (!is_shown(page, event->stream) || !is_reader_shown(page, event)) {
         return true;
     }
     if (page->count == PAGE_EVENTS) {

@@ -37,6 +37,20 @@ static bool judge_lease_checkpoint(struct judgment *j, const Weir__LeaseCheckpoi
            judge_no_more(j, ACCESS_SOURCE) && judge_checkpoints(j, in->application);
 }
 
+/* They are deleted with their lease table. */
+static bool judge_companion_tables(struct judgment *j, const struct access_resource *own)
+{
+    for (size_t i = 0; own->is_lease_table && i < KCL_COMPANIONS; i++) {
+        char name[KCL_COMPANION_BYTES];
+        kcl_companion_name(own->name, i, name);
+        if (db_table_find(j->c->db, name) != NULL &&
+            !judge_resource(j, ACCESS_AFFECTED, rights_resource(j->c, ARN_TABLE, name, j->arena))) {
+            return false;
+        }
+    }
+    return judge_no_more(j, ACCESS_AFFECTED);
+}
+
 static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
 {
     const struct access_resource own =
@@ -50,7 +64,7 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
         return judge_rule(j, ACCESS_weir_ResetApplication, own);
     case WEIR__APP_CONTROL__ACTION__DELETE:
         return judge_rule(j, ACCESS_weir_DeleteApplication, own) &&
-               judge_checkpoints(j, in->application);
+               judge_companion_tables(j, &own) && judge_checkpoints(j, in->application);
     case WEIR__APP_CONTROL__ACTION__ADOPT:
         return judge_rule(j, ACCESS_weir_AdoptApplication, own) &&
                judge_resource(j, ACCESS_SOURCE,
@@ -225,6 +239,14 @@ bool judge_label(void *controller, const struct session_call *call, const char *
     if (strcmp(label, "flow") == 0) {
         return flows_show(controller, call, value);
     }
+    if (strcmp(label, "application") == 0) {
+        return rights_see_application(controller, call, value);
+    }
     const struct access_caller caller = rights_caller_of(controller, call, source);
+    if (strcmp(label, "table") == 0) {
+        AUTO(arena_release) struct arena arena = {0};
+        const struct access_resource table = rights_resource(controller, ARN_TABLE, value, &arena);
+        return access_shows_table(&caller, &table);
+    }
     return access_shows_label(&caller, label, value, rights_stream(controller, value).stream);
 }

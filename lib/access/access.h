@@ -29,7 +29,7 @@ enum access_role {
 struct access_caller {
     struct rights *rights;
     /* Who asks, from where and when; the request's tags; is_probe and is_partial. Its `facts` count
-     * for ACCESS_OWN only. The action and all about the resource are filled in here. */
+     * for ACCESS_OWN and ARN_IAM only. The action and the resource are filled in here. */
     struct rights_request by;
     bool is_native; /* false: it came through an AWS API */
     /* For the former keys of queues and topics. Returns NULL if the metadata lack the stream. */
@@ -84,6 +84,8 @@ const char *access_action(enum access_rule rule); /* its first, such as "sqs:Sen
 enum arn_kind access_kind(enum access_rule rule); /* of its first resource */
 /* Whether the policy of a stream, a consumer or a queue over a stream can grant it. Ignores case. */
 bool access_action_is_shared(const char *action);
+/* Whether it removes records or their encryption. Such a policy can deny those too. Ignores case. */
+bool access_action_is_destructive(const char *action);
 
 /* An action that an operation needs an Allow of only with least privilege. The texts are static. */
 struct access_implied {
@@ -125,7 +127,12 @@ bool access_shows_stream(const struct access_caller *caller, const char *name,
 bool access_shows_tags(const struct access_caller *caller, const struct access_resource *resource);
 bool access_shows_consumers(const struct access_caller *caller,
                             const struct access_resource *stream);
+/* Those that the caller may describe or use. */
+bool access_shows_application(const struct access_caller *caller,
+                              const struct access_resource *application);
+bool access_shows_table(const struct access_caller *caller, const struct access_resource *table);
 /* Metrics with the label of a stream, a table or an application (which is also the namespace of KCL's
- * metrics) need a permission on it. `stream` is the one named `value`, or NULL. */
+ * metrics) need a permission on it. `stream` is the one named `value`, or NULL. Conditions see
+ * no tags of the other two. */
 bool access_shows_label(const struct access_caller *caller, const char *label, const char *value,
                         const Weir__StreamAttributes *stream);

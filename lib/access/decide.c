@@ -47,7 +47,8 @@ static void request_init(const struct check *c, const char *arn, struct rights_r
     out->action = c->need->action;
     out->resource = arn;
     out->is_probe = c->is_probe;
-    out->fact_count = c->need->role == ACCESS_OWN ? out->fact_count : 0;
+    bool is_own = c->need->role == ACCESS_OWN || c->need->kind == ARN_IAM; /* under a new path */
+    out->fact_count = is_own ? out->fact_count : 0;
 }
 
 static void set_tags(struct rights_request *request, Weir__Tag *const *tags, size_t count)
@@ -154,6 +155,22 @@ static enum access_verdict decide_either(const struct check *c, const struct rig
     bool part_decides =
         of_part != IAM_MISSING && (of_whole == IAM_MISSING || of_part != IAM_ALLOWED);
     return decide(c, part_decides ? part : whole);
+}
+
+/* `iam allow` and policies for 1.0.0 name a role without its path. */
+static enum access_verdict decide_role(const struct check *c, const struct rights_request *by_name)
+{
+    const Weir__RightsRow *row =
+        rights_find(c->caller->rights, WEIR__RIGHTS_ROW__KIND__ROLE, c->resource->name);
+    if (row == NULL || strlen(row->path) <= 1) {
+        return decide(c, by_name);
+    }
+    char path[ARN_BYTES], arn[ARN_BYTES];
+    struct rights_request by_path = *by_name;
+    (void)snprintf(path, sizeof(path), "role%.512s%.64s", row->path, row->name);
+    by_path.resource = arn_format(scope_of(c->caller), ARN_IAM, path, arn);
+    by_path.other_arn = by_name->resource;
+    return decide(c, &by_path);
 }
 
 static enum access_verdict decide_index(const struct check *c, const struct rights_request *table)
@@ -321,8 +338,32 @@ static enum access_verdict decide_need(const struct check *c)
     }
     return r->kind == ARN_CONSUMER                   ? decide_consumer(c, &request)
            : r->kind == ARN_FUNCTION                 ? decide_function(c, &request)
+           : r->kind == ARN_ROLE                     ? decide_role(c, &request)
            : r->kind == ARN_TABLE && r->part != NULL ? decide_index(c, &request)
                                                      : decide(c, &request);
+}
+
+static bool has_kinesis_policy(const struct access_resource *r)
+{
+    return r->kind == ARN_STREAM_QUEUE ||
+           (r->kind == ARN_STREAM && r->stream != NULL && r->stream->policy_binds);
+}
+
+/* A policy of Kinesis allows no change of its resource, but can deny a destructive one. */
+static enum access_verdict decide_with_policy(const struct check *c)
+{
+    if ((c->need->flags & (NEED_SHARED | NEED_ON_KEY)) != 0 || !has_kinesis_policy(c->resource) ||
+        !access_action_is_destructive(c->need->action)) {
+        return decide_need(c);
+    }
+    struct need need = *c->need;
+    struct check shared = *c;
+    need.flags |= NEED_SHARED;
+    shared.need = &need;
+    shared.is_probe = true;
+    bool is_denied = decide_need(&shared) != ACCESS_ALLOWED;
+    shared.is_probe = c->is_probe;
+    return decide_need(is_denied ? &shared : c);
 }
 
 /* ---- owners ---- */
@@ -412,7 +453,7 @@ static enum access_verdict decide_as_owner(const struct check *c, enum arn_kind 
 
 static enum access_verdict decide_with_owner(const struct check *c)
 {
-    enum access_verdict verdict = decide_need(c);
+    enum access_verdict verdict = decide_with_policy(c);
     if (verdict == ACCESS_ALLOWED && owner_tags_of(c->resource).count > 0 &&
         (c->need->flags & NEED_ON_KEY) == 0 && !is_waived(c)) {
         verdict = decide_by_owner_tags(c);

@@ -36,6 +36,7 @@ extern const struct owner_action access_owner_actions[];
 /* A part of a native description, for which AWS has an operation of its own. */
 enum detail_id {
     DETAIL_CONSUMERS,
+    DETAIL_CONSUMER_METRICS,
     DETAIL_STREAM_TAGS,
     DETAIL_DELIVERY_TAGS,
     DETAIL_SQL_TAGS,

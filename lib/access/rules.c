@@ -49,6 +49,8 @@ const struct owner_action access_owner_actions[] = {
 
 const struct access_implied access_details[DETAILS] = {
     [DETAIL_CONSUMERS] = {"kinesis:ListShards", "to see consumers", "kinesis:ListStreamConsumers"},
+    [DETAIL_CONSUMER_METRICS] = {"cloudwatch:ListMetrics", "to see consumers",
+                                 "kinesis:ListStreamConsumers"},
     [DETAIL_STREAM_TAGS] = {"kinesis:ListShards", "to see tags", "kinesis:ListTagsForStream"},
     [DETAIL_DELIVERY_TAGS] = {"firehose:DescribeDeliveryStream", "to see tags",
                               "firehose:ListTagsForDeliveryStream"},
@@ -114,6 +116,19 @@ const char *access_key_action(enum access_rule rule)
 bool rule_is_of_kinesis(const struct rule *rule)
 {
     return strncmp(rule->name, "kinesis_", strlen("kinesis_")) == 0;
+}
+
+bool access_action_is_destructive(const char *action)
+{
+    static const char *const actions[] = {"kinesis:DeleteStream", "kinesis:DeleteQueue",
+                                          "kinesis:DecreaseStreamRetentionPeriod",
+                                          "kinesis:StopStreamEncryption"};
+    for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {
+        if (strcasecmp(action, actions[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool access_action_is_shared(const char *action)

@@ -44,22 +44,27 @@ bool access_shows_consumers(const struct access_caller *caller,
     return shows_detail(caller, DETAIL_CONSUMERS, stream);
 }
 
-static bool shows_table(const struct access_caller *caller, const char *name)
+bool access_shows_table(const struct access_caller *caller, const struct access_resource *table)
 {
-    const struct access_resource table = {.kind = ARN_TABLE, .name = name};
-    return access_probe(caller, ACCESS_dynamodb_DescribeTable, &table) ||
-           access_probe(caller, ACCESS_dynamodb_Scan, &table) ||
-           access_probe(caller, ACCESS_dynamodb_GetItem, &table) ||
-           access_probe(caller, ACCESS_dynamodb_PutItem, &table);
+    return access_probe(caller, ACCESS_dynamodb_DescribeTable, table) ||
+           access_probe(caller, ACCESS_dynamodb_Scan, table) ||
+           access_probe(caller, ACCESS_dynamodb_GetItem, table) ||
+           access_probe(caller, ACCESS_dynamodb_PutItem, table);
 }
 
 /* An application of KCL is its lease table. */
-static bool shows_application(const struct access_caller *caller, const char *name)
+bool access_shows_application(const struct access_caller *caller,
+                              const struct access_resource *application)
 {
-    const struct access_resource application = {.kind = ARN_APPLICATION, .name = name};
-    return access_probe(caller, ACCESS_weir_DescribeApplication, &application) ||
-           access_probe(caller, ACCESS_weir_ConsumeApplication, &application) ||
-           shows_table(caller, name);
+    struct access_resource table = *application;
+    table.kind = ARN_TABLE;
+    if (application->is_lease_table) {
+        table.tags = application->owner_tags;
+        table.tag_count = application->owner_tag_count;
+    }
+    return access_probe(caller, ACCESS_weir_DescribeApplication, application) ||
+           access_probe(caller, ACCESS_weir_ConsumeApplication, application) ||
+           access_shows_table(caller, &table);
 }
 
 bool access_shows_label(const struct access_caller *caller, const char *label, const char *value,
@@ -69,7 +74,9 @@ bool access_shows_label(const struct access_caller *caller, const char *label, c
         return access_shows_stream(caller, value, stream);
     }
     if (strcmp(label, "application") == 0 || strcmp(label, "namespace") == 0) {
-        return shows_application(caller, value);
+        return access_shows_application(
+            caller, &(struct access_resource){.kind = ARN_APPLICATION, .name = value});
     }
-    return strcmp(label, "table") != 0 || shows_table(caller, value);
+    return strcmp(label, "table") != 0 ||
+           access_shows_table(caller, &(struct access_resource){.kind = ARN_TABLE, .name = value});
 }

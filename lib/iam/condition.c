@@ -343,10 +343,30 @@ static bool condition_holds(struct judge *judge, const struct condition *conditi
     return must_all ? holds == count : holds > 0;
 }
 
+/* Adding the tag "Env" must not lift a Deny by the tag "env". */
+static bool denies_in_other_spelling(struct judge *judge, const struct condition *condition)
+{
+    const struct iam_question *question = judge->question;
+    for (size_t i = 0; key_has_spellings(condition->key) && i < question->fact_count; i++) {
+        const struct iam_fact *fact = &question->facts[i];
+        if (fact_is_named(fact, condition->key, condition->tag) &&
+            !bytes_equal(fact->tag, condition->tag)) {
+            struct condition other = *condition;
+            other.tag = fact->tag;
+            if (condition_holds(judge, &other, true)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool judge_conditions(struct judge *judge, const struct statement *statement)
 {
     for (uint32_t i = 0; i < statement->condition_count; i++) {
-        if (!condition_holds(judge, &statement->conditions[i], statement->denies)) {
+        const struct condition *condition = &statement->conditions[i];
+        if (!condition_holds(judge, condition, statement->denies) &&
+            !(statement->denies && denies_in_other_spelling(judge, condition))) {
             return false;
         }
     }

@@ -67,6 +67,18 @@ static bool among(struct judge *judge, const struct patterns *patterns, struct s
                                 : found == MATCH_YES;
 }
 
+/* Resource covers a resource by either of its ARNs, and NotResource exempts it by either. */
+static bool covers_resource(struct judge *judge, const struct statement *statement)
+{
+    const struct patterns *patterns = &statement->resources;
+    bool covers = among(judge, patterns, &judge->resource, statement->denies);
+    if (judge->question->other_arn.size == 0 || covers != patterns->is_negated) {
+        return covers;
+    }
+    subject_set(&judge->value, judge->question->other_arn, false);
+    return among(judge, patterns, &judge->value, statement->denies);
+}
+
 static bool is_root_of(struct bytes principal, struct bytes account)
 {
     static const char before[] = "arn:aws:iam::", after[] = ":root";
@@ -157,8 +169,7 @@ static enum naming applies(struct judge *judge, const struct statement *statemen
         }
     }
     if (how == NAMED_NOT ||
-        (statement->resources.count > 0 &&
-         !among(judge, &statement->resources, &judge->resource, statement->denies)) ||
+        (statement->resources.count > 0 && !covers_resource(judge, statement)) ||
         !judge_conditions(judge, statement)) {
         return NAMED_NOT;
     }
@@ -264,7 +275,8 @@ static bool begin(struct judge *judge, const struct iam_question *question)
 {
     judge->question = question;
     judge->failed = judge->lacks_facts = judge->is_fleeting = false;
-    if (question->action.size > TEMPLATE_TEXT_MAX || question->resource.size > TEMPLATE_TEXT_MAX) {
+    if (question->action.size > TEMPLATE_TEXT_MAX || question->resource.size > TEMPLATE_TEXT_MAX ||
+        question->other_arn.size > TEMPLATE_TEXT_MAX) {
         return false;
     }
     subject_set(&judge->action, question->action, true);

@@ -107,18 +107,34 @@ static bool caller_value(const struct iam_caller *caller, enum iam_key key, stru
     }
 }
 
+/* Keys of tags are texts of their owners, but for conditions their case does not count. */
+bool fact_is_named(const struct iam_fact *fact, enum iam_key key, struct bytes tag)
+{
+    return fact->key == key && fact->tag.size == tag.size &&
+           begins_with(fact->tag, (const char *)tag.data, tag.size);
+}
+
+bool key_has_spellings(enum iam_key key)
+{
+    return key == IAM_RESOURCE_TAG || key == IAM_REQUEST_TAG || key == IAM_ENTITY_TAG;
+}
+
+/* Of several spellings the policy's own, else the first. */
 static const struct iam_fact *find_fact(const struct iam_question *question, enum iam_key key,
                                         struct bytes tag)
 {
+    const struct iam_fact *first = NULL;
     for (size_t i = 0; i < question->fact_count; i++) {
         const struct iam_fact *fact = &question->facts[i];
-        /* Keys of tags are texts of their owners, but for conditions their case does not count. */
-        if (fact->key == key && fact->tag.size == tag.size &&
-            begins_with(fact->tag, (const char *)tag.data, tag.size)) {
+        if (!fact_is_named(fact, key, tag)) {
+            continue;
+        }
+        if (!key_has_spellings(key) || bytes_equal(fact->tag, tag)) {
             return fact;
         }
+        first = first == NULL ? fact : first;
     }
-    return NULL;
+    return first;
 }
 
 /* What a partial question leaves out. */

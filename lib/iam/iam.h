@@ -143,7 +143,8 @@ struct iam_question {
     /* The facts lack what takes work to find out: tags, and DynamoDB's keys. If a condition asks for
      * one, the decision is IAM_INCOMPLETE. */
     bool is_partial;
-    bool is_simulated; /* facts count before what the caller says */
+    struct bytes other_arn; /* of the same resource, which a statement may name instead; or empty */
+    bool is_simulated;      /* facts count before what the caller says */
 };
 
 /* ---- the decision ---- */
@@ -190,15 +191,21 @@ struct iam_decision {
 struct iam_decision iam_decide(const struct iam_policies *policies,
                                const struct iam_question *question);
 
+enum { IAM_SERVICE_TAGS_MAX = 50 };
+
 /* A service acts for one of its resources, as a topic does when it sends into a queue. */
 struct iam_service_request {
     const char *service;    /* "sns.amazonaws.com" */
     const char *source_arn; /* aws:SourceArn */
     const char *action, *resource, *account, *region;
     uint64_t now_ms;
+    struct {
+        const char *key, *value;
+    } tags[IAM_SERVICE_TAGS_MAX]; /* of the resource */
+    size_t tag_count;
 };
 
-/* By the resource's policy (IAM_RESOURCE) alone. Conditions see no tags. */
+/* By the resource's policy (IAM_RESOURCE) alone. */
 struct iam_decision iam_decide_service(const struct iam_policy *policy,
                                        const struct iam_service_request *request);
 

@@ -104,6 +104,10 @@ struct judge {
 const struct bytes *judge_values(struct judge *judge, enum iam_key key, struct bytes tag,
                                  struct bytes *room, uint32_t *out_count);
 
+bool fact_is_named(const struct iam_fact *fact, enum iam_key key, struct bytes tag);
+/* Whether a request can have it with tags that differ only in case, such as "env" and "Env". */
+bool key_has_spellings(enum iam_key key);
+
 enum match { MATCH_NO, MATCH_YES, MATCH_UNKNOWN /* a variable is not in the request */ };
 
 /* The pattern with its variables filled in. */

@@ -28,11 +28,16 @@ struct iam_decision iam_decide_service(const struct iam_policy *policy,
         {IAM_EPOCH_TIME, "", epoch},
     };
     enum { COUNT = sizeof(known) / sizeof(*known) };
-    struct bytes values[COUNT];
-    struct iam_fact facts[COUNT];
+    struct bytes values[COUNT + IAM_SERVICE_TAGS_MAX];
+    struct iam_fact facts[COUNT + IAM_SERVICE_TAGS_MAX];
     for (size_t i = 0; i < COUNT; i++) {
         values[i] = bytes_of_string(known[i].value);
         facts[i] = (struct iam_fact){known[i].key, bytes_of_string(known[i].tag), &values[i], 1};
+    }
+    for (size_t i = 0; i < request->tag_count; i++) {
+        values[COUNT + i] = bytes_of_string(request->tags[i].value);
+        facts[COUNT + i] = (struct iam_fact){
+            IAM_RESOURCE_TAG, bytes_of_string(request->tags[i].key), &values[COUNT + i], 1};
     }
     const struct iam_caller caller = {.kind = IAM_SERVICE,
                                       .account = bytes_of_string(request->account),
@@ -41,7 +46,7 @@ struct iam_decision iam_decide_service(const struct iam_policy *policy,
                                           .action = bytes_of_string(request->action),
                                           .resource = bytes_of_string(request->resource),
                                           .facts = facts,
-                                          .fact_count = COUNT};
+                                          .fact_count = COUNT + request->tag_count};
     const struct iam_policies policies = {.of[IAM_OF_RESOURCE] = {&policy, 1}};
     return iam_decide(&policies, &question);
 }

@@ -248,7 +248,9 @@ def iam():
         yield from undone(aws(f"iam_Attach{kind}Policy", **viewer), f"iam_Detach{kind}Policy", **viewer)
         yield from undone(put := aws(f"iam_Put{kind}Policy"), f"iam_Delete{kind}Policy")
         yield aws(f"iam_Get{kind}Policy", given=put)
-        yield aws(f"iam_Update{kind}", **{"Description": "new"} if kind == "Role" else {"NewPath": "/new/"})
+    yield aws("iam_UpdateRole", Description="new")
+    for kind in "user", "group":
+        yield aws(f"iam_Update{kind.title()}", f"{kind} DESTINATION=moved_{kind}", NewPath="/new/")
     for kind in "User", "Role":
         yield aws(f"iam_Create{kind}", f"new_{kind.lower()}", Tags=TAGS)
         yield from undone(aws(f"iam_Put{kind}PermissionsBoundary"), f"iam_Delete{kind}PermissionsBoundary")
@@ -258,7 +260,9 @@ def iam():
     yield aws("iam_SetDefaultPolicyVersion", VersionId="v2", given=version)
     yield aws("iam_UpdateAccessKey", Status="Inactive")
     yield aws("iam_UpdateAssumeRolePolicy", PolicyDocument=TRUST.replace("sts:*", "sts:AssumeRole"))
-    yield aws("iam_SimulatePrincipalPolicy", PolicySourceArn="{user.arn}", ActionNames=["sqs:ListQueues"])
+    # 1.0.0 decided these two on "*".
+    yield aws("iam_SimulatePrincipalPolicy", "user", PolicySourceArn="{user.arn}", ActionNames=["sqs:ListQueues"], is_released=False)
+    yield aws("iam_GetAccessKeyLastUsed", "user", is_released=False)
     yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS, since="2ec14c71")
     yield aws("iam_ListInstanceProfiles", since="2ec14c71")
     for operation in "GetInstanceProfile", "DeleteInstanceProfile", "TagInstanceProfile", "UntagInstanceProfile", "ListInstanceProfileTags":

@@ -80,6 +80,7 @@ def applications():
     yield look("weir_DescribeApplication app", "GET /history of=app/{app} range=3h", any_action=True)
     yield change("weir_ResetApplication app", "weirctl app reset {app} --from trim-horizon", "POST /apps/{app}/reset from=trim-horizon")
     yield change("weir_DeleteApplication app", "weirctl app delete {app}", "DELETE /apps/{app}")
+    yield change("weir_DeleteApplication kcl_app AFFECTED=companion_table", "weirctl app delete {kcl_app} --force")
 
 
 def queues():
@@ -247,8 +248,9 @@ def identities():
     yield look("iam_ListEndpointPolicies", "weirctl endpoint list", lookups=DESCRIBE)
     yield look("iam_GetAccountAuthorizationDetails", "weirctl iam export", "weirctl iam list", "GET /identities")
     yield look("iam_ShowPolicies", "weirctl iam show {user}", "GET /identities/{user}")
-    yield look("iam_SimulatePrincipalPolicy", "weirctl iam explain admin put s", "GET /identities/admin/explain verb=put resource=s")
-    yield look("iam_SimulatePrincipalPolicy", "GET /streams/{stream}/access", lookups="iam:List* iam:Get* kinesis:ListShards")
+    yield look("iam_SimulatePrincipalPolicy all_identities", "weirctl iam explain admin put s", "GET /identities/admin/explain verb=put resource=s",
+               is_released=False)
+    yield look("iam_SimulatePrincipalPolicy identity_batch", "GET /streams/{stream}/access", lookups="iam:List* iam:Get* kinesis:ListShards")
     yield look("iam_CheckPolicies", "weirctl iam check", "GET /policy-findings")
     yield look("iam_GetLeastPrivilege", "weirctl iam least-privilege status", is_released=False)
     yield change("iam_SetLeastPrivilege", "weirctl iam least-privilege off", changes=None, is_released=False)

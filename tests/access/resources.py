@@ -211,6 +211,11 @@ class Scene(contextlib.ExitStack):
         self.admin.dynamodb.put_item(TableName=self.table.name, Item=ITEM | lease)
         return Resource(name=self.table.name, arn=arn("weir", f"application/{self.table}"))
 
+    @resource("TABLE")
+    def companion_table(self):
+        name = f"{self.kcl_app}-CoordinatorState"
+        return Resource(name=name, arn=self.admin.dynamodb.create_table(TableName=name, **TABLE)["TableDescription"]["TableArn"])
+
     # ---- queues ----
 
     def messages(self, name):
@@ -489,6 +494,10 @@ class Scene(contextlib.ExitStack):
     group = resource("IAM", lambda self: self.create_identity("group"))
     role = resource("IAM", lambda self: self.create_identity("role", AssumeRolePolicyDocument=TRUST))
     policy = resource("IAM", lambda self: self.create_identity("policy", PolicyDocument=HARMLESS))
+    moved_user = resource("IAM", lambda self: Resource(arn=arn("iam", f"user/new/{self.user}")))
+    moved_group = resource("IAM", lambda self: Resource(arn=arn("iam", f"group/new/{self.group}")))
+    identity_batch = resource("IAM", lambda _: Resource(arn="*"))
+    all_identities = resource("IAM", lambda _: Resource(arn=arn("iam", "*")))
     access_key = value(lambda self: self.admin.iam.create_access_key(UserName=self.user.name)["AccessKey"]["AccessKeyId"])
     endpoint_policy = value(lambda self: self.file(policy("*", Principal="*")))
 

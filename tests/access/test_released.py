@@ -18,7 +18,7 @@ NEWLY_REQUIRED = {("sqs_StartMessageMoveTask", "kms:Decrypt"), ("sqs_StartMessag
 # It did not respond to these denials with 403.
 MISREPORTED = "GET /streams/{stream}/export", "POST /live/LIVE/tails", "POST /topics/{topic}/publish"
 # Holes up to 1.0.0.
-REQUIRED_AFTER_1_0 = {("weir_RedirectDelivery", "kms:Decrypt"),
+REQUIRED_AFTER_1_0 = {("weir_RedirectDelivery", "kms:Decrypt"), ("iam_UpdateUser", "iam:UpdateUser"), ("iam_UpdateGroup", "iam:UpdateGroup"),
                       *((rule, "weir:ShareTarget") for rule in ("firehose_CreateDeliveryStream", "weir_CreateTarget", "weir_UpdateTarget"))}
 
 

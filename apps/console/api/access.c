@@ -141,8 +141,8 @@ static void write_grant(struct call *call, const char *prefix, const char *name,
     }
 }
 
-/* With one request for all the names. */
-static void simulate(struct call *call, const char *kind, const char *prefix,
+/* With one request for all the names. False: the caller may not ask about some. */
+static bool simulate(struct call *call, const char *kind, const char *prefix,
                      const char *const *names, size_t count)
 {
     AUTO(buf_release) struct buf form = {0};
@@ -158,11 +158,17 @@ static void simulate(struct call *call, const char *kind, const char *prefix,
                   i == 0 ? "PolicySourceArn" : call_format(call, "OtherSources.member.%zu", i),
                   bytes_of_string(names[i]));
     }
+    if (count == 1) { /* only a batch leaves out a denied identity instead of failing */
+        query_put(call, &form, "OtherSources.member.1", bytes_of_string(names[0]));
+    }
     const struct node *result = iam_request(call, call->client, &form);
+    bool is_complete = true;
     for (size_t i = 0; i < count && result != NULL; i++) {
+        is_complete &= node_get(result, "EvaluationResults") != NULL;
         write_grant(call, prefix, names[i], result);
         result = i == 0 ? node_items(node_get(result, "OtherResults")) : result->next;
     }
+    return is_complete;
 }
 
 /* False: there are more than were looked at. */
@@ -175,6 +181,7 @@ static bool write_grants(struct call *call, const char *kind, const char *prefix
     const struct node *list = node_get(result, call_format(call, "%ss", kind));
     const char *names[SIMULATED_MAX];
     size_t count = 0;
+    bool is_complete = node_get(result, "Marker") == NULL;
     NODE_FOR_EACH(one, list)
     {
         if (clock_steady_ms() >= call->deadline_ms) {
@@ -182,11 +189,11 @@ static bool write_grants(struct call *call, const char *kind, const char *prefix
         }
         names[count++] = member_text(call, one, call_format(call, "%sName", kind));
         if (count == SIMULATED_MAX || one->next == NULL) {
-            simulate(call, kind, prefix, names, count);
+            is_complete &= simulate(call, kind, prefix, names, count);
             count = 0;
         }
     }
-    return node_get(result, "Marker") == NULL;
+    return is_complete;
 }
 
 void handle_stream_access(struct call *call)
@@ -196,7 +203,7 @@ void handle_stream_access(struct call *call)
     bool is_complete = write_grants(call, "User", "");
     is_complete &= write_grants(call, "Role", "role/");
     /* Other groups do nothing themselves: their policies count for their members. */
-    simulate(call, "Group", "group/", (const char *const[]){"certificates"}, 1);
+    is_complete &= simulate(call, "Group", "group/", (const char *const[]){"certificates"}, 1);
     json_array_end(&call->json);
     json_bool(&call->json, "complete", is_complete);
 }

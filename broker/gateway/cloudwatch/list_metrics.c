@@ -38,7 +38,7 @@ static bool add_metric(const struct metric *metric, void *context)
 
 static void list_metrics(struct gateway_request *r, const void *deliveries)
 {
-    struct metric_sources sources = {.broker = r->options, .deliveries = deliveries};
+    struct metric_sources sources = {.request = r, .deliveries = deliveries};
     struct listing l = {.r = r, .output = value_new(&r->arena, VALUE_STRUCT)};
     struct aws_fault fault = cloudwatch_invalid(bytes_of_string(
         "The parameter RecentlyActive is not supported: metrics are listed with or without samples."));

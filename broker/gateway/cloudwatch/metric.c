@@ -6,6 +6,7 @@
 #include "base/json_tree.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
+#include "broker/gateway/authorize.h"
 #include "broker/gateway/cloudwatch/private.h"
 #include "broker/queue/catalog/catalog.h"
 #include "lib/delivery/spec/spec.h"
@@ -17,6 +18,7 @@ static const char kinesis_namespace[] = "AWS/Kinesis", sqs_namespace[] = "AWS/SQ
                   lambda_namespace[] = "AWS/Lambda";
 
 struct walk {
+    struct gateway_request *request;
     const struct value *filter;
     metric_visitor *visit;
     void *context;
@@ -90,6 +92,20 @@ static void visit_scope(struct walk *w, enum history_scope scope, uint64_t detai
     }
 }
 
+static size_t shown_consumers(const struct walk *w, const struct route_stream *stream)
+{
+    size_t count = stream->attributes->n_consumers;
+    if (count == 0 || !w->is_listing) {
+        return count;
+    }
+    if (w->request->http == NULL) { /* the client has gone */
+        return 0;
+    }
+    const struct access_caller caller = gateway_caller(w->request);
+    const struct access_resource resource = access_stream(stream->name, stream->attributes);
+    return access_shows_consumers(&caller, &resource) ? count : 0;
+}
+
 static void visit_stream(struct walk *w, const struct route_stream *stream)
 {
     const Weir__StreamAttributes *attributes = stream->attributes;
@@ -102,7 +118,7 @@ static void visit_stream(struct walk *w, const struct route_stream *stream)
     w->metric.subject.resource = stream->id;
     w->metric.created_ms = stream->created_ms;
     visit_scope(w, HISTORY_OF_STREAM, 0, UINT32_MAX);
-    for (size_t i = 0; i < attributes->n_consumers; i++) {
+    for (size_t i = 0, count = shown_consumers(w, stream); i < count; i++) {
         if (set_dimension(w, 1, "ConsumerName", attributes->consumers[i]->name)) {
             visit_scope(w, HISTORY_OF_CONSUMER, attributes->consumers[i]->created_s, UINT32_MAX);
         }
@@ -320,7 +336,8 @@ void metric_fetch_deliveries(struct gateway_request *r, bool are_needed, gateway
 
 static void walk(struct metric_sources *sources, struct walk w)
 {
-    const struct gateway_options *broker = sources->broker;
+    const struct gateway_options *broker = sources->request->options;
+    w.request = sources->request;
     const struct value *filter = w.filter;
     for (uint32_t id = 0; id < HISTORY_METRICS; id++) {
         w.is_wanted[id] = admits(filter, "MetricName", history_definitions[id].name);

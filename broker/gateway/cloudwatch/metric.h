@@ -26,7 +26,7 @@ struct metric {
 
 /* Where resources are looked up. Only the controllers know the deliveries. */
 struct metric_sources {
-    const struct gateway_options *broker;
+    struct gateway_request *request;
     const Weir__DefinitionReply *deliveries; /* NULL: they are not fetched */
     bool lacks_deliveries;                   /* set by a lookup that would have needed them */
     bool needs_deliveries;                   /* and by one that can find nothing else */
@@ -41,7 +41,8 @@ extern const Weir__DefinitionReply metric_unknown_deliveries;
 typedef bool metric_visitor(const struct metric *metric, void *context);
 
 /* Visits the metrics that have the Namespace, MetricName and Dimensions of `filter`, as ListMetrics
- * takes them, in an order that stays while the metadata do. `filter` may be NULL. */
+ * takes them, in an order that stays while the metadata do. `filter` may be NULL. It leaves out
+ * consumers that the caller may not list. */
 void metric_each(struct metric_sources *sources, const struct value *filter, metric_visitor *visit,
                  void *context);
 

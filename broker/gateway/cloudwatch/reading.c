@@ -306,7 +306,7 @@ static void collect_samples(struct gateway_request *r, const void *reply)
 static void select_metrics(struct gateway_request *r, const void *deliveries)
 {
     struct reading *reading = ((struct cloudwatch_request *)r->state)->reading;
-    reading->sources = (struct metric_sources){.broker = r->options, .deliveries = deliveries};
+    reading->sources = (struct metric_sources){.request = r, .deliveries = deliveries};
     if (deliveries == &metric_unknown_deliveries) {
         add_gap(reading, r->options->broker, "has not searched AWS/Firehose and AWS/Lambda:",
                 "no controller has listed the deliveries");

@@ -61,6 +61,10 @@ void remove_row(struct iam_call *call, const Weir__RightsRow *old);
 bool is_free_of_profiles(struct iam_call *call, const Weir__RightsRow *row);
 /* Decides a rule on the resource in call->by. False: call->text says why. */
 bool call_is_allowed(struct iam_call *call, enum access_rule rule);
+/* One with OtherSources is decided on "*", and has no results for identities that are denied. */
+bool is_batch_simulation(struct iam_call *call);
+/* The user, group or role that an ARN or, beside PolicySourceKind, a name means; or NULL. */
+const Weir__RightsRow *find_source(struct iam_call *call, const char *arn);
 
 /* "arn:aws:iam::ACCOUNT:user/team/ann" */
 const char *path_arn(struct iam_call *call, Weir__RightsRow__Kind kind, const char *path,
@@ -125,7 +129,7 @@ void tell_policy(struct iam_call *call, const char *name, const char *arn,
 /* ---- operations ---- */
 
 /* What the caller must have a right to. */
-enum operation_on { ON_ROW, ON_POLICY, ON_ALL };
+enum operation_on { ON_ROW, ON_POLICY, ON_KEY_OWNER, ON_SOURCE, ON_ALL };
 
 #define OPERATION(name, function, of, on, parameters) \
     void function(struct iam_call *call, Weir__RightsRow__Kind of);

@@ -35,19 +35,46 @@ static const char *name_of(struct iam_call *call, const struct operation *operat
     return is_own ? call->by.caller.name : name;
 }
 
+static const struct iam_access_key *key_find(const struct iam_call *call, const char *id)
+{
+    for (size_t i = 0; i < call->key_count; i++) {
+        if (strcmp(call->keys[i].id, id) == 0) {
+            return &call->keys[i];
+        }
+    }
+    return NULL;
+}
+
+/* The row that the request is about; NULL: none, or it does not exist. */
+static const Weir__RightsRow *subject_of(struct iam_call *call, const struct operation *operation)
+{
+    const char *name = NULL;
+    if (operation->on == ON_SOURCE && !is_batch_simulation(call)) {
+        return find_source(call, parameter(call, "PolicySourceArn"));
+    }
+    if (operation->on == ON_KEY_OWNER) {
+        const struct iam_access_key *key = key_find(call, parameter(call, "AccessKeyId"));
+        name = key == NULL ? NULL : key->name;
+    } else if (operation->on == ON_POLICY) {
+        name = rights_policy_name(parameter(call, "PolicyArn"));
+    } else if (operation->on == ON_ROW) {
+        name = name_of(call, operation);
+    }
+    return name == NULL ? NULL : rights_find(call->rights, operation->of, name);
+}
+
 /* The ARN that the request is about, whether it is there or not. */
 static const char *resource_of(struct iam_call *call, const struct operation *operation)
 {
-    if (operation->on == ON_ALL) {
-        return "*";
-    }
     if (operation->on == ON_POLICY) {
         return parameter(call, "PolicyArn");
     }
-    const char *name = name_of(call, operation);
-    const Weir__RightsRow *row = rights_find(call->rights, operation->of, name);
+    const Weir__RightsRow *row = subject_of(call, operation);
+    if (operation->on != ON_ROW) {
+        return row == NULL ? "*" : row_arn(call, row);
+    }
     const char *path = row != NULL ? row->path : parameter(call, "Path");
-    return path_arn(call, operation->of, path[0] == '\0' ? "/" : path, name);
+    return path_arn(call, operation->of, path[0] == '\0' ? "/" : path, name_of(call, operation));
 }
 
 /* What was asked, for the audit log: none of IAM's parameters is a secret. */
@@ -85,11 +112,7 @@ static struct bytes boundary_of(struct iam_call *call, const struct operation *o
 static bool add_tags(struct iam_call *call, const struct operation *operation)
 {
     Weir__RightsRow tagged = WEIR__RIGHTS_ROW__INIT;
-    const char *name = operation->on == ON_POLICY ? rights_policy_name(call->by.resource)
-                       : operation->on == ON_ROW  ? name_of(call, operation)
-                                                  : NULL;
-    const Weir__RightsRow *row =
-        name == NULL ? NULL : rights_find(call->rights, operation->of, name);
+    const Weir__RightsRow *row = subject_of(call, operation);
     if (row != NULL && strcmp(row_arn(call, row), call->by.resource) == 0) {
         call->by.resource_tags = row->tags;
         call->by.resource_tag_count = row->n_tags;
@@ -122,6 +145,23 @@ bool call_is_allowed(struct iam_call *call, enum access_rule rule)
     return access_decide(&caller, rule, ACCESS_OWN, &own, call->text) == ACCESS_ALLOWED;
 }
 
+/* A user or group with a new path has a new ARN. */
+static bool may_move(struct iam_call *call, const struct operation *operation)
+{
+    const char *path = parameter(call, "NewPath");
+    const Weir__RightsRow *row = subject_of(call, operation);
+    if (operation->run != update_row || row == NULL || path[0] == '\0') {
+        return true;
+    }
+    const struct access_caller caller = {.rights = call->rights, .by = call->by};
+    const struct access_resource moved = {.kind = ARN_IAM,
+                                          .arn = path_arn(call, row->kind, path, row->name),
+                                          .tags = row->tags,
+                                          .tag_count = row->n_tags};
+    return access_decide(&caller, operation->rule, ACCESS_DESTINATION, &moved, call->text) ==
+           ACCESS_ALLOWED;
+}
+
 static bool may(struct iam_call *call, const struct operation *operation)
 {
     struct iam_fact facts[2];
@@ -142,7 +182,7 @@ static bool may(struct iam_call *call, const struct operation *operation)
         facts[call->by.fact_count++] =
             (struct iam_fact){IAM_PERMISSIONS_BOUNDARY, {0}, &boundary, 1};
     }
-    bool is_allowed = call_is_allowed(call, operation->rule);
+    bool is_allowed = call_is_allowed(call, operation->rule) && may_move(call, operation);
     call->by.facts = NULL;
     call->by.fact_count = 0;
     if (is_allowed) {
@@ -188,16 +228,6 @@ void iam_operate(struct iam_call *call, struct bytes name)
 }
 
 /* ---- access keys ---- */
-
-static const struct iam_access_key *key_find(const struct iam_call *call, const char *id)
-{
-    for (size_t i = 0; i < call->key_count; i++) {
-        if (strcmp(call->keys[i].id, id) == 0) {
-            return &call->keys[i];
-        }
-    }
-    return NULL;
-}
 
 void create_key(struct iam_call *call, Weir__RightsRow__Kind of)
 {

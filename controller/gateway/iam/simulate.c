@@ -24,8 +24,7 @@ struct simulation {
 
 /* ---- who ---- */
 
-/* The user, group or role that an ARN or, beside PolicySourceKind, a name means. */
-static const Weir__RightsRow *find_source(struct iam_call *call, const char *arn)
+const Weir__RightsRow *find_source(struct iam_call *call, const char *arn)
 {
     const char *slash = strrchr(arn, '/');
     const char *given = parameter(call, "PolicySourceKind");
@@ -38,7 +37,6 @@ static const Weir__RightsRow *find_source(struct iam_call *call, const char *arn
             return row;
         }
     }
-    (void)refuse(call, 404, "NoSuchEntity", "There is no user, group or role %.600s.", arn);
     return NULL;
 }
 
@@ -317,6 +315,32 @@ static bool lacks_key(struct simulation *s, const char *name)
     return true;
 }
 
+/* A role that is given by its name has its path and tags. To pass it, the name alone counts too. */
+static void add_named_role(struct iam_call *call, const char *name, struct rights_request *request)
+{
+    bool passes = strcmp(request->action, "iam:PassRole") == 0;
+    const Weir__RightsRow *role = name == NULL ? NULL : rights_find(call->rights, ROLE, name);
+    if (role != NULL && (passes || strncmp(request->action, "sts:", strlen("sts:")) == 0)) {
+        add_resource(request, role->tags, role->n_tags, NULL);
+        request->other_arn = passes ? request->resource : NULL;
+        request->resource = row_arn(call, role);
+    }
+}
+
+/* A policy of Kinesis counts only for some actions. */
+static struct iam_decision decide_explained(struct rights *rights, struct rights_request request)
+{
+    const struct iam_decision decision = rights_decide(rights, &request);
+    if (request.policies[0] == NULL ||
+        strncmp(request.action, "kinesis:", strlen("kinesis:")) != 0 ||
+        access_action_is_shared(request.action) ||
+        (!decision.is_allowed && access_action_is_destructive(request.action))) {
+        return decision;
+    }
+    request.policies[0] = NULL;
+    return rights_decide(rights, &request);
+}
+
 static void evaluate(struct simulation *s, const char *action, const char *resource)
 {
     s->request.action = action == NULL ? "" : action;
@@ -339,7 +363,9 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
         add_resource(&request, stream->tags, stream->n_tags,
                      stream->policy_binds ? stream->policy : NULL);
     }
-    struct iam_decision decision = rights_decide(s->call->rights, &request);
+    add_named_role(s->call, resource, &request);
+    s->request.resource = request.resource;
+    struct iam_decision decision = decide_explained(s->call->rights, request);
     if (decision.is_allowed && lacks_key(s, resource)) {
         decision = (struct iam_decision){.why = IAM_MISSING};
     } else {
@@ -368,6 +394,19 @@ static void tell_results(struct simulation *s, unsigned actions)
     page_end(call, &page);
 }
 
+bool is_batch_simulation(struct iam_call *call)
+{
+    return member(call, "OtherSources", 1, "") != NULL;
+}
+
+static bool may_simulate(struct iam_call *call, const Weir__RightsRow *row)
+{
+    const struct access_caller caller = {.rights = call->rights, .by = call->by};
+    const struct access_resource source = {
+        .kind = ARN_IAM, .arn = row_arn(call, row), .tags = row->tags, .tag_count = row->n_tags};
+    return access_probe(&caller, ACCESS_iam_SimulatePrincipalPolicy, &source);
+}
+
 static void simulate(struct iam_call *call, const char *source)
 {
     struct simulation s = {.call = call,
@@ -382,7 +421,10 @@ static void simulate(struct iam_call *call, const char *source)
     for (; (action = member(call, "ActionNames", actions + 1, "")) != NULL; actions++) {
         s.is_whole = s.is_whole || !iam_action_is_known(bytes_of_string(action));
     }
-    if (row != NULL && read_caller(&s, row) && read_context(&s) && read_policies(&s, row)) {
+    if (row == NULL) {
+        (void)refuse(call, 404, "NoSuchEntity", "There is no user, group or role %.600s.", source);
+    } else if ((!is_batch_simulation(call) || may_simulate(call, row)) && read_caller(&s, row) &&
+               read_context(&s) && read_policies(&s, row)) {
         tell_results(&s, actions);
     }
     for (size_t i = 0; i < s.count; i++) {

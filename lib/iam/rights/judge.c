@@ -97,7 +97,8 @@ static bool may_remember(const struct rights *rights, const struct rights_reques
 {
     return door_of(rights, request) == NULL && request->caller.policy == NULL &&
            request->caller.kind != RIGHTS_SESSION && request->trust == NULL &&
-           request->simulated == NULL && strlen(request->caller.name) < REMEMBERED_NAME_BYTES &&
+           request->simulated == NULL && request->other_arn == NULL &&
+           strlen(request->caller.name) < REMEMBERED_NAME_BYTES &&
            strlen(request->resource) < REMEMBERED_BYTES &&
            strlen(request->action) < REMEMBERED_ACTION_BYTES &&
            (request->policies[0] == NULL || request->policies[0][0] == '\0') &&
@@ -345,13 +346,15 @@ static struct iam_decision judge(struct asking *a)
     }
     name_caller(a);
     facts_make(&facts, request, a->holder == NULL ? NULL : a->holder->row, a->key);
-    const struct iam_question question = {.caller = &a->caller,
-                                          .action = bytes_of_string(request->action),
-                                          .resource = bytes_of_string(request->resource),
-                                          .facts = facts.fact,
-                                          .fact_count = facts.count,
-                                          .is_partial = request->is_partial,
-                                          .is_simulated = request->simulated != NULL};
+    const struct iam_question question = {
+        .caller = &a->caller,
+        .action = bytes_of_string(request->action),
+        .resource = bytes_of_string(request->resource),
+        .other_arn = bytes_of_string(request->other_arn == NULL ? "" : request->other_arn),
+        .facts = facts.fact,
+        .fact_count = facts.count,
+        .is_partial = request->is_partial,
+        .is_simulated = request->simulated != NULL};
     if (facts.are_too_many) {
         return denied(IAM_UNJUDGED);
     }

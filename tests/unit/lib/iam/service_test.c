@@ -23,7 +23,7 @@ TEST(a_queues_policy_admits_a_topic_by_service_and_source)
         {"\"*\"", "\"StringEquals\":{\"aws:PrincipalAccount\":\"111122223333\"}", false, true},
     };
     const struct iam_service_request send = {
-        "sns.amazonaws.com", TOPIC, "sqs:SendMessage", "*", "111122223333", "r", 0};
+        "sns.amazonaws.com", TOPIC, "sqs:SendMessage", "*", "111122223333", "r", 0, .tag_count = 0};
     const struct iam_caller user = {IAM_USER, bytes_of_string(send.account),
                                     .name = bytes_of_string(send.service)};
     const struct iam_question question = {&user, bytes_of_string(send.action),
