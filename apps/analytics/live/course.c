@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "lib/sql/operator/codec.h"
+#include "lib/sql/operator/standard.h"
 
 enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
 
@@ -16,14 +17,18 @@ struct strand {
     struct weir_mark last_marks[]; /* of each stream */
 };
 
+static bool mark_is_after(struct weir_mark a, struct weir_mark b)
+{
+    return a.high > b.high || (a.high == b.high && a.low > b.low);
+}
+
 /* Rows of a stream come in the order of their times. The rest of a mark is the row's record and its
  * place among that one's rows: so another text, which gives other rows, knows how far this one came. */
 static struct weir_mark next_mark(struct weir_mark mark, int64_t time_ms, uint32_t origin)
 {
     const uint64_t sign = (uint64_t)1 << 63; /* as unsigned numbers, times keep their order */
     const struct weir_mark first = {(uint64_t)time_ms ^ sign, (uint64_t)origin << 32 | 1};
-    bool is_later = first.high > mark.high || (first.high == mark.high && first.low > mark.low);
-    return is_later ? first : (struct weir_mark){mark.high, mark.low + 1};
+    return mark_is_after(first, mark) ? first : (struct weir_mark){mark.high, mark.low + 1};
 }
 
 int64_t mark_rank(struct weir_mark mark)
@@ -45,7 +50,10 @@ static int64_t mark_time(struct weir_mark mark)
 static void unmark_closed_rows(struct course *course, size_t stream, size_t count)
 {
     const struct closed_results *closed = &course->closed;
-    for (size_t i = 0; i < closed->count && !course->options.plan->flow.is_overdue; i++) {
+    for (size_t i = 0; i < closed->count && !closed->is_passed; i++) {
+        if (course->options.plan->flow.is_overdue && !closed->outputs[i].is_drained) {
+            continue;
+        }
         for (size_t row = 0; closed->outputs[i].stream == stream && row < count &&
                              mark_time(course->marks[row]) <= closed->outputs[i].until_ms;
              row++) {
@@ -200,6 +208,29 @@ bool course_save(struct course *course, bool (*write)(void *context, struct byte
     return is_saved;
 }
 
+void course_drain(struct course *course, const struct drain *drain)
+{
+    course->is_silent = course->is_before_epoch = false;
+    task_drain(course->task, drain->closes);
+}
+
+void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,
+                  const struct plan *unused)
+{
+    const struct plan *plan = course->options.plan;
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        stream_op_export(plan->streams[i].op, SIZE_MAX);
+    }
+    task_drain(course->task, drain->empties);
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (drain->empties[i]) {
+            bool is_watermark = watermark_side_at(plan->operators[i], 0) != NULL;
+            diff->after.operators[i].other = is_watermark ? NULL : unused->operators[i];
+            diff->after.operators[i].recoding = NULL;
+        }
+    }
+}
+
 bool course_migrate(struct course *course, const struct task_migration *migration,
                     struct bytes old_marks, bool (*write)(void *context, struct bytes bytes),
                     void *context)
@@ -211,6 +242,12 @@ bool course_migrate(struct course *course, const struct task_migration *migratio
     for (size_t i = 0; i < diff->after.plan->stream_count; i++) {
         if (diff->streams[i] != SIZE_MAX) {
             course->last_marks[i] = old[diff->streams[i]];
+        }
+    }
+    for (size_t i = 0; i < course->closed.count; i++) {
+        const struct closed_output *o = &course->closed.outputs[i];
+        if (o->keeps_marks && mark_is_after(old[o->old_stream], course->last_marks[o->stream])) {
+            course->last_marks[o->stream] = old[o->old_stream];
         }
     }
     struct encoder marks = encode_marks(course);
@@ -363,7 +400,7 @@ static void pass_epoch(struct course *course)
 static void pass_update(struct course *course)
 {
     struct closed_results *closed = &course->closed;
-    if (closed->count == 0 || course->last < closed->time_ms) {
+    if (closed->count == 0 || closed->is_passed || course->last < closed->time_ms) {
         return;
     }
     for (const struct closed_output *o = closed->outputs; o < closed->outputs + closed->count;
@@ -375,7 +412,7 @@ static void pass_update(struct course *course)
     for (size_t i = 0; i < course->options.plan->operator_count; i++) {
         course->options.plan->operators[i]->predecessor = NULL;
     }
-    closed->count = 0;
+    closed->is_passed = true;
 }
 
 /* Between the records of two milliseconds. `has_record`: one of the later is about to be put. */

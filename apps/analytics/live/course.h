@@ -12,6 +12,7 @@
 #include <weir/producer.h>
 
 #include "apps/analytics/exchange/exchange.h"
+#include "apps/analytics/live/drain.h"
 #include "apps/analytics/live/merge.h"
 #include "apps/analytics/live/trail.h"
 #include "lib/sql/task/task.h"
@@ -39,12 +40,16 @@ struct course_options {
 /* What the version before an update has written, for a course that rebuilds state up to the update. */
 struct closed_results {
     int64_t time_ms; /* the position of the update */
+    bool is_passed;  /* the course has reached it */
     size_t count;
     struct closed_output {
         size_t stream;
         int64_t until_ms; /* its rows up to this time, unless they are flow.is_overdue */
         struct op *clock; /* is advanced to `clock_ms` at the update; NULL: none is */
         int64_t clock_ms;
+        bool is_drained;  /* all its rows before the update are left out */
+        bool keeps_marks; /* it is drained, and has the producer identity of `old_stream` */
+        size_t old_stream;
     } outputs[PLAN_INPUTS_MAX];
 };
 
@@ -113,6 +118,13 @@ NODISCARD enum status course_restore(struct course *course, int64_t time_ms,
 bool course_migrate(struct course *course, const struct task_migration *migration,
                     struct bytes old_marks, bool (*write)(void *context, struct bytes bytes),
                     void *context);
+
+/* Of the old version, restored at the update: emits the drained rows. It cannot continue afterwards. */
+void course_drain(struct course *course, const struct drain *drain);
+/* Of the new version, just before course_migrate() with `diff`: the drained operators pass their rows on
+ * to other state without output. They get the state of `unused`, a plan of the same text whose task has had no record. */
+void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,
+                  const struct plan *unused);
 
 /* The time of the last row of each of `count` streams, by such extra state; INT64_MIN: it had none. */
 void course_last_times(struct bytes marks, size_t count, int64_t *out);

@@ -191,6 +191,14 @@ static bool can_skip(const struct comparison *c, const struct output_pair *p)
            x->terms == y->terms && x->out.tables == y->out.tables && !c->has_new_mapping;
 }
 
+static struct plan_diff diff_of(const struct comparison *c)
+{
+    struct plan_diff diff = {.before.plan = c->before.plan, .after.plan = c->after.plan};
+    memcpy(diff.before.tables, c->before.tables, sizeof(diff.before.tables));
+    memcpy(diff.after.tables, c->after.tables, sizeof(diff.after.tables));
+    return diff;
+}
+
 /* The lineages are allocated in `arena`. False: out of memory. */
 static bool compare(struct comparison *c, const struct handover_update *update, struct arena *arena)
 {
@@ -201,9 +209,7 @@ static bool compare(struct comparison *c, const struct handover_update *update, 
         .has_new_mapping = shape_has_new_mapping(update->before, update->after),
         .may_fall_back = true,
         .may_skip = true};
-    struct plan_diff diff = {.before.plan = update->before, .after.plan = update->after};
-    memcpy(diff.before.tables, c->before.tables, sizeof(diff.before.tables));
-    memcpy(diff.after.tables, c->after.tables, sizeof(diff.after.tables));
+    struct plan_diff diff = diff_of(c);
     bool is_traced = plan_diff(&diff, false);
     *arena = diff.arena;
     c->before.lineages = diff.before.lineages;
@@ -267,19 +273,85 @@ static bool is_exact(const struct comparison *c, const struct output_pair *p)
     if (!c->update->has_snapshots || p->timeline == TIMELINE_OTHER || a->has_stagger) {
         return false;
     }
+    for (size_t i = 0; i < a->keyed_count; i++) {
+        bool stores_start = c->before.plan->rules != SQL_RULES_1 && !c->update->lacks_starts;
+        if (shape_is_session(a->keyed[i]) && !stores_start) {
+            return false;
+        }
+    }
     bool keeps_time =
         p->has_watermark || !a->clock || (continues_clock(c, p) && a->gates == b->gates);
     return keeps_time && (closes_alike(p) || (overlap_ms(p) <= 1 && b->keyed_count == 0));
 }
 
-static void warn(const struct comparison *c, const struct output_pair *p, struct place place,
-                 struct sql_errors *warnings)
+/* By shard, an output without state has other producer identities than one with state. */
+static bool loses_marks(const struct comparison *c, const struct output_pair *p)
+{
+    const struct definition_body *body = c->update->body_after;
+    return body && body->by_shard && p->a.windows > 0 && p->b.windows == 0 && p->b.keepers == 0;
+}
+
+/* Unless handover_close() or a drain prevents it. */
+static bool may_repeat(const struct comparison *c, const struct output_pair *p)
+{
+    return p->old != SIZE_MAX &&
+           (p->change.repeats || (p->change.rewinds && (!p->is_same || loses_marks(c, p))));
+}
+
+static bool continues_watermark(const struct comparison *c, const struct output_pair *p)
+{
+    return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
+}
+
+static bool find_transition(const struct comparison *c, struct transition *out)
+{
+    struct plan *old = c->update->before, *plan = c->update->after;
+    struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
+    struct plan_diff diff = diff_of(c);
+    uint32_t rewinding = 0;
+    bool is_traced = plan_diff(&diff, true);
+    *out = (struct transition){0};
+    for (size_t i = 0; is_traced && i < plan->output_count; i++) {
+        const struct output_pair p = pair_of(c, &plan->outputs[i]);
+        bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
+        bool repeats = may_repeat(c, &p) && !is_updating && diff.dropped > 0;
+        /* A plan without state has no migration, in which some outputs could rewind and others not. */
+        outputs[i] = (struct drain_output){
+            .old = p.old,
+            .is_inexact = plan->has_state ? repeats && !is_exact(c, &p) : p.change.rewinds,
+            .continues_watermark = continues_watermark(c, &p),
+            .must_stay_whole = is_updating && p.b.windows > 0};
+        out->needs_snapshot |= repeats;
+        rewinding |= (uint32_t)p.change.rewinds << i;
+    }
+    if (out->needs_snapshot && c->update->has_snapshots) {
+        drain_plan(&diff, outputs, &out->drain);
+    }
+    out->rewinds = (rewinding & ~out->drain.outputs) != 0;
+    if (out->rewinds && !plan->has_state) {
+        out->drain = (struct drain){0};
+    }
+    for (size_t i = 0; out->drain.outputs != 0 && i < old->output_count; i++) {
+        const struct shape shape = shape_of(&c->before, &old->outputs[i]);
+        out->drain.old_outputs |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock)
+                                  << i;
+    }
+    arena_release(&diff.arena);
+    return is_traced;
+}
+
+static void warn(const struct comparison *c, const struct output_pair *p, bool is_drained,
+                 struct place place, struct sql_errors *warnings)
 {
     static const char hint[] =
         "filters and joins that come after the SELECT that sets event time cannot move it";
-    bool repeats = p->change.repeats || (p->change.rewinds && !p->is_same);
     bool is_unbounded = p->timeline == TIMELINE_OTHER && p->change.rewinds && p->a.holds_open;
-    if (p->old != SIZE_MAX && repeats && !is_exact(c, p)) {
+    if (is_drained && p->old != SIZE_MAX) {
+        sql_error_add(
+            warnings, place, p->change.has_new_front ? hint : NULL,
+            "warning: the update drains this output: changed windows close early with the "
+            "records that they have, and the new ones start empty");
+    } else if (may_repeat(c, p) && !is_exact(c, p)) {
         sql_error_add(warnings, place, p->change.has_new_front ? hint : NULL,
                       "warning: the update may change this output's times or windows; to lose no "
                       "record, %s may be in rows of both versions",
@@ -326,16 +398,19 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     struct comparison c;
     uint32_t *generations = arena_take(&plan->arena, (plan->output_count + 1) * sizeof(uint32_t));
     char *text = arena_take(&plan->arena, (plan->output_count + 1) * GENERATION_BYTES);
+    struct transition transition;
     bool repeats_errors = false;
     size_t size = 0;
-    if (!generations || !text || !compare(&c, update, &arena)) {
+    if (!generations || !text || !compare(&c, update, &arena) ||
+        !find_transition(&c, &transition)) {
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = pair_of(&c, &plan->outputs[i]);
-        warn(&c, &p, plan->outputs[i].target_place, warnings);
+        bool is_drained = transition.drain.outputs >> i & 1;
+        warn(&c, &p, is_drained, plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, handover);
-        repeats_errors |= adds_late_rows(&c, &p);
+        repeats_errors |= !is_drained && adds_late_rows(&c, &p);
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
@@ -367,6 +442,13 @@ struct position handover_position(const struct handover *handover, struct positi
         position.from_ms = 0;
     }
     return position;
+}
+
+bool handover_transition(const struct handover_update *update, struct transition *out)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct comparison c;
+    return compare(&c, update, &arena) && find_transition(&c, out);
 }
 
 /* Returns the time that the old clock had reached. */
@@ -401,8 +483,28 @@ static int64_t closed_until(const struct output_pair *p, int64_t last_ms)
     return time_before(last_ms, overlap_ms(p));
 }
 
-bool handover_close(const struct handover_update *update, const int64_t *last_ms,
-                    struct closed_results *out)
+static struct closed_output close_drained(const struct comparison *c, const struct output_pair *p,
+                                          size_t output)
+{
+    const struct handover_update *update = c->update;
+    struct closed_output closed = {.stream = update->after->outputs[output].stream,
+                                   .until_ms = TIME_NEVER,
+                                   .is_drained = true};
+    if (p->is_same) {
+        closed.old_stream = update->before->outputs[p->old].stream;
+        closed.keeps_marks =
+            handover_generation(update->body_before->handover.generations, p->old) ==
+            handover_generation(update->body_after->handover.generations, output);
+    }
+    if (continues_watermark(c, p)) {
+        closed.clock = p->b.clock;
+        closed.clock_ms = link_predecessors(p, update->now_ms);
+    }
+    return closed;
+}
+
+bool handover_close(const struct handover_update *update, const struct drain *drain,
+                    const int64_t *last_ms, struct closed_results *out)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct comparison c;
@@ -412,7 +514,9 @@ bool handover_close(const struct handover_update *update, const int64_t *last_ms
     }
     for (size_t i = 0; i < update->after->output_count; i++) {
         const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
-        if (p.b.opener && c.may_skip) {
+        if (drain->outputs >> i & 1) {
+            out->outputs[out->count++] = close_drained(&c, &p, i);
+        } else if (p.b.opener && c.may_skip) {
             p.b.opener->predecessor = p.a.opener;
             p.b.opener->predecessor_ms = update->now_ms;
             p.b.opener->skips_closed_rows = true;

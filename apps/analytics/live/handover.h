@@ -6,7 +6,8 @@
  * definition to go on from an earlier position, and which outputs start with new marks.
  *
  * That alone would repeat results. So the worker finds in the old version's last state which results
- * it had closed, and leaves these out (docs/decisions/0089). */
+ * it had closed, and leaves these out. Where that is not exact, it drains the old version
+ * (docs/decisions/0089). */
 #pragma once
 
 #include "apps/analytics/definition/definition.h"
@@ -20,10 +21,22 @@ struct handover_update {
     const struct definition_body *body_before, *body_after;
     uint32_t restated;  /* as in plan/diff.h: these outputs start with new marks */
     bool has_snapshots; /* of `before`, so that its worker can call handover_close() */
+    bool lacks_starts;  /* some session in the snapshot has not stored its start */
 };
 
+/* How a worker avoids repeated records. */
+struct transition {
+    bool
+        needs_snapshot; /* of the old version, at the update: some output repeats records without it */
+    bool rewinds;       /* an output that is not drained needs the time of handover_position() */
+    struct drain drain;
+};
+
+/* False: out of memory. */
+bool handover_transition(const struct handover_update *update, struct transition *out);
+
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.
- * What may come twice is added to `warnings`. False: out of memory. */
+ * What is drained or may come twice is added to `warnings`. False: out of memory. */
 bool handover_plan(const struct handover_update *update, struct handover *handover,
                    struct sql_errors *warnings);
 
@@ -33,8 +46,8 @@ struct position handover_position(const struct handover *handover, struct positi
 /* For `before` with its state at the position `now_ms`: gives operators of `after` their predecessors,
  * so `before` must last until a course with `out` has reached that position. `last_ms`: the time of the
  * last row of each old stream, or INT64_MIN. False: out of memory. */
-bool handover_close(const struct handover_update *update, const int64_t *last_ms,
-                    struct closed_results *out);
+bool handover_close(const struct handover_update *update, const struct drain *drain,
+                    const int64_t *last_ms, struct closed_results *out);
 
 /* Part of the identity of the plan's output with this number; 0: it has its first one. */
 uint32_t handover_generation(struct bytes generations, size_t output);

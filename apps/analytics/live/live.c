@@ -113,6 +113,16 @@ static bool is_whole(const struct live *live)
     return layout_tasks(&live->options->part.layout) <= 1;
 }
 
+static bool task_is_good(struct live *live)
+{
+    const char *failure = task_failure(live->course.task);
+    if (failure) {
+        live->error.status = WEIR_INVALID;
+        (void)snprintf(live->error.text, sizeof(live->error.text), "%s", failure);
+    }
+    return !failure;
+}
+
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
  * milliseconds, and a busy stream's round ends there only on purpose. */
 static bool take_round(struct live *live)
@@ -138,12 +148,8 @@ static bool take_round(struct live *live)
     }
     live->done_count = 0;
     arena_release(&live->texts);
-    const char *failure = task_failure(live->course.task);
-    if (failure) {
-        live->error.status = WEIR_INVALID;
-        (void)snprintf(live->error.text, sizeof(live->error.text), "%s", failure);
-    }
-    return !failure && send_blocks(live, false) && outputs_are_good(live->outputs, &live->error);
+    return task_is_good(live) && send_blocks(live, false) &&
+           outputs_are_good(live->outputs, &live->error);
 }
 
 static struct live_counts counts_of(const struct live *live)
@@ -216,6 +222,10 @@ static bool run(struct live *live)
     }
     if (options->on_start && !options->on_start(options->context, &live->course)) {
         return true;
+    }
+    if (options->drain) {
+        course_drain(&live->course, options->drain);
+        return task_is_good(live) && outputs_flush(live->outputs, &live->error);
     }
     if (!shards_begin(live)) {
         return false;

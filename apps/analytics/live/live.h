@@ -56,6 +56,8 @@ struct live_options {
     bool (*position)(void *context, int64_t time_ms);
     struct live_counts *counts; /* kept up to date for other threads to look at; may be NULL */
     struct live_part part;
+    /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
+    const struct drain *drain;
     uint32_t idle_ms; /* between two questions to an idle shard, up to 900; 0: 50 */
     /* Before anything is read. The course may be restored here, and used in the other callbacks.
      * False ends the run. May be NULL. */

@@ -235,7 +235,9 @@ void outputs_put(struct outputs *outputs, const struct shard *from, size_t strea
     /* Behind a row that lacks, none may be stored: its mark would hide that one. */
     struct weir_error error;
     for (size_t i = 0; i < outputs->count; i++) {
-        if (outputs->list[i].plan->stream == stream && outputs_are_good(outputs, &error)) {
+        const struct drain *drain = outputs->options->drain;
+        if (outputs->list[i].plan->stream == stream && (!drain || (drain->old_outputs >> i & 1)) &&
+            outputs_are_good(outputs, &error)) {
             put_rows(outputs, &outputs->list[i], from, rows, marks);
         }
     }

@@ -22,6 +22,11 @@ static bool is_kind(const struct op *op, const char *name)
     return strcmp(op->kind->name, name) == 0;
 }
 
+bool shape_is_join(const struct op *op)
+{
+    return is_kind(op, "join");
+}
+
 bool shape_is_session(const struct op *op)
 {
     return is_kind(op, "session window") || is_kind(op, "stagger window");
@@ -87,6 +92,18 @@ static void find_feeders(struct plan *plan, const struct op *output, uint8_t *fl
     }
 }
 
+void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uint16_t bit,
+                        uint16_t *marks)
+{
+    uint8_t flags[PLAN_OPERATORS_MAX] = {0};
+    find_feeders(plan, plan->streams[output->stream].op, flags);
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (flags[i] != 0) {
+            marks[i] |= bit;
+        }
+    }
+}
+
 static uint32_t format_sum(const struct record_format *format)
 {
     uint32_t sum = 2 * (uint32_t)format->kind + format->has_header;
@@ -142,11 +159,11 @@ static void add_values(struct shape *shape, unsigned flags, uint32_t sum)
 
 static void add_holder(struct shape *shape, struct op *op)
 {
-    bool is_keyed = shape_is_session(op) || is_kind(op, "join");
+    bool is_keyed = shape_is_session(op) || shape_is_join(op);
     shape->has_rising |= op->is_open_ended && !is_keyed;
     shape->has_row_driven |= shape->has_rising || (op->own_time && !op->follows_watermark);
     shape->has_gates |= shape->has_row_driven || shape_is_session(op);
-    shape->has_join |= is_kind(op, "join");
+    shape->has_join |= shape_is_join(op);
     shape->has_stagger |= is_kind(op, "stagger window");
     if (is_kind(op, "stagger window") || (is_kind(op, "window") && op->is_open_ended)) {
         shape->opener = op;

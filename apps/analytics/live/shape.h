@@ -51,6 +51,11 @@ struct shape_side shape_side_of(struct plan *plan, const struct definition_body 
                                 int64_t now_ms);
 struct shape shape_of(const struct shape_side *side, const struct plan_output *output);
 
+/* Sets `bit` in `marks`, by op.number, for each operator whose rows reach the output. */
+void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uint16_t bit,
+                        uint16_t *marks);
+
+bool shape_is_join(const struct op *op); /* of two streams */
 /* A session or stagger window. */
 bool shape_is_session(const struct op *op);
 

@@ -258,7 +258,8 @@ static void note_crash(struct scheduled_app *app, int64_t now_ms)
     const struct checkpoint *checkpoint = &app->tasks[0].status.checkpoint;
     if (app->layout.writers == 1 && app->profile.division != DIVISION_UNKNOWN &&
         checkpoint->text_sum == app->profile.text_sum) {
-        app->crashed_ms = app->limit_ms < now_ms ? app->limit_ms : now_ms;
+        bool has_limit = app->profile.division != DIVISION_NONE; /* which reads by shard */
+        app->crashed_ms = has_limit && app->limit_ms < now_ms ? app->limit_ms : now_ms;
     }
 }
 

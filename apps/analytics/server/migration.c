@@ -3,12 +3,15 @@
  * that like any other. Until then the checkpoint stays the old version's, so a failure costs nothing. */
 #include <stdio.h>
 
+#include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
+#include "lib/sql/operator/standard.h"
 
 /* A task stores all its rows at each position, so it crashed within one of the first row that is
- * missing. A recovery that is this far beyond that row leaves the backlog to the new version. */
+ * missing. A recovery that is this far beyond that row leaves the backlog to the new version, unless
+ * a drain follows: every worker must do that at the same position. */
 enum { NEW_POSITIONS_MAX = 10 };
 
 /* The version that has stored the checkpoint. NOT_FOUND: the controllers no longer have it. */
@@ -29,6 +32,17 @@ static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct wei
     return WEIR_NOT_FOUND;
 }
 
+static struct handover_update update_of(const struct run *run, int64_t time_ms)
+{
+    return (struct handover_update){.before = run->migration.old.plan,
+                                    .after = run->text.plan,
+                                    .now_ms = time_ms,
+                                    .body_before = &run->migration.old.body,
+                                    .body_after = &run->text.body,
+                                    .has_snapshots = true,
+                                    .lacks_starts = run->runner->lacks_starts};
+}
+
 static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
 {
     struct migration *m = &run->migration;
@@ -37,7 +51,9 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     if (status == WEIR_OK) {
         m->diff.before = definition_diff_side(&m->old.body, m->old.plan);
         m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
-        if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0)) {
+        const struct handover_update update = update_of(run, checkpoint->time_ms);
+        if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0) ||
+            !handover_transition(&update, &run->runner->transition)) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
@@ -83,20 +99,58 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         renews |= handover_generation(run->text.body.handover.generations, i) >
                   run->migration.old_version;
     }
-    if (app->crashed_ms > checkpoint->time_ms && (rewinds || renews || checkpoint->time_ms == 0)) {
+    if (app->crashed_ms > checkpoint->time_ms &&
+        (rewinds || renews || runner->transition.needs_snapshot || checkpoint->time_ms == 0)) {
         return app->crashed_ms;
     }
     bool is_stale = has_closed_results && checkpoint->snapshot_ms < checkpoint->time_ms &&
-                    task_needs_snapshots(old->plan, runner->task->server->snapshot_ms);
+                    (runner->transition.needs_snapshot ||
+                     task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
     return is_stale ? checkpoint->time_ms : 0;
+}
+
+/* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
+ * worker would drain the same rows. False: this run must end, to wait for that or for the drain. */
+static bool drain_first(struct run *run)
+{
+    struct runner *runner = run->runner;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms &&
+                      runner->view.app.crashed_ms <= checkpoint->time_ms;
+    if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
+        if (checkpoint->time_ms != 0) {
+            trace(
+                TRACE_WARNING, "sql",
+                "%s: the old version cannot be drained, so records may be in rows of both versions",
+                runner->label);
+        }
+        runner->transition = (struct transition){0};
+        return true;
+    }
+    if (runner->drain_state == DRAIN_NONE &&
+        runner->view.stored.snapshot_ms == checkpoint->snapshot_ms) {
+        trace(TRACE_INFO, "sql", "%s: draining the old version", runner->label);
+        runner->drain_state = DRAIN_DUE;
+        runner->recovers_version = run->migration.old_version;
+        runner->recovers_ms = checkpoint->time_ms;
+    }
+    return runner->drain_state == DRAIN_DONE;
 }
 
 bool migration_plan(struct run *run, struct position *position)
 {
     struct migration *m = &run->migration;
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    if (checkpoint->text_sum != 0 && run->text.plan->has_state && !compare_texts(run, checkpoint)) {
+    struct transition *transition = &run->runner->transition;
+    bool has_state = run->text.plan->has_state;
+    bool may_drain =
+        run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
+    *transition = (struct transition){0};
+    if (checkpoint->text_sum != 0 && (has_state || may_drain) && !compare_texts(run, checkpoint)) {
         return false;
+    }
+    if (!has_state && transition->drain.outputs == 0) {
+        migration_release(m);
     }
     if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0) {
         *position = handover_position(&run->text.body.handover, *position);
@@ -109,7 +163,15 @@ bool migration_plan(struct run *run, struct position *position)
         run->runner->has_tried_recovery = true;
         return false;
     }
-    m->has_snapshot = m->diff.kept > 0 || (checkpoint->snapshot_ms != 0 && has_closed_results);
+    if (transition->drain.outputs != 0 && !drain_first(run)) {
+        return false;
+    }
+    bool is_drained = transition->drain.outputs != 0;
+    if (is_drained && !transition->rewinds) {
+        position->time_ms = checkpoint->time_ms;
+    }
+    m->has_snapshot = has_state && (m->diff.kept > 0 || is_drained ||
+                                    (checkpoint->snapshot_ms != 0 && has_closed_results));
     if (!m->has_snapshot && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
         migration_release(m);
         return true;
@@ -141,14 +203,46 @@ static bool save_both(struct run *run, struct snapshot_writer *writer)
 static bool find_closed_results(struct run *run)
 {
     const struct migration *m = &run->migration;
-    const struct handover_update update = {.before = m->old.plan,
-                                           .after = run->text.plan,
-                                           .now_ms = m->time_ms,
-                                           .body_before = &m->old.body,
-                                           .body_after = &run->text.body};
+    const struct handover_update update = update_of(run, m->time_ms);
     int64_t last_ms[PLAN_STREAMS_MAX];
     course_last_times(buf_bytes(&m->marks), m->old.plan->stream_count, last_ms);
-    return handover_close(&update, last_ms, &run->course->closed);
+    return handover_close(&update, &run->runner->transition.drain, last_ms, &run->course->closed);
+}
+
+static bool has_session_without_start(const struct diff_side *old)
+{
+    for (size_t i = 0; i < old->plan->operator_count; i++) {
+        const struct op_diff *own = &old->operators[i];
+        if (!own->other && shape_is_session(own->op) &&
+            session_oldest_start(own->op) == INT64_MIN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* False: run.error. */
+static bool empty_drained(struct run *run)
+{
+    const struct runner *runner = run->runner;
+    struct migration *m = &run->migration;
+    if (runner->transition.drain.outputs == 0) {
+        return true;
+    }
+    if (text_fetch(&m->unused, runner->client, runner->task->name, runner->task->app,
+                   runner->view.app.layout.version, &run->error) != WEIR_OK) {
+        return false;
+    }
+    if (m->unused.sum != run->text.sum) {
+        return false; /* a further update stops this task */
+    }
+    m->unused_task = task_new(m->unused.plan, &runner->task->server->limits, NULL, NULL);
+    if (!m->unused_task) {
+        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        return false;
+    }
+    course_empty(run->course, &runner->transition.drain, &m->diff, m->unused.plan);
+    return true;
 }
 
 static void migration_finish(struct run *run)
@@ -160,7 +254,7 @@ static void migration_finish(struct run *run)
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", task_failure(m->task));
         return;
     }
-    if (!run_write_snapshot(run, save_both, &run->error)) {
+    if (!empty_drained(run) || !run_write_snapshot(run, save_both, &run->error)) {
         return;
     }
     checkpoint->text_sum = run->text.sum;
@@ -183,7 +277,12 @@ bool migration_start(struct run *run)
         if (m->task && !run_read_snapshot(run, m->task, restore_old)) {
             return false;
         }
-        if (!m->task || (m->reads_input && !find_closed_results(run))) {
+        if (m->task && !run->runner->lacks_starts && has_session_without_start(&m->diff.before)) {
+            run->runner->lacks_starts = true; /* the next run plans the update again */
+            return false;
+        }
+        bool has_closed = m->reads_input || run->runner->transition.drain.outputs != 0;
+        if (!m->task || (has_closed && !find_closed_results(run))) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
@@ -210,7 +309,8 @@ static void finish_recovery(struct run *run, int64_t position_ms)
 bool migration_continues(struct run *run, int64_t position_ms)
 {
     struct migration *m = &run->migration;
-    m->new_positions += m->is_recovery && run->counts.put > 0;
+    m->new_positions +=
+        m->is_recovery && run->counts.put > 0 && run->runner->transition.drain.outputs == 0;
     if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
         return true;
     }
@@ -224,6 +324,8 @@ bool migration_continues(struct run *run, int64_t position_ms)
 
 void migration_release(struct migration *migration)
 {
+    task_free(migration->unused_task);
+    text_release(&migration->unused);
     task_free(migration->task);
     text_release(&migration->old);
     arena_release(&migration->diff.arena);

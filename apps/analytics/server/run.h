@@ -42,6 +42,8 @@ enum weir_status profile_find(const struct app_text *text, struct weir_client *c
 void profile_refresh(const struct app_text *text, struct weir_client *client,
                      struct profile *profile);
 
+enum drain_state { DRAIN_NONE, DRAIN_DUE, DRAIN_DONE, DRAIN_FAILED };
+
 /* What lasts from one run to the next. */
 struct runner {
     struct task_thread *task;
@@ -54,7 +56,11 @@ struct runner {
     uint32_t recovers_version;
     int64_t recovers_ms; /* ... at this position */
     bool has_tried_recovery;
-    uint32_t pruned; /* snapshots before this generation were deleted */
+    struct transition transition; /* from the checkpoint's version to this one */
+    enum drain_state
+        drain_state;   /* DRAIN_DUE: the old version's run drains instead of recovering */
+    bool lacks_starts; /* as in handover_update */
+    uint32_t pruned;   /* snapshots before this generation were deleted */
 };
 
 struct tenancy {
@@ -79,6 +85,8 @@ struct migration {
     struct plan_diff diff;
     struct task *task; /* of the old text */
     struct buf marks;
+    struct app_text unused; /* the new text again, for course_empty() */
+    struct task *unused_task;
 };
 
 /* Records and errors that no position has passed yet. Zeroed, nothing is counted. */
@@ -149,7 +157,7 @@ bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a
 void run_snapshot(struct run *run);
 
 /* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
- * where the run starts. False: run.error, or the old version must recover first. */
+ * where the run starts. False: run.error, or the old version must recover or drain first. */
 bool migration_plan(struct run *run, struct position *position);
 /* Before the first record. False: the run must end, because it needs no input or has run.error. */
 bool migration_start(struct run *run);

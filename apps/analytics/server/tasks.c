@@ -4,6 +4,7 @@
 
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "lib/sql/operator/stall.h"
@@ -16,7 +17,7 @@ enum {
     SAMPLE_MS = 1000,
     PROFILE_MS = 3000,
     IDLE_MAX_MS = 900,
-    IDENTITY_BYTES = 64,
+    IDENTITY_BYTES = 96,
     /* The limit is asked for so far ahead that a task does not meet it between two heartbeats, and
      * no further where keys may have to move. */
     LEAD_MS = 3 * SCHEDULE_HEARTBEAT_MS,
@@ -216,11 +217,14 @@ static bool on_start(void *context, struct course *course)
     if (stage_of(run->runner) != STAGE_READ && !run_restore(run)) {
         return false;
     }
+    if (run->runner->drain_state == DRAIN_DUE) {
+        return true;
+    }
     if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !tally_begin(run)) {
         return false;
     }
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    if (checkpoint->time_ms == 0 && !run->text.is_by_shard && run->migration.time_ms == 0) {
+    if (checkpoint->time_ms == 0 && course->is_in_order && run->migration.time_ms == 0) {
         checkpoint->text_sum =
             run->text.sum; /* it may put rows and crash before its first position */
     }
@@ -367,8 +371,14 @@ static void write_identity(const struct run *run, char out[IDENTITY_BYTES])
     int size =
         snprintf(out, IDENTITY_BYTES, "sql-%" PRIu64 "-%" PRIu32, app->id, run->text.body.begin);
     if (layout_is_by_key(&app->layout)) {
-        (void)snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".%u.%u", app->epoch,
-                       run->runner->task->index);
+        size += snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".%u.%u", app->epoch,
+                         run->runner->task->index);
+    }
+    if (run->runner->drain_state == DRAIN_DUE) { /* its marks would hide the new version's rows */
+        (void)snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".drain.%" PRId64 ".%" PRIx32,
+                       run->migration.time_ms,
+                       crc32c(0, run->runner->transition.drain.closes,
+                              sizeof(run->runner->transition.drain.closes)));
     }
 }
 
@@ -407,6 +417,7 @@ static void process(struct run *run)
         .since_ms = body->since_ms,
         .counts = &run->counts,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
+        .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
         .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
@@ -463,8 +474,12 @@ static uint32_t run_once(struct runner *runner)
     if (is_recovery && (run.counts.is_short || why == WEIR_PRODUCER_FENCED)) {
         runner->has_tried_recovery = false; /* neither is a fault of the old version */
     }
-    runner->rejections +=
+    bool is_rejected =
         why == WEIR_INVALID || why == WEIR_NOT_FOUND || why == WEIR_DENIED || why == WEIR_TOO_LARGE;
+    runner->rejections += is_rejected;
+    if (is_recovery && runner->drain_state == DRAIN_DUE) {
+        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
+    }
     set_trouble(runner, is_trouble ? run.error.text : "");
     status->millicores = is_trouble ? 0 : status->millicores;
     status->has_gap |= run.counts.has_gap;

@@ -33,6 +33,9 @@ struct op *watermark_new(struct arena *arena);
 /* Sides are numbered from 0, in the order of the calls. False: the arena has failed. */
 bool watermark_add_side(struct arena *arena, struct op *op, const struct watermark_side *side);
 
+/* Emits the buffered rows and closes all windows that follow it, but leaves the watermark where it is. */
+void watermark_drain(struct op *op);
+
 /* When the row arrived that has waited longest; TIME_NEVER: none waits. */
 int64_t watermark_oldest_arrival(struct op *op);
 

@@ -334,6 +334,15 @@ static void watermark_finish(struct op *op)
     watermark_advance(op, TIME_NEVER - 1);
 }
 
+void watermark_drain(struct op *op)
+{
+    struct watermark *w = CONTAINER_OF(op, struct watermark, op);
+    int64_t watermark = w->reorder.watermark, told = w->told;
+    watermark_finish(op);
+    w->reorder.watermark = watermark;
+    w->told = told;
+}
+
 static int64_t watermark_reach(struct op *op, int64_t time)
 {
     (void)time;

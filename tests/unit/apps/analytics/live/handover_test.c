@@ -8,6 +8,7 @@
 #include "tests/unit/apps/analytics/live/queries.h"
 
 enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6 };
+enum { WITHOUT_STARTS = 1000000 }; /* seeds from here on set handover_update.lacks_starts */
 
 /* Two SELECTs, one behind the other. Each record has a row of its own. Or, if `first` is a
  * WATERMARK, one standard SELECT, whose rows list their records. */
@@ -56,7 +57,8 @@ static struct plan *plan_of(struct text text)
     if (strncmp(text.first, "WATERMARK", 9) == 0) {
         (void)snprintf(
             code, sizeof(code),
-            "CREATE TABLE e (id INT, t BIGINT, k AS MOD(id * id, 7), ts AS TO_TIMESTAMP_LTZ(t, 3), %s);"
+            "CREATE TABLE e (id INT, t BIGINT, k AS MOD(id * id, 7), ts AS TO_TIMESTAMP_LTZ(t, 3),"
+            " us AS TO_TIMESTAMP_LTZ(t - 60000 + MOD(id, 5) * 900, 3), %s);"
             "CREATE TABLE r (k INT, skew BIGINT) WITH ('path' = 'r', 'format' = 'csv');"
             "CREATE STREAM o WITH ('stream' = 'o') AS %s;"
             "CREATE OUTPUT FROM error_stream TO STREAM 'errors' FORMAT JSON;",
@@ -200,7 +202,7 @@ static const struct world *update(struct text before, struct text after, uint64_
     run(&w, before, stop);
     w.table = new.tables[0];
     const struct handover_update change = {
-        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false};
+        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false};
     assert_true(handover_plan(&change, &w.handover, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));
     run(&w, after, RECORDS);
@@ -234,13 +236,96 @@ static void begin_course(struct world *w, struct course *course, struct plan *pl
     assert_int_equal(course_add(course, 0), 0);
 }
 
+static bool write_state(void *context, struct bytes bytes)
+{
+    return buf_append(context, bytes.data, bytes.size) == STATUS_OK;
+}
+
+static bool read_state(void *context, void *out, size_t size)
+{
+    struct reader *in = context;
+    struct bytes part = reader_take(in, size);
+    if (part.size > 0) {
+        memcpy(out, part.data, part.size);
+    }
+    return !in->failed;
+}
+
+static void restore_course(struct world *w, struct course *course, struct text text,
+                           const struct buf *state)
+{
+    struct reader in = reader_of(buf_bytes(state));
+    w->plan = plan_of(text);
+    const struct course_options options = {
+        .plan = w->plan, .resume_ms = w->position.time_ms, .rows = on_rows, .context = w};
+    assert_true(course_init(course, &options));
+    assert_int_equal(course_restore(course, w->position.time_ms, read_state, &in), STATUS_OK);
+    assert_int_equal(course_add(course, 0), 0);
+}
+
+static void end_course(struct course *course)
+{
+    assert_null(task_failure(course->task));
+    course_release(course);
+    plan_free(course->options.plan);
+}
+
+/* Under a producer identity of its own, and twice, as after a crash. */
+static void drain_old(struct world *w, struct text text, const struct buf *state,
+                      const struct drain *drain)
+{
+    struct weir_mark marks[OUTPUTS][2];
+    memcpy(marks, w->marks, sizeof(marks));
+    memset(w->marks, 0, sizeof(marks));
+    for (int i = 0; i < 2; i++) {
+        struct course course;
+        restore_course(w, &course, text, state);
+        course_drain(&course, drain);
+        end_course(&course);
+    }
+    memcpy(w->marks, marks, sizeof(marks));
+}
+
+/* Replaces the old version's `state` by the new one's. */
+static void migrate(struct world *w, const struct handover_update *change,
+                    const struct drain *drain, struct text after, size_t stop, struct buf *state)
+{
+    struct plan_diff diff = {.before.plan = change->before, .after.plan = change->after};
+    struct reader in = reader_of(buf_bytes(state));
+    struct buf marks = {0};
+    struct course course;
+    int64_t last_ms[PLAN_STREAMS_MAX];
+    assert_true(plan_diff(&diff, true));
+    struct plan *unused = plan_of(after);
+    struct task *unused_task = task_new(unused, &(struct task_limits){0}, NULL, NULL);
+    struct task *old = task_new(change->before, &(struct task_limits){0}, NULL, NULL);
+    assert_int_equal(task_restore(old, &marks, read_state, &in), STATUS_OK);
+    course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
+    begin_course(w, &course, change->after);
+    assert_true(handover_close(change, drain, last_ms, &course.closed));
+    plan_diff_isolate(&diff);
+    feed(w, &course, 0, stop);
+    course_empty(&course, drain, &diff, unused);
+    state->size = 0;
+    const struct task_migration migration = {&diff, old, change->now_ms, change->now_ms};
+    assert_true(course_migrate(&course, &migration, buf_bytes(&marks), write_state, state));
+    course_release(&course);
+    task_free(old);
+    task_free(unused_task);
+    plan_free(unused);
+    buf_release(&marks);
+    arena_release(&diff.arena);
+}
+
 /* As update(), for a worker that has the old version's state. */
 static const struct world *update_with_state(struct text before, struct text after, uint64_t seed)
 {
     static struct world w;
-    struct course old, new;
+    struct course course;
     struct rng rng;
-    int64_t last_ms[PLAN_STREAMS_MAX];
+    struct buf state = {0};
+    struct transition transition;
+    struct definition_body old = {0}, new = {0};
     w = (struct world){0};
     rng_init(&rng, seed);
     make_records(&w, &rng);
@@ -249,26 +334,31 @@ static const struct world *update_with_state(struct text before, struct text aft
                                            .after = plan_of(after),
                                            .now_ms = w.records[stop].arrival_ms,
                                            .version = 2,
-                                           .has_snapshots = true};
-    struct handover handover = {0};
-    assert_true(handover_plan(&change, &handover, &w.warnings));
-    begin_course(&w, &old, change.before);
-    feed(&w, &old, 0, stop);
-    w.handover = handover;
+                                           .body_before = &old,
+                                           .body_after = &new,
+                                           .has_snapshots = true,
+                                           .lacks_starts = seed >= WITHOUT_STARTS};
+    assert_true(handover_plan(&change, &new.handover, &w.warnings));
+    assert_true(handover_transition(&change, &transition));
+    begin_course(&w, &course, plan_of(before));
+    feed(&w, &course, 0, stop);
     w.position =
-        (struct position){.time_ms = change.now_ms, .from_ms = course_from(&old, change.now_ms)};
-    for (size_t i = 0; i < change.before->stream_count; i++) {
-        last_ms[i] = (int64_t)old.last_marks[i].high ^ INT64_MIN;
-    }
-    begin_course(&w, &new, change.after);
-    assert_true(handover_close(&change, last_ms, &new.closed));
-    feed(&w, &new, 0, stop);
-    course_release(&old);
+        (struct position){.time_ms = change.now_ms, .from_ms = course_from(&course, change.now_ms)};
+    assert_true(course_save(&course, write_state, &state));
+    end_course(&course);
+    drain_old(&w, before, &state, &transition.drain);
+    w.handover = new.handover;
+    migrate(&w, &change, &transition.drain, after, stop, &state);
+    restore_course(&w, &course, after, &state);
+    feed(&w, &course, stop, stop + rng_below(&rng, 50));
+    end_course(&course); /* a crash */
+    restore_course(&w, &course, after, &state);
+    feed(&w, &course, stop, RECORDS);
+    task_finish(course.task);
+    end_course(&course);
     plan_free(change.before);
-    feed(&w, &new, stop, RECORDS);
-    task_finish(new.task);
-    course_release(&new);
     plan_free(change.after);
+    buf_release(&state);
     return &w;
 }
 
@@ -283,19 +373,25 @@ static const struct world *update_with_state(struct text before, struct text aft
     "SELECT a.id FROM e a LEFT JOIN e b ON b.id = a.id AND b.k = 1 AND b.ts BETWEEN a.ts AND a.ts + " SECONDS( \
         n)
 
-/* Only records from `first_repeated` on may be in two rows, and a warning must say so. */
-static void expect_closed(struct text a, struct text b, uint64_t seed, size_t first_repeated)
+/* Returns whether the update drains. */
+static bool expect_once(struct text a, struct text b, uint64_t seed)
 {
     const struct world *w = update_with_state(a, b, seed);
     bool is_filtered = strstr(a.second, MOST) || strstr(b.second, MOST);
     for (size_t id = 0; id < RECORDS; id++) {
         bool is_lost = w->rows[id] + w->errors[id] == 0 && (!is_filtered || id % 3 > 0);
-        if (is_lost || (w->rows[id] > 1 && id < first_repeated)) {
+        if (is_lost || w->rows[id] > 1) {
             fail_msg("%zu is in %u rows, seed %d, from %s; %s to %s; %s", id, w->rows[id],
                      (int)seed, a.first, a.second, b.first, b.second);
         }
     }
-    assert_int_equal(has_warning(w, "both versions"), first_repeated < RECORDS);
+    assert_false(has_warning(w, "both versions"));
+    return has_warning(w, "drains");
+}
+
+static void expect_closed(struct text a, struct text b, uint64_t seed)
+{
+    assert_false(expect_once(a, b, seed));
 }
 
 TEST(closed_results_stay_closed)
@@ -309,13 +405,13 @@ TEST(closed_results_stay_closed)
     for (size_t n = 0; n < 81 * sizeof(families) / sizeof(families[0]); n++) {
         const char *const *selects = families[n / 81];
         expect_closed((struct text){delays[n % 3], selects[n / 3 % 3]},
-                      (struct text){delays[n / 9 % 3], selects[n / 27 % 3]}, n, RECORDS);
+                      (struct text){delays[n / 9 % 3], selects[n / 27 % 3]}, n);
     }
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         expect_closed((struct text){WITHIN(2), WINDOW(5)}, (struct text){WITHIN(20), WINDOW(5)},
-                      seed, RECORDS);
+                      seed);
         expect_closed((struct text){DELAY(9), TUMBLE("TRUE", 30)},
-                      (struct text){DELAY(30), TUMBLE("TRUE", 5)}, seed, RECORDS);
+                      (struct text){DELAY(30), TUMBLE("TRUE", 5)}, seed);
     }
 }
 
@@ -333,18 +429,52 @@ TEST(windows_that_rows_open_stay_closed)
     for (size_t n = 0; n < 18 * 2 * SEEDS; n++) {
         const char *const *selects = families[n / 9 % 2];
         expect_closed((struct text){ARRIVAL, selects[n % 3]},
-                      (struct text){ARRIVAL, selects[n / 3 % 3]}, n, RECORDS);
+                      (struct text){ARRIVAL, selects[n / 3 % 3]}, n);
     }
 }
 
-TEST(another_kind_of_window_repeats_only_recent_records)
+#define OTHER_TIME(n) "WATERMARK FOR us AS us - " SECONDS(n)
+#define HALF(n)       "MOD(id, 2) = " #n
+#define CHAINED(n, m)                                                                             \
+    "SELECT LISTAGG(ids, '') AS ids FROM (SELECT LISTAGG(CAST(id AS STRING) || ' ', '') AS ids, " \
+    "TUMBLE_ROWTIME(ts, " SECONDS(n) ") AS at FROM e GROUP BY k, TUMBLE(ts, " SECONDS(            \
+        n) ")) GROUP BY TUMBLE(at, " SECONDS(m) ")"
+
+TEST(each_record_is_in_one_result_of_either_version)
 {
-    const struct text sessions = {DELAY(9), SESSION("TRUE", 2)},
-                      windows = {DELAY(9), TUMBLE("TRUE", 5)};
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        expect_closed(sessions, windows, seed, 50);
-        expect_closed(windows, sessions, seed, 50);
+    static const struct text texts[] = {
+        {DELAY(9), SESSION("TRUE", 2)},
+        {DELAY(2), SESSION("TRUE", 6) ", MOD(id, 2)"},
+        {DELAY(9), SESSION("TRUE", 2) ", MOD(t, 2)"},
+        {DELAY(9), TUMBLE("TRUE", 10)},
+        {DELAY(30), TUMBLE("TRUE", 10) ", MOD(id, 2)"},
+        {DELAY(9), TUMBLE(HALF(0), 10) " UNION ALL " TUMBLE(HALF(1), 7)},
+        {DELAY(9), TUMBLE(HALF(0), 10) " UNION ALL " SESSION(HALF(1), 3)},
+        {DELAY(9), CHAINED(5, 20)},
+        {DELAY(9), CHAINED(5, 30)},
+        {DELAY(2), CHAINED(2, 20)},
+        {OTHER_TIME(9), LISTED("TRUE", "SESSION(us, " SECONDS(4) ")")},
+        {OTHER_TIME(20), LISTED("TRUE", "TUMBLE(us, " SECONDS(10) ")")},
+        {ARRIVAL, STAGGERED("TRUE", 30)},
+        {ARRIVAL, STAGGER(5)},
+        {ARRIVAL, RISING("TRUE")},
+        {ARRIVAL, STARTS(30)},
+        {WITHIN(2), STARTS(5)},
+        {WITHIN(20), STAGGER(30)},
+        {SET("t - 60000"), WINDOW(5)},
+    };
+    enum { TEXTS = sizeof(texts) / sizeof(texts[0]), PAIRS = TEXTS * TEXTS };
+    for (size_t n = 0; n < (size_t)2 * PAIRS; n++) {
+        (void)expect_once(texts[n / TEXTS % TEXTS], texts[n % TEXTS],
+                          n < PAIRS ? n : WITHOUT_STARTS + n);
     }
+}
+
+TEST(a_join_is_not_drained)
+{
+    const struct world *w =
+        update_with_state((struct text){DELAY(9), OUTER(5)}, (struct text){ARRIVAL, WINDOW(5)}, 1);
+    assert_true(has_warning(w, "both versions"));
 }
 
 TEST(no_update_loses_a_record)

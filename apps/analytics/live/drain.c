@@ -1,0 +1,100 @@
+#include "apps/analytics/live/drain.h"
+
+#include "apps/analytics/live/shape.h"
+#include "lib/sql/operator/standard.h"
+
+/* The operators of one plan. By op.number, each has bits for the new plan's outputs. */
+struct drain_side {
+    const struct diff_side *diff;
+    uint16_t feeds[PLAN_OPERATORS_MAX];
+    uint16_t
+        changes[PLAN_OPERATORS_MAX]; /* for these, no operator of the other plan has its rows */
+};
+_Static_assert(PLAN_INPUTS_MAX <= 16, "a bit for each output");
+
+/* A clock counts too: it would reject rows that are earlier than the drained ones. */
+static bool is_drainable(const struct op *op)
+{
+    return op->kind->finish || op->kind->is_clock;
+}
+
+static void find_changes(struct drain_side *side, const struct drain_side *other,
+                         uint32_t same_watermark)
+{
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        const struct op_diff *own = &side->diff->operators[i];
+        uint32_t same = watermark_side_at(own->op, 0) ? same_watermark : 0;
+        same |= own->other ? other->feeds[own->other->number] : 0U;
+        for (size_t k = 0; own->other && k < other->diff->plan->operator_count; k++) {
+            same |= other->diff->operators[k].other == own->op ? other->feeds[k] : 0U; /* copies */
+        }
+        side->changes[i] = is_drainable(own->op) ? (uint16_t)(side->feeds[i] & ~same) : 0;
+    }
+}
+
+/* Adds the outputs that share an operator which starts empty. */
+static uint32_t with_sharers(const struct drain_side *after, uint32_t outputs)
+{
+    for (uint32_t known = 0; known != outputs;) {
+        known = outputs;
+        for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
+            outputs |= after->changes[i] & known ? after->feeds[i] : 0U;
+        }
+    }
+    return outputs;
+}
+
+/* No join is drained, nor an operator whose rows one of the outputs takes over. */
+static bool can_drain(const struct drain_side *side, uint32_t outputs)
+{
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        uint32_t changes = side->changes[i] & outputs;
+        if (changes != 0 &&
+            (changes != (side->feeds[i] & outputs) || shape_is_join(side->diff->operators[i].op))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs, struct drain *out)
+{
+    struct plan *old = diff->before.plan, *plan = diff->after.plan;
+    struct drain_side before = {.diff = &diff->before}, after = {.diff = &diff->after};
+    uint32_t same_watermark = 0, whole = 0, existing = 0;
+    *out = (struct drain){0};
+    for (size_t i = 0; i < plan->output_count; i++) {
+        uint16_t bit = (uint16_t)(1U << i);
+        whole |= outputs[i].must_stay_whole ? bit : 0U;
+        same_watermark |= outputs[i].continues_watermark ? bit : 0U;
+        shape_mark_feeders(plan, &plan->outputs[i], bit, after.feeds);
+        if (outputs[i].old != SIZE_MAX) {
+            shape_mark_feeders(old, &old->outputs[outputs[i].old], bit, before.feeds);
+            existing |= bit;
+        }
+    }
+    find_changes(&before, &after, same_watermark);
+    find_changes(&after, &before, same_watermark);
+    for (size_t i = 0; i < plan->operator_count; i++) { /* a new output follows the others */
+        bool is_taken_over = (after.feeds[i] & ~after.changes[i]) != 0;
+        after.changes[i] &= is_taken_over ? (uint16_t)existing : UINT16_MAX;
+    }
+    for (size_t i = 0; i < plan->output_count; i++) {
+        uint32_t all = with_sharers(&after, out->outputs | 1U << i);
+        if (outputs[i].is_inexact && !(all & whole) && can_drain(&before, all) &&
+            can_drain(&after, all)) {
+            out->outputs = all;
+        }
+    }
+    for (size_t i = 0; i < plan->output_count; i++) {
+        out->old_outputs |= (out->outputs & existing) >> i & 1 ? 1U << outputs[i].old : 0;
+    }
+    for (size_t i = 0; i < old->operator_count; i++) {
+        out->closes[i] = (before.changes[i] & out->outputs) != 0;
+    }
+    for (size_t i = 0; out->outputs != 0 && i < plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        bool is_unused = after.feeds[i] == 0 && !own->other && is_drainable(own->op);
+        out->empties[i] = (after.changes[i] & out->outputs) != 0 || is_unused;
+    }
+}

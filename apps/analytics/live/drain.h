@@ -1,0 +1,25 @@
+/* Plans the drain of an update (docs/decisions/0089). For outputs without an exact transition, the old
+ * version emits what its changed operators hold, and the new version's start empty. Pure. */
+#pragma once
+
+#include "lib/sql/plan/diff.h"
+
+/* What handover.c has found out about an output of the new plan. */
+struct drain_output {
+    size_t old;               /* its index in the old plan; SIZE_MAX: it is new */
+    bool is_inexact;          /* a rebuild would repeat records */
+    bool continues_watermark; /* the new watermark buffers the same records as the old one */
+    bool must_stay_whole;     /* a split window would make its results wrong for good */
+};
+
+/* Zeroed, nothing is drained. */
+struct drain {
+    uint32_t outputs, old_outputs;    /* bits, by their index in the new and in the old plan */
+    bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
+    bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
+};
+
+/* `diff` may keep state. `outputs`: one for each of the new plan's. An output is left out if its drain
+ * could lose rows, such as the pairs of a join that span the update. */
+void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
+                struct drain *out);
