@@ -62,9 +62,9 @@ def a_table_moves_event_time(cluster):
     app.wait_for(range(100, 109))
     expect("warning" not in app.define("update", order), "an unchanged table counts as a change")
     said = app.define("update", order, skew=-60000)
-    expect("both versions" in said, said)
+    expect("drains" in said, said)
     app.put(range(110, 120))
-    wait_until(lambda: set(app.times()) == set(range(100, 119)), 60, lambda: f"{app.times()}", every=0.3)
+    app.wait_for(range(100, 119))
 
 
 def arrival_time_becomes_event_time(cluster):

@@ -2,7 +2,10 @@
 import datetime
 import json
 import os
+import random
+import re
 import subprocess
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -75,7 +78,7 @@ def test_an_update_writes_each_result_once(own_cluster, tasks, is_killed):
         own_cluster.local("kill", "analyst-1")
     with ThreadPoolExecutor(len(UPDATES)) as pool:  # each waits for a worker
         for result in pool.map(lambda name: run("weirctl", "sql", "update", name, "-", stdin=text(name, UPDATES[name][1])), UPDATES):
-            assert "both versions" not in result.stderr, result.args
+            assert "both versions" not in result.stderr and "drains" not in result.stderr, result.args
     if is_killed:
         own_cluster.local("start", "analyst-1")
     feed(20, 30)
@@ -89,7 +92,88 @@ def rows_of(cluster, name):
     return [tuple(json.loads(line).values()) for line in cluster.run("weir", "get", name).stdout.splitlines()]
 
 
-def test_a_monotonic_window_is_updated_after_a_crash(own_cluster):
+def minutes(count, where="TRUE", more=""):
+    return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
+
+
+OTHER_TIME = {"ts TIMESTAMP(3),": "us TIMESTAMP(3), ts AS us,"}
+FIRST_WINDOW = minutes(1, more=", TUMBLE_ROWTIME(ts, INTERVAL '1' MINUTE) AS at")
+# The query, and what the update replaces.
+DRAINS = {
+    "clock": (SESSION[:-1], OTHER_TIME),
+    "minutes": (minutes(1), OTHER_TIME),
+    "keys": (SESSION[:-1], {"BY k,": "BY k, w,"}),
+    "kind": (minutes(1), {"TUMBLE": "SESSION"}),
+    "united": (f"{minutes(1, 'w = 0')} UNION ALL {minutes(3, 'w = 1')}", {"'3'": "'2'"}),
+    "chained": (f"SELECT k, SUM(n) AS n FROM ({FIRST_WINDOW}) GROUP BY k, TUMBLE(at, INTERVAL '3' MINUTE)", {"'3'": "'7'"}),
+}
+
+
+def sums_of(cluster, name):
+    return Counter(k for k, n in rows_of(cluster, name) for _ in range(n))
+
+
+@pytest.mark.parametrize(("tasks", "is_killed"), [("1", False), ("1+2", False), ("1", True), ("1+2", True)])
+def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
+    c, rng = own_cluster, random.Random(f"{tasks}{is_killed}")
+    names = list(DRAINS) if tasks == "1" else ["minutes", "united"]
+    records = [{"k": rng.randrange(9), "v": 1, "w": rng.randrange(2), "ts": stamp(4 * i + rng.randrange(5)), "us": stamp(3 * i - 9000)} for i in range(600)]
+
+    def text(name, changes):
+        sql = f"""{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = '{name}') AS {DRAINS[name][0]};
+            CREATE STREAM p WITH ('stream' = '{name}-beside') AS {minutes(60)};"""
+        for old, new in changes.items():
+            sql = sql.replace(old, new)
+        return sql
+
+    for name in ("e", *names, *(f"{name}-beside" for name in names)):
+        c.create(name, 1)
+    for name in names:
+        c.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", tasks, stdin=text(name, {}))
+    if tasks != "1":
+        wait_for("two compute tasks", 60, lambda: all(f"{name}, task {i} of 3" in c.log("analyst-1") for name in names for i in (2, 3)))
+    c.run("weir", "put", "e", stdin=lines(records[:310]))
+    wait_for("closed windows", 90, lambda: all(rows_of(c, name) for name in names))
+    if is_killed:
+        c.local("kill", "analyst-1")
+    with ThreadPoolExecutor(len(names)) as pool:
+        for result in pool.map(lambda name: c.run("weirctl", "sql", "update", name, "-", stdin=text(name, DRAINS[name][1])), names):
+            assert "drains" in result.stderr and "both versions" not in result.stderr, result.args
+    if is_killed:
+        c.local("start", "analyst-1")
+    wait_for("the drained rows", 90, lambda: sums_of(c, "minutes").total() >= 310)
+    for command in ("kill", "start") if is_killed else ():
+        c.local(command, "analyst-1")
+    wait_for("the migrations", 90, lambda: all(re.search(f" {name}[:,].*the update keeps", c.log("analyst-1")) for name in names))
+    c.run("weir", "put", "e", stdin=lines([*records[310:], {**records[0], "ts": stamp(90000), "us": stamp(90000)}]))
+    for name in (*names, *(f"{name}-beside" for name in names)):
+        wait_for(f"the rows of {name}", 90, lambda name=name: sums_of(c, name).total() >= len(records))
+        assert sums_of(c, name) == Counter(record["k"] for record in records), name
+    assert len(rows_of(c, "united-beside")) == 9, "an unchanged window was split"
+
+
+@pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])
+def test_a_union_without_snapshots_is_drained(own_cluster, new):
+    c = own_cluster
+    sql = """CREATE INPUT e (k INTEGER MAPPING '$.k') FROM STREAM 'e' FORMAT JSON;
+        CREATE STREAM o (k INTEGER, n BIGINT); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;
+        CREATE PUMP p AS INSERT INTO o SELECT STREAM k, 0 FROM e;
+        CREATE PUMP q AS INSERT INTO o SELECT STREAM %s;"""
+    for name in "eo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '25' SECOND)")
+    c.run("weir", "put", "e", stdin=lines({"k": k} for k in range(9)))
+    wait_for("the first rows", 60, lambda: (8, 0) in rows_of(c, "o"))
+    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql % new).stderr
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % new)
+    wait_for("the drain", 60, lambda: "draining the old version" in c.log("analyst-1"))
+    c.run("weir", "put", "e", stdin=lines([{"k": 9}]))
+    wait_for("the last rows", 60, lambda: {(9, 0), (9, 1)} <= set(rows_of(c, "o")))
+    assert sorted(rows_of(c, "o")) == [(k, n) for k in range(10) for n in (0, 1)]
+
+
+@pytest.mark.parametrize("is_by_shard", [False, True])
+def test_a_monotonic_window_is_updated_after_a_crash(own_cluster, is_by_shard):
     c = own_cluster
     sql = """CREATE INPUT e (k INTEGER MAPPING '$.k', v INTEGER MAPPING '$.v') FROM STREAM 'e' FORMAT JSON;
         CREATE STREAM o (k INTEGER, n BIGINT); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;
@@ -101,7 +185,9 @@ def test_a_monotonic_window_is_updated_after_a_crash(own_cluster):
 
     for name in "eo":
         c.create(name, 1)
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql[:sql.index("MIN(k)")] + "k, v FROM e;" if is_by_shard else sql)
+    if is_by_shard:  # it keeps the order of its first version
+        c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
     feed(0, 10)
     c.local("kill", "analyst-1")
     assert "both versions" not in c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("v > 0", "v > 1")).stderr

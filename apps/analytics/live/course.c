@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/shape.h"
 #include "base/array.h"
 #include "lib/sql/operator/codec.h"
 #include "lib/sql/operator/standard.h"
@@ -221,11 +222,17 @@ void course_empty(struct course *course, const struct drain *drain, struct plan_
     for (size_t i = 0; i < plan->stream_count; i++) {
         stream_op_export(plan->streams[i].op, SIZE_MAX);
     }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (drain->empties[i] && shape_is_join(plan->operators[i])) {
+            join_freeze(plan->operators[i]);
+        }
+    }
     task_drain(course->task, drain->empties);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (drain->empties[i]) {
-            bool is_watermark = watermark_side_at(plan->operators[i], 0) != NULL;
-            diff->after.operators[i].other = is_watermark ? NULL : unused->operators[i];
+            bool keeps_own =
+                watermark_side_at(plan->operators[i], 0) || shape_is_join(plan->operators[i]);
+            diff->after.operators[i].other = keeps_own ? NULL : unused->operators[i];
             diff->after.operators[i].recoding = NULL;
         }
     }

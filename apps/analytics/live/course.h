@@ -122,7 +122,7 @@ bool course_migrate(struct course *course, const struct task_migration *migratio
 /* Of the old version, restored at the update: emits the drained rows. It cannot continue afterwards. */
 void course_drain(struct course *course, const struct drain *drain);
 /* Of the new version, just before course_migrate() with `diff`: the drained operators pass their rows on
- * to other state without output. They get the state of `unused`, a plan of the same text whose task has had no record. */
+ * to other state without output. All but joins and the watermark get the state of `unused`, a plan of the same text whose task has had no record. */
 void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,
                   const struct plan *unused);
 

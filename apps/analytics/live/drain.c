@@ -44,13 +44,12 @@ static uint32_t with_sharers(const struct drain_side *after, uint32_t outputs)
     return outputs;
 }
 
-/* No join is drained, nor an operator whose rows one of the outputs takes over. */
+/* No operator can be drained for one of the outputs while another takes its rows over. */
 static bool can_drain(const struct drain_side *side, uint32_t outputs)
 {
     for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
         uint32_t changes = side->changes[i] & outputs;
-        if (changes != 0 &&
-            (changes != (side->feeds[i] & outputs) || shape_is_join(side->diff->operators[i].op))) {
+        if (changes != 0 && changes != (side->feeds[i] & outputs)) {
             return false;
         }
     }

@@ -20,6 +20,6 @@ struct drain {
 };
 
 /* `diff` may keep state. `outputs`: one for each of the new plan's. An output is left out if its drain
- * could lose rows, such as the pairs of a join that span the update. */
+ * would make another output wrong. */
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);

@@ -178,7 +178,7 @@ bool migration_plan(struct run *run, struct position *position)
     }
     m->time_ms = m->has_snapshot ? checkpoint->snapshot_ms : checkpoint->time_ms;
     m->resume_ms = position->time_ms > m->time_ms ? position->time_ms : m->time_ms;
-    m->reads_input = m->diff.rebuilt > 0 || position->time_ms < m->time_ms;
+    m->reads_input = is_drained || m->diff.rebuilt > 0 || position->time_ms < m->time_ms;
     if (position->time_ms > m->time_ms) {
         *position = (struct position){.time_ms = m->time_ms};
     }
@@ -281,8 +281,7 @@ bool migration_start(struct run *run)
             run->runner->lacks_starts = true; /* the next run plans the update again */
             return false;
         }
-        bool has_closed = m->reads_input || run->runner->transition.drain.outputs != 0;
-        if (!m->task || (has_closed && !find_closed_results(run))) {
+        if (!m->task || (m->reads_input && !find_closed_results(run))) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }

@@ -29,6 +29,7 @@ struct join {
      * that waits for a partner has a timer: its window's end, side and position. They are not saved. */
     struct map timers;
     int64_t first_timer;
+    bool is_frozen; /* see join_freeze() */
 };
 
 /* As stored. Any other value means ROW_MATCHED. */
@@ -167,6 +168,9 @@ static void forget_row(struct expiry *expiry, struct bytes key)
 static void join_time(struct op *op, int64_t now)
 {
     struct join *join = CONTAINER_OF(op, struct join, op);
+    if (join->is_frozen) {
+        return;
+    }
     fire_timers(join, now);
     now = time_before(now, grace_of(join));
     for (bool is_found[2] = {false, false};;) {
@@ -320,7 +324,8 @@ static void join_row(struct join *join, unsigned side, const struct batch *batch
         distance = link_row(join, side, newest);
         is_matched = meet(join, side, batch, r, newest[!side]);
     }
-    is_matched |= was_closed(join, side, batch_time(batch, r));
+    is_matched |= (join->is_frozen && join->sides[side].extent_ms != TIME_NEVER) ||
+                  was_closed(join, side, batch_time(batch, r));
     if (!is_matched) {
         set_timer(join, side, batch_time(batch, r), own->rows.end);
     }
@@ -367,7 +372,7 @@ static int64_t join_next(struct op *op)
 {
     const struct join *join = CONTAINER_OF(op, struct join, op);
     int64_t next = TIME_NEVER;
-    for (int side = 0; side < 2; side++) {
+    for (int side = 0; side < 2 && !join->is_frozen; side++) {
         int64_t end = op->gets_stragglers ? join->first_timer : join->histories[side].end;
         next = join->sides[side].keeps && end < next ? end + 1 : next;
     }
@@ -378,6 +383,23 @@ static void join_finish(struct op *op)
 {
     if (join_next(op) != TIME_NEVER) {
         join_time(op, TIME_NEVER);
+    }
+}
+
+void join_freeze(struct op *op)
+{
+    struct join *join = CONTAINER_OF(op, struct join, op);
+    join->is_frozen = true;
+    for (unsigned side = 0; side < 2; side++) {
+        struct spool *rows = &join->histories[side].rows;
+        bool waits = join->sides[side].keeps && join->sides[side].extent_ms != TIME_NEVER;
+        for (int64_t at = rows->first; waits && spool_read(rows, at);) {
+            int64_t next = spool_after(rows, at);
+            if (found_row(&join->histories[side]).state == ROW_WAITING) {
+                spool_patch(rows, at, bytes_of(&(uint8_t){ROW_MATCHED}, 1));
+            }
+            at = next;
+        }
     }
 }
 

@@ -36,6 +36,10 @@ bool watermark_add_side(struct arena *arena, struct op *op, const struct waterma
 /* Emits the buffered rows and closes all windows that follow it, but leaves the watermark where it is. */
 void watermark_drain(struct op *op);
 
+/* Of a join of streams, until it is restored from a snapshot: time expires no row. Those that it has by then
+ * still find partners, but are not emitted without one. */
+void join_freeze(struct op *op);
+
 /* When the row arrived that has waited longest; TIME_NEVER: none waits. */
 int64_t watermark_oldest_arrival(struct op *op);
 

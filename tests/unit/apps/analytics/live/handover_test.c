@@ -453,6 +453,7 @@ TEST(each_record_is_in_one_result_of_either_version)
         {DELAY(9), CHAINED(5, 20)},
         {DELAY(9), CHAINED(5, 30)},
         {DELAY(2), CHAINED(2, 20)},
+        {DELAY(9), OUTER(20)},
         {OTHER_TIME(9), LISTED("TRUE", "SESSION(us, " SECONDS(4) ")")},
         {OTHER_TIME(20), LISTED("TRUE", "TUMBLE(us, " SECONDS(10) ")")},
         {ARRIVAL, STAGGERED("TRUE", 30)},
@@ -470,11 +471,20 @@ TEST(each_record_is_in_one_result_of_either_version)
     }
 }
 
-TEST(a_join_is_not_drained)
+#define NEXT(t)                                                                 \
+    "SELECT a.id FROM e a JOIN e b ON b.id = a.id + 1 AND b." t " BETWEEN a." t \
+    " - INTERVAL '2' HOUR AND a." t " + INTERVAL '2' HOUR"
+
+TEST(a_drained_join_finds_the_pairs_that_span_the_update)
 {
-    const struct world *w =
-        update_with_state((struct text){DELAY(9), OUTER(5)}, (struct text){ARRIVAL, WINDOW(5)}, 1);
-    assert_true(has_warning(w, "both versions"));
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        const struct world *w = update_with_state((struct text){DELAY(9), NEXT("ts")},
+                                                  (struct text){OTHER_TIME(9), NEXT("us")}, seed);
+        assert_true(has_warning(w, "drains"));
+        for (size_t id = 0; id < RECORDS - 1; id++) {
+            assert_int_equal(w->rows[id], 1);
+        }
+    }
 }
 
 TEST(no_update_loses_a_record)
