@@ -32,6 +32,12 @@ struct change {
     bool adds_late_rows;
 };
 
+/* Windows change beside or behind others, so no single time divides closed results from open ones. */
+static bool regroups(const struct shape *a, const struct shape *b)
+{
+    return a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1);
+}
+
 static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping)
 {
     bool clocks = a->clocks != b->clocks, holders = a->holders != b->holders;
@@ -58,7 +64,7 @@ static struct change change_of(const struct shape *a, const struct shape *b, boo
     change.renews = goes_back || (b->has_window_starts && is_longer) ||
                     (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
     change.repeats =
-        b->within_ms > a->within_ms ||
+        regroups(a, b) || b->within_ms > a->within_ms ||
         (change.rewinds && (change.renews || gates || (holders && a->has_window_starts)));
     return change;
 }
@@ -281,7 +287,8 @@ static bool is_exact(const struct comparison *c, const struct output_pair *p)
     }
     bool keeps_time =
         p->has_watermark || !a->clock || (continues_clock(c, p) && a->gates == b->gates);
-    return keeps_time && (closes_alike(p) || (overlap_ms(p) <= 1 && b->keyed_count == 0));
+    return keeps_time &&
+           (closes_alike(p) || (overlap_ms(p) <= 1 && b->keyed_count == 0 && !regroups(a, b)));
 }
 
 /* By shard, an output without state has other producer identities than one with state. */
@@ -314,7 +321,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
         const struct output_pair p = pair_of(c, &plan->outputs[i]);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
-        bool repeats = may_repeat(c, &p) && !is_updating && diff.dropped > 0;
+        bool repeats =
+            may_repeat(c, &p) && !is_updating && old->has_state && diff.dropped + diff.rebuilt > 0;
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = p.old,

@@ -90,7 +90,8 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct app_text *old = &run->migration.old;
-    if (run->migration.diff.dropped == 0 || runner->has_tried_recovery ||
+    bool needs_snapshot = runner->transition.needs_snapshot;
+    if ((run->migration.diff.dropped == 0 && !needs_snapshot) || runner->has_tried_recovery ||
         layout_tasks(&app->layout) > 1) {
         return 0;
     }
@@ -100,13 +101,13 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
                   run->migration.old_version;
     }
     if (app->crashed_ms > checkpoint->time_ms &&
-        (rewinds || renews || runner->transition.needs_snapshot || checkpoint->time_ms == 0)) {
+        (rewinds || renews || needs_snapshot || checkpoint->time_ms == 0)) {
         return app->crashed_ms;
     }
-    bool is_stale = has_closed_results && checkpoint->snapshot_ms < checkpoint->time_ms &&
-                    (runner->transition.needs_snapshot ||
-                     task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
-    return is_stale ? checkpoint->time_ms : 0;
+    needs_snapshot |=
+        has_closed_results && task_needs_snapshots(old->plan, runner->task->server->snapshot_ms);
+    return needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms ? checkpoint->time_ms
+                                                                           : 0;
 }
 
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another

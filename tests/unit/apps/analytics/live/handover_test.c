@@ -60,7 +60,7 @@ static struct plan *plan_of(struct text text)
             "CREATE TABLE e (id INT, t BIGINT, k AS MOD(id * id, 7), ts AS TO_TIMESTAMP_LTZ(t, 3),"
             " us AS TO_TIMESTAMP_LTZ(t - 60000 + MOD(id, 5) * 900, 3), %s);"
             "CREATE TABLE r (k INT, skew BIGINT) WITH ('path' = 'r', 'format' = 'csv');"
-            "CREATE STREAM o WITH ('stream' = 'o') AS %s;"
+            "CREATE STREAM O WITH ('stream' = 'o') AS %s;"
             "CREATE OUTPUT FROM error_stream TO STREAM 'errors' FORMAT JSON;",
             text.first, text.second);
     }
