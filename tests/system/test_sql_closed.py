@@ -1,5 +1,6 @@
 """Closed results stay closed through an update, and a sorted file stays sorted through a reshard."""
 import datetime
+import itertools
 import json
 import os
 import random
@@ -150,6 +151,15 @@ def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
         wait_for(f"the rows of {name}", 90, lambda name=name: sums_of(c, name).total() >= len(records))
         assert sums_of(c, name) == Counter(record["k"] for record in records), name
     assert len(rows_of(c, "united-beside")) == 9, "an unchanged window was split"
+    if tasks != "1":
+        hours = itertools.count(30)
+
+        def is_divided_again():
+            at = stamp(3600 * next(hours))
+            c.run("weir", "put", "e", stdin=lines([{**records[0], "ts": at, "us": at}]))
+            return len(c.json("weirctl", "sql", "describe", "minutes")["tasks"]) == 3
+
+        wait_for("two compute tasks", 60, is_divided_again)
 
 
 @pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])

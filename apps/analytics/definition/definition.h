@@ -33,6 +33,10 @@ struct stored_table {
     uint32_t size, checksum;              /* of its file; CRC-32C */
 };
 
+/* As the time from which a checkpoint needs records: open windows have started empty at an update, so a
+ * rebuild would count records again. Earlier releases take it for a time before all records. */
+enum { FROM_MS_DRAINED = 2 };
+
 /* What updates leave for the workers: see live/handover.h. All zero: nothing. */
 struct handover {
     /* Cluster times of the last update after which: */

@@ -38,12 +38,13 @@ static bool regroups(const struct shape *a, const struct shape *b)
     return a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1);
 }
 
-static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping)
+static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping,
+                               bool rekeys)
 {
     bool clocks = a->clocks != b->clocks, holders = a->holders != b->holders;
     bool has_new_rows = a->front != b->front || (has_new_mapping && b->clock_count > 0);
     bool front = has_new_rows && a->clock_rows != b->clock_rows;
-    bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping);
+    bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping || rekeys);
     /* With several clocks, one WITHIN may be longer although their sum is not. */
     bool withins = b->clock_count > 1 && a->withins != b->withins;
     /* Event time may now be behind the output's mark. */
@@ -148,6 +149,16 @@ static enum timeline compare_timelines(const struct comparison *c, const struct 
     return is_same ? TIMELINE_SAME : TIMELINE_OTHER;
 }
 
+static bool has_new_keys(const struct comparison *c, const struct output_pair *p)
+{
+    uint64_t difference = 0;
+    for (size_t i = 0; i < SHAPE_KEYED_MAX && p->a.keyed[i] && p->b.keyed[i]; i++) {
+        difference += c->before.lineages[p->a.keyed[i]->number].terms -
+                      c->after.lineages[p->b.keyed[i]->number].terms;
+    }
+    return difference != 0;
+}
+
 static struct output_pair pair_of(const struct comparison *c, const struct plan_output *output)
 {
     struct output_pair p = {.b = shape_of(&c->after, output)};
@@ -158,7 +169,7 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
                           watermark_side_at(p.b.clock, 0);
         p.timeline = compare_timelines(c, &p);
     }
-    p.change = change_of(&p.a, &p.b, c->has_new_mapping);
+    p.change = change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
     p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
                         !p.a.has_row_driven && !p.b.has_row_driven;
     for (size_t i = 0; p.are_keyed_alike && i < p.a.keyed_count; i++) {

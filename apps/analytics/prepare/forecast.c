@@ -152,7 +152,9 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     if (o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
-    return !(old->op->own_time || old->op->sets_time) || o->report.from_ms >= r->from_ms;
+    int64_t from_ms =
+        o->report.from_ms == FROM_MS_DRAINED ? o->p->old->handover.rewind_ms : o->report.from_ms;
+    return !(old->op->own_time || old->op->sets_time) || from_ms >= r->from_ms;
 }
 
 static bool is_lost(const struct outlook *o, const struct op_diff *old)

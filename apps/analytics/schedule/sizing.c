@@ -172,6 +172,18 @@ static bool can_rebuild(const struct scheduled_app *app)
            last.time_ms - last.from_ms - REBUILD_SLACK_MS <= app->profile.reach_ms;
 }
 
+/* Other writers would refill the windows that an update has drained, or is about to. */
+static bool waits_for_drained_windows(const struct scheduled_app *app)
+{
+    const struct profile *profile = &app->profile;
+    const struct checkpoint last = app_checkpoint(app);
+    bool migrates = last.text_sum != 0 && last.text_sum != profile->text_sum;
+    bool has_its_keys = app->layout.writers == 1 ||
+                        memcmp(app->layout.keys, profile->keys, sizeof(profile->keys)) == 0;
+    return profile->division == DIVISION_BY_KEY && profile->reach_ms != INT64_MAX && has_its_keys &&
+           (migrates || last.from_ms == FROM_MS_DRAINED);
+}
+
 struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,
                             const struct scaling *scaling)
 {
@@ -185,6 +197,10 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
         size = automatic_size(schedule, app, scaling);
         size.writers = can_rebuild(app) ? size.writers : app->layout.writers;
         size = possible_size(schedule, profile, size);
+    }
+    if (size.writers != app->layout.writers && waits_for_drained_windows(app)) {
+        size = possible_size(schedule, profile,
+                             (struct size){app->layout.writers, app->layout.readers});
     }
     struct layout layout = {
         .version = app->layout.version, .writers = size.writers, .readers = size.readers};

@@ -265,6 +265,24 @@ static void migration_finish(struct run *run)
     if (m->reads_input && run->counts.from_ms < checkpoint->from_ms) {
         checkpoint->from_ms = run->counts.from_ms;
     }
+    if (run->runner->transition.drain.outputs != 0) {
+        checkpoint->from_ms = FROM_MS_DRAINED;
+    }
+}
+
+/* The run's snapshot is from the drain or later. */
+int64_t migration_from_ms(const struct run *run, int64_t position_ms)
+{
+    const struct plan *plan = run->text.plan;
+    int64_t oldest_ms = run->counts.from_ms;
+    if (run->runner->news.status.checkpoint.from_ms != FROM_MS_DRAINED) {
+        return oldest_ms;
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        oldest_ms -= op->own_time || op->sets_time ? 0 : operator_reach(op, position_ms);
+    }
+    return oldest_ms < run->course->snapshot_ms ? FROM_MS_DRAINED : run->counts.from_ms;
 }
 
 bool migration_start(struct run *run)

@@ -164,4 +164,6 @@ bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
  * run.error. */
 bool migration_continues(struct run *run, int64_t position_ms);
+/* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
+int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 void migration_release(struct migration *migration);

@@ -305,7 +305,7 @@ static bool on_position(void *context, int64_t time_ms)
     checkpoint->snapshot_ms = checkpoint->text_sum == run->text.sum ? checkpoint->snapshot_ms : 0;
     checkpoint->text_sum = run->text.sum;
     checkpoint->time_ms = time_ms;
-    checkpoint->from_ms = run->counts.from_ms;
+    checkpoint->from_ms = migration_from_ms(run, time_ms);
     checkpoint->attempts = 0;
     if (stage_of(runner) == STAGE_COMPUTE && layout_is_by_key(&runner->view.app.layout)) {
         note_ends(run);

@@ -445,7 +445,7 @@ TEST(each_record_is_in_one_result_of_either_version)
     static const struct text texts[] = {
         {DELAY(9), SESSION("TRUE", 2)},
         {DELAY(2), SESSION("TRUE", 6) ", MOD(id, 2)"},
-        {DELAY(9), SESSION("TRUE", 2) ", MOD(t, 2)"},
+        {DELAY(9), SESSION("TRUE", 2) ", t"},
         {DELAY(9), TUMBLE("TRUE", 10)},
         {DELAY(30), TUMBLE("TRUE", 10) ", MOD(id, 2)"},
         {DELAY(9), TUMBLE(HALF(0), 10) " UNION ALL " TUMBLE(HALF(1), 7)},
