@@ -153,7 +153,7 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
         return false;
     }
     int64_t from_ms =
-        o->report.from_ms == FROM_MS_DRAINED ? o->p->old->handover.rewind_ms : o->report.from_ms;
+        o->report.from_ms == FROM_MS_DRAINED ? o->p->old->handover.reread_ms : o->report.from_ms;
     return !(old->op->own_time || old->op->sets_time) || from_ms >= r->from_ms;
 }
 
@@ -289,7 +289,9 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
     }
     bool may_keep = status == WEIR_OK && !p->starts_over && !moves_keys(&o, body);
-    out->has_snapshots = may_keep && o.has_snapshots;
+    /* A new version that starts as one task takes a snapshot of the old one if it needs it. */
+    out->has_snapshots =
+        o.has_snapshots || p->old->parallelism.tasks <= 2 || p->old->parallelism.compute == 1;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
         list_fates(&o, out);
     } else if (status == WEIR_OK) {

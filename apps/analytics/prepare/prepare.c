@@ -83,7 +83,6 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
     enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
     status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
     if (status == WEIR_OK && before && !p->starts_over) {
-        /* A single task takes a snapshot if the update needs one. */
         const struct handover_update update = {.before = before,
                                                .after = after,
                                                .now_ms = p->now_ms,
@@ -91,8 +90,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .body_before = p->old,
                                                .body_after = body,
                                                .restated = diff.restated,
-                                               .has_snapshots = out->has_snapshots ||
-                                                                body->parallelism.tasks <= 1};
+                                               .has_snapshots = out->has_snapshots};
         bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;

@@ -319,7 +319,7 @@ static void finish_recovery(struct run *run, int64_t position_ms)
     if (run_write_snapshot(run, run_save_course, &run->error)) {
         tally_store(run, position_ms);
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
-        checkpoint->from_ms = run->counts.from_ms;
+        checkpoint->from_ms = migration_from_ms(run, position_ms);
         checkpoint->attempts = 0;
     }
 }
