@@ -212,7 +212,8 @@ bool course_save(struct course *course, bool (*write)(void *context, struct byte
 void course_drain(struct course *course, const struct drain *drain)
 {
     course->is_silent = course->is_before_epoch = false;
-    task_drain(course->task, drain->closes);
+    drain_operators(course->options.plan, drain->closes);
+    task_settle(course->task, INT64_MIN); /* emits the errors */
 }
 
 void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,
@@ -227,7 +228,7 @@ void course_empty(struct course *course, const struct drain *drain, struct plan_
             join_freeze(plan->operators[i]);
         }
     }
-    task_drain(course->task, drain->empties);
+    drain_operators(plan, drain->empties);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (drain->empties[i]) {
             bool keeps_own =

@@ -97,3 +97,48 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         out->empties[i] = (after.changes[i] & out->outputs) != 0 || is_unused;
     }
 }
+
+static bool is_closed_by_time(const struct op *op)
+{
+    return op->kind->next_time && !watermark_side_at(op, 0) &&
+           (!op->own_time || op->follows_watermark);
+}
+
+/* Each window's end by itself, so that results meet in the order of their times. */
+static void close_in_order(const struct plan *plan, const bool *chosen)
+{
+    struct op **operators = plan->operators;
+    for (int64_t last = INT64_MIN; !plan->flow.failed;) {
+        int64_t next = TIME_NEVER;
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            if (chosen[i] && is_closed_by_time(operators[i])) {
+                int64_t own = operators[i]->kind->next_time(operators[i]);
+                next = own < next ? own : next;
+            }
+        }
+        if (next == TIME_NEVER || next <= last) {
+            return;
+        }
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            if (chosen[i] && is_closed_by_time(operators[i])) {
+                operators[i]->kind->time(operators[i], next);
+            }
+        }
+        last = next;
+    }
+}
+
+void drain_operators(const struct plan *plan, const bool *chosen)
+{
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (chosen[i] && watermark_side_at(plan->operators[i], 0)) {
+            watermark_drain(plan->operators[i]);
+        }
+    }
+    close_in_order(plan, chosen);
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (chosen[i] && !watermark_side_at(plan->operators[i], 0)) {
+            operator_finish(plan->operators[i]);
+        }
+    }
+}

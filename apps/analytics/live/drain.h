@@ -1,4 +1,4 @@
-/* Plans the drain of an update (docs/decisions/0089). For outputs without an exact transition, the old
+/* The drain of an update (docs/decisions/0089). For outputs without an exact transition, the old
  * version emits what its changed operators hold, and the new version's start empty. Pure. */
 #pragma once
 
@@ -23,3 +23,6 @@ struct drain {
  * would make another output wrong. */
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);
+
+/* Makes the operators that are `chosen`, by op.number, emit all that they hold. Only between two records. */
+void drain_operators(const struct plan *plan, const bool *chosen);

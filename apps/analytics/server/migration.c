@@ -82,7 +82,7 @@ static bool holds_results(const struct plan *plan)
  * lacks the last closed results, and it may have put rows beyond its position. The marks of the outputs
  * hide those unless the update rewinds or renews them.
  *
- * The update may be meant to mend a version that cannot run, so that gets one attempt. Several tasks
+ * The update may be meant to mend a version that cannot run, so that gets few attempts. Several tasks
  * have recovered before the update: see app_is_settled(). */
 static int64_t recovery_position(const struct run *run, bool has_closed_results, bool rewinds)
 {
@@ -210,12 +210,13 @@ static bool find_closed_results(struct run *run)
     return handover_close(&update, &run->runner->transition.drain, last_ms, &run->course->closed);
 }
 
-static bool has_session_without_start(const struct diff_side *old)
+bool migration_must_replan(struct runner *runner, const struct plan *old)
 {
-    for (size_t i = 0; i < old->plan->operator_count; i++) {
-        const struct op_diff *own = &old->operators[i];
-        if (!own->other && shape_is_session(own->op) &&
-            session_oldest_start(own->op) == INT64_MIN) {
+    for (size_t i = 0; !runner->lacks_starts && i < old->operator_count; i++) {
+        if (shape_is_session(old->operators[i]) &&
+            session_oldest_start(old->operators[i]) == INT64_MIN) {
+            runner->lacks_starts = true;
+            runner->drain_state = DRAIN_NONE;
             return true;
         }
     }
@@ -296,8 +297,7 @@ bool migration_start(struct run *run)
         if (m->task && !run_read_snapshot(run, m->task, restore_old)) {
             return false;
         }
-        if (m->task && !run->runner->lacks_starts && has_session_without_start(&m->diff.before)) {
-            run->runner->lacks_starts = true; /* the next run plans the update again */
+        if (m->task && migration_must_replan(run->runner, m->old.plan)) {
             return false;
         }
         if (!m->task || (m->reads_input && !find_closed_results(run))) {

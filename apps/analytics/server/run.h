@@ -56,6 +56,7 @@ struct runner {
     uint32_t recovers_version;
     int64_t recovers_ms; /* ... at this position */
     bool has_tried_recovery;
+    unsigned recovery_retries;    /* after errors that may pass */
     struct transition transition; /* from the checkpoint's version to this one */
     enum drain_state
         drain_state;   /* DRAIN_DUE: the old version's run drains instead of recovering */
@@ -164,6 +165,9 @@ bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
  * run.error. */
 bool migration_continues(struct run *run, int64_t position_ms);
+/* With the old version's state restored, before any row. True: a session lacks its start, which changes
+ * what is drained, so the run must end. */
+bool migration_must_replan(struct runner *runner, const struct plan *old);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 void migration_release(struct migration *migration);

@@ -14,6 +14,7 @@ enum {
     AGAIN_MS = 100,
     AFTER_FAILURE_MS = 2000,
     STUCK_REJECTIONS = 5,
+    RECOVERY_RETRIES = 5,
     SAMPLE_MS = 1000,
     PROFILE_MS = 3000,
     IDLE_MAX_MS = 900,
@@ -218,7 +219,7 @@ static bool on_start(void *context, struct course *course)
         return false;
     }
     if (run->runner->drain_state == DRAIN_DUE) {
-        return true;
+        return !migration_must_replan(run->runner, run->text.plan);
     }
     if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !tally_begin(run)) {
         return false;
@@ -479,6 +480,9 @@ static uint32_t run_once(struct runner *runner)
     runner->rejections += is_rejected;
     if (is_recovery && runner->drain_state == DRAIN_DUE) {
         runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
+    } else if (is_recovery && is_trouble && !is_rejected &&
+               runner->recovery_retries++ < RECOVERY_RETRIES) {
+        runner->has_tried_recovery = false;
     }
     set_trouble(runner, is_trouble ? run.error.text : "");
     status->millicores = is_trouble ? 0 : status->millicores;

@@ -381,52 +381,6 @@ void task_finish(struct task *task)
     flush_errors(task);
 }
 
-static bool is_closed_by_time(const struct task *task, const struct op *op)
-{
-    return op->kind->next_time && op != task->watermark && (!op->own_time || op->follows_watermark);
-}
-
-/* Each window's end by itself, so that results meet in the order of their times. */
-static void close_in_order(struct task *task, const bool *chosen)
-{
-    struct op **operators = task->plan->operators;
-    for (int64_t last = INT64_MIN; !task_failure(task);) {
-        int64_t next = TIME_NEVER;
-        for (size_t i = 0; i < task->plan->operator_count; i++) {
-            if (chosen[i] && is_closed_by_time(task, operators[i])) {
-                int64_t own = operators[i]->kind->next_time(operators[i]);
-                next = own < next ? own : next;
-            }
-        }
-        if (next == TIME_NEVER || next <= last) {
-            return;
-        }
-        for (size_t i = 0; i < task->plan->operator_count; i++) {
-            if (chosen[i] && is_closed_by_time(task, operators[i])) {
-                operators[i]->kind->time(operators[i], next);
-            }
-        }
-        last = next;
-    }
-}
-
-void task_drain(struct task *task, const bool *chosen)
-{
-    const struct plan *plan = task->plan;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        if (chosen[i] && plan->operators[i] == task->watermark) {
-            watermark_drain(task->watermark);
-        }
-    }
-    close_in_order(task, chosen);
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        if (chosen[i] && plan->operators[i] != task->watermark) {
-            operator_finish(plan->operators[i]);
-        }
-    }
-    flush_errors(task);
-}
-
 /* ---- snapshots ---- */
 
 bool task_needs_snapshots(const struct plan *plan, int64_t budget_ms)

@@ -82,9 +82,6 @@ void task_turn(struct task *task, struct error_tally *tally);
 
 /* There will be no more: ends every window. */
 void task_finish(struct task *task);
-/* The same for the operators that are `chosen`, by their index in the plan. Of these, only the watermark
- * can take further rows. */
-void task_drain(struct task *task, const bool *chosen);
 
 /* Whether it has a watermark for each shard. */
 bool task_needs_ranges(const struct task *task);

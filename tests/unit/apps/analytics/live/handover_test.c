@@ -5,6 +5,7 @@
 
 #include "apps/analytics/live/course.h"
 #include "tests/support/test.h"
+#include "tests/unit/apps/analytics/live/memory_snapshot.h"
 #include "tests/unit/apps/analytics/live/queries.h"
 
 enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6 };
@@ -234,21 +235,6 @@ static void begin_course(struct world *w, struct course *course, struct plan *pl
     w->plan = plan;
     assert_true(course_init(course, &options));
     assert_int_equal(course_add(course, 0), 0);
-}
-
-static bool write_state(void *context, struct bytes bytes)
-{
-    return buf_append(context, bytes.data, bytes.size) == STATUS_OK;
-}
-
-static bool read_state(void *context, void *out, size_t size)
-{
-    struct reader *in = context;
-    struct bytes part = reader_take(in, size);
-    if (part.size > 0) {
-        memcpy(out, part.data, part.size);
-    }
-    return !in->failed;
 }
 
 static void restore_course(struct world *w, struct course *course, struct text text,
