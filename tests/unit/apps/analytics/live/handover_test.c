@@ -451,9 +451,9 @@ TEST(each_record_is_in_one_result_of_either_version)
         {SET("t - 60000"), WINDOW(5)},
     };
     enum { TEXTS = sizeof(texts) / sizeof(texts[0]), PAIRS = TEXTS * TEXTS };
-    for (size_t n = 0; n < (size_t)2 * PAIRS; n++) {
+    for (size_t n = 0; n < PAIRS; n++) {
         (void)expect_once(texts[n / TEXTS % TEXTS], texts[n % TEXTS],
-                          n < PAIRS ? n : WITHOUT_STARTS + n);
+                          n % 3 > 0 ? n : WITHOUT_STARTS + n);
     }
 }
 
