@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 
 void batcher_batch_init(struct batcher_batch *batch)
 {
-    *batch = (struct batcher_batch){0};
+    *batch = (struct batcher_batch){.due_ms = UINT64_MAX};
     list_init(&batch->node);
 }
 
@@ -90,6 +91,10 @@ enum status batcher_add(struct batcher *batcher, const struct record *record,
         batcher->open = fresh;
         news = true;
     }
+    if (token.timeout_ms != 0 && now_ms + token.timeout_ms / 2 < batch->due_ms) {
+        batch->due_ms = now_ms + token.timeout_ms / 2;
+        news = true;
+    }
     *out_news = news || is_full(batcher, batch);
     return STATUS_OK;
 }
@@ -104,8 +109,8 @@ struct batcher_batch *batcher_take(struct batcher *batcher, uint64_t now_ms, boo
     if (open == NULL) {
         return NULL;
     }
-    uint32_t patience_ms = idle ? batcher->limits.gather_ms : batcher->limits.linger_ms;
-    bool due = flush || now_ms - open->first_ms >= patience_ms;
+    /* Another thread may have begun the batch after the caller read the clock. */
+    bool due = flush || max_u64(now_ms, open->first_ms) >= batcher_deadline(batcher, idle);
     if (is_full(batcher, open) || (room && due)) {
         batcher->open = NULL;
         return open;
@@ -116,7 +121,8 @@ struct batcher_batch *batcher_take(struct batcher *batcher, uint64_t now_ms, boo
 uint64_t batcher_deadline(const struct batcher *batcher, bool idle)
 {
     uint32_t patience_ms = idle ? batcher->limits.gather_ms : batcher->limits.linger_ms;
-    return batcher->open == NULL ? UINT64_MAX : batcher->open->first_ms + patience_ms;
+    const struct batcher_batch *open = batcher->open;
+    return open == NULL ? UINT64_MAX : min_u64(open->first_ms + patience_ms, open->due_ms);
 }
 
 uint64_t batcher_oldest_ms(const struct batcher *batcher)

@@ -44,6 +44,7 @@ struct batcher_batch {
     struct batcher_token *tokens; /* one for each record of the builder */
     uint32_t token_capacity;
     uint64_t first_ms; /* when its first record came */
+    uint64_t due_ms;   /* it waits for no more records once one has used half of its timeout */
 };
 
 void batcher_batch_init(struct batcher_batch *batch);
@@ -71,7 +72,7 @@ bool batcher_needs_batch(const struct batcher *batcher, const struct record *rec
  * becomes the open one. `fresh` must be given exactly when batcher_needs_batch() says so. Returns
  * what the builder said (INVALID, TOO_LARGE, NO_MEMORY): then nothing has changed and `fresh` is
  * still the caller's. *out_news: the owner of the other end should look, because a batch became
- * full or the first record of one came. */
+ * full or due earlier, or the first record of one came. */
 NODISCARD enum status batcher_add(struct batcher *batcher, const struct record *record,
                                   struct batcher_token token, uint64_t now_ms,
                                   struct batcher_batch *fresh, bool *out_news);

@@ -124,7 +124,7 @@ static void on_flush(struct net_mail *mail)
     struct flush *flush = CONTAINER_OF(mail, struct flush, mail);
     struct weir_producer *producer = flush->producer;
     (void)pthread_mutex_lock(&producer->lock);
-    flush->number = producer->next_number;
+    flush->number = producer->flushed_number = producer->next_number;
     (void)pthread_mutex_unlock(&producer->lock);
     list_push(&producer->flushes, &flush->node);
     if (flush->report != NULL) {

@@ -86,6 +86,7 @@ enum status producer_gather(struct lane *lane, const struct record *record,
     lane->last_bytes = batch_builder_size(&batch->gathered.builder);
     batch->bytes += producer_cost(record);
     uint64_t until_ms = token.timeout_ms == 0 ? UINT64_MAX : producer_until(&token);
+    *out_news |= until_ms < batch->early_ms;
     batch->early_ms = until_ms < batch->early_ms ? until_ms : batch->early_ms;
     return STATUS_OK;
 }

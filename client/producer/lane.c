@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/random.h"
 #include "base/text.h"
 #include "client/producer/producer.h"
@@ -17,10 +18,12 @@ void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard
                           .range = row->range,
                           .created_s = row->created_s,
                           .id = producer->id};
-    struct batcher_limits limits = {.batch_bytes = producer->options.batch_bytes,
-                                    .batch_records = producer->options.batch_records,
-                                    .linger_ms = producer->options.linger_ms,
-                                    .gather_ms = producer->options.gather_ms};
+    uint32_t most_ms = producer->options.delivery_timeout_ms / 2; /* the rest is for sending */
+    struct batcher_limits limits = {
+        .batch_bytes = producer->options.batch_bytes,
+        .batch_records = producer->options.batch_records,
+        .linger_ms = (uint32_t)min_u64(producer->options.linger_ms, most_ms),
+        .gather_ms = (uint32_t)min_u64(producer->options.gather_ms, most_ms)};
     batcher_init(&lane->batcher, &limits);
     list_init(&lane->dirty);
     list_init(&lane->turn);
@@ -245,11 +248,11 @@ static void put_done(struct session_request *request, const struct session_reply
         batch_done(batch, STATUS_OK, NULL);
         break;
     case DELIVERY_FAILED:
-        (void)snprintf(batch->detail, sizeof(batch->detail), "%.150s", reply->error.text);
+        (void)snprintf(batch->detail, sizeof(batch->detail), "%s", reply->error.text);
         batch_done(batch, batch->delivery.maybe ? STATUS_UNCERTAIN : status, batch->detail);
         break;
     case DELIVERY_KEPT:
-        (void)snprintf(lane->refusal, sizeof(lane->refusal), "%.143s", reply->error.text);
+        (void)snprintf(lane->refusal, sizeof(lane->refusal), "%s", reply->error.text);
         if (status == STATUS_NOT_LEADER) {
             take_hint(lane, reply->hint);
         }
@@ -333,6 +336,15 @@ static void run_effects(struct lane *lane, uint64_t now)
     }
 }
 
+/* Under the lock. Records that are put while a flush waits gather as usual: in an outage, each would
+ * otherwise become a batch of its own. */
+static bool is_flushed(const struct lane *lane)
+{
+    struct batcher_batch *open = lane->batcher.open;
+    return open != NULL && CONTAINER_OF(open, struct producer_batch, gathered)->number <=
+                               lane->producer->flushed_number;
+}
+
 /* Moves what should go from the batcher to the delivery. Returns when the batcher will have more
  * because of time alone. */
 static uint64_t take_batches(struct lane *lane, uint64_t now, bool all)
@@ -344,7 +356,7 @@ static uint64_t take_batches(struct lane *lane, uint64_t now, bool all)
     struct list batches;
     list_init(&batches);
     (void)pthread_mutex_lock(&producer->lock);
-    bool flush = all || !list_empty(&producer->flushes);
+    bool flush = all || is_flushed(lane);
     struct batcher_batch *taken;
     while ((taken = batcher_take(&lane->batcher, now, idle, room || flush, flush)) != NULL) {
         list_push(&batches, &taken->node);

@@ -120,6 +120,7 @@ static void finish(struct opening *opening)
     client->producers_left -= producer->has_identity ? 0 : 1;
     CHECK(pthread_mutex_init(&producer->lock, NULL) == 0);
     CHECK(pthread_cond_init(&producer->room, NULL) == 0);
+    list_init(&producer->blocked);
     list_init(&producer->dirty);
     list_init(&producer->outstanding);
     list_init(&producer->flushes);

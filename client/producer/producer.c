@@ -65,7 +65,7 @@ static void settle_account(struct weir_producer *producer, struct producer_batch
         producer->stats.records_failed += count;
     }
     list_remove(&batch->outstanding);
-    if (producer->blocked > 0) {
+    if (!list_empty(&producer->blocked)) {
         (void)pthread_cond_broadcast(&producer->room);
     }
 }
@@ -253,40 +253,93 @@ static void unlock_and_wake(struct weir_producer *producer)
     }
 }
 
+/* Under the lock. */
+static void mark_dirty(struct lane *lane)
+{
+    if (list_empty(&lane->dirty)) {
+        list_push(&lane->producer->dirty, &lane->dirty);
+    }
+}
+
+/* Under the lock, before `bytes` are put. Batches that wait for more records may take only half of
+ * the buffer. If they filled it, puts would wait or fail while nothing is being sent. */
+static void limit_gathering(struct weir_producer *producer, uint64_t bytes)
+{
+    if (producer->recent_records == 0 ||
+        (producer->recent_bytes + bytes <= producer->options.buffer_bytes / 2 &&
+         producer->recent_records < producer->options.buffer_records / 2)) {
+        return;
+    }
+    producer->recent_bytes = producer->recent_records = 0;
+    producer->flushed_number = producer->next_number;
+    for (uint32_t i = 0; i < producer->route_count; i++) {
+        if (producer->routes[i].lane->batcher.open != NULL) {
+            mark_dirty(producer->routes[i].lane);
+        }
+    }
+}
+
+struct blocked_put {
+    struct list node; /* on producer.blocked */
+    uint64_t bytes;
+};
+
+/* Under the lock. Whether `put` leaves room for the one that has waited longest. Otherwise small
+ * records could keep a large one waiting for ever. */
+static bool may_go_first(const struct weir_producer *producer, const struct blocked_put *put)
+{
+    if (list_empty(&producer->blocked) || producer->blocked.next == &put->node) {
+        return true;
+    }
+    const struct blocked_put *oldest =
+        CONTAINER_OF(producer->blocked.next, struct blocked_put, node);
+    return producer->stats.records_pending > 0 && has_room(producer, oldest->bytes + put->bytes, 8);
+}
+
+/* Under the lock. BUSY: there is none now. */
+NODISCARD static enum status find_room(struct weir_producer *producer, uint64_t bytes)
+{
+    if (producer->closing) {
+        return STATUS_CLOSING;
+    }
+    if (producer->gone) {
+        return STATUS_NOT_FOUND;
+    }
+    limit_gathering(producer, bytes);
+    bool fits = has_room(producer, bytes, 8);
+    if (!fits && producer->options.when_full == WEIR_WHEN_FULL_DROP_OLDEST) {
+        fits = has_room(producer, bytes, 10);
+        producer->drop_wanted = true;
+        producer->drop_for = fits || producer->drop_for > bytes ? producer->drop_for : bytes;
+        wake_loop(producer);
+    }
+    return fits ? STATUS_OK : STATUS_BUSY;
+}
+
 /* Under the lock. Waits for room where that is allowed, and then updates *now_us. */
 NODISCARD static enum status wait_for_room(struct weir_producer *producer, uint64_t bytes,
                                            uint64_t *now_us)
 {
     enum weir_when_full when_full = producer->options.when_full;
-    for (;;) {
-        if (producer->closing) {
-            return STATUS_CLOSING;
-        }
-        if (producer->gone) {
-            return STATUS_NOT_FOUND;
-        }
-        if (has_room(producer, bytes, 8)) {
-            return STATUS_OK;
-        }
-        if (when_full == WEIR_WHEN_FULL_DROP_OLDEST) {
-            bool fits = has_room(producer, bytes, 10);
-            producer->drop_wanted = true;
-            producer->drop_for = fits || producer->drop_for > bytes ? producer->drop_for : bytes;
-            wake_loop(producer);
-            if (fits) {
-                return STATUS_OK;
-            }
-        }
-        if (when_full == WEIR_WHEN_FULL_FAIL || !producer->client->own_thread ||
-            handle_is_own_thread(producer->client)) {
-            return STATUS_BUSY;
-        }
-        wake_loop(producer); /* for those that this put has added so far */
-        producer->blocked++;
-        (void)pthread_cond_wait(&producer->room, &producer->lock);
-        producer->blocked--;
-        *now_us = clock_steady_us();
+    struct blocked_put put = {.bytes = bytes};
+    enum status status = find_room(producer, bytes);
+    if ((status == STATUS_OK && may_go_first(producer, &put)) || when_full == WEIR_WHEN_FULL_FAIL ||
+        !producer->client->own_thread || handle_is_own_thread(producer->client)) {
+        return status;
     }
+    list_push(&producer->blocked, &put.node);
+    while (status == STATUS_BUSY || (status == STATUS_OK && when_full == WEIR_WHEN_FULL_WAIT &&
+                                     !may_go_first(producer, &put))) {
+        wake_loop(producer); /* for those that this put has added so far */
+        (void)pthread_cond_wait(&producer->room, &producer->lock);
+        status = find_room(producer, bytes);
+    }
+    if (producer->blocked.next == &put.node) {
+        (void)pthread_cond_broadcast(&producer->room); /* another is the oldest now */
+    }
+    list_remove(&put.node);
+    *now_us = clock_steady_us();
+    return status;
 }
 
 /* Under the lock. */
@@ -299,6 +352,8 @@ NODISCARD static enum status add(struct weir_producer *producer, struct lane *la
     producer->has_timeouts |= token.timeout_ms != 0;
     enum status status = producer_gather(lane, record, token, now_us / 1000, NULL, out_news);
     if (status == STATUS_OK) {
+        producer->recent_records++;
+        producer->recent_bytes += producer_cost(record);
         producer->stats.records_pending++;
         producer->stats.records_put++;
         producer->stats.bytes_pending += producer_cost(record);
@@ -377,8 +432,8 @@ NODISCARD static enum status take(struct weir_producer *producer, const struct w
     if (status == STATUS_OK && producer->has_identity) {
         set_mark(lane, given->mark);
     }
-    if (status == STATUS_OK && news && list_empty(&lane->dirty)) {
-        list_push(&producer->dirty, &lane->dirty);
+    if (status == STATUS_OK && news) {
+        mark_dirty(lane);
     }
     return status;
 }

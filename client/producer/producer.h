@@ -66,12 +66,12 @@ struct lane {
     uint64_t id;       /* the brokers' name for us here ... */
     uint32_t identity; /* ... while the delivery's is this */
     struct net_timer timer;
-    uint32_t leader, epoch;    /* where batches go */
-    uint32_t serial;           /* of the session with it */
-    struct put_window *window; /* of that leader; or NULL */
-    struct list turn;          /* on window->waiting */
-    char refusal[144];         /* why the last batch was not taken, "" when one was since */
-    bool moved;                /* its shard is closed, its records are its children's */
+    uint32_t leader, epoch;         /* where batches go */
+    uint32_t serial;                /* of the session with it */
+    struct put_window *window;      /* of that leader; or NULL */
+    struct list turn;               /* on window->waiting */
+    char refusal[ERROR_TEXT_BYTES]; /* of the last batch; "" if it was taken */
+    bool moved;                     /* its shard is closed, its records are its children's */
     uint64_t awaited_ms;       /* since when other closed lanes wait for this one; 0: they do not */
     struct lane *next_moving;  /* within producer_move() */
     uint32_t hint, hint_epoch; /* NOT_LEADER told us: this broker, while that epoch is the newest
@@ -113,13 +113,15 @@ struct weir_producer {
     uint32_t route_count;
     struct lane_route *routes; /* by range; they cover all hash keys */
     pthread_cond_t room;
-    uint32_t blocked; /* threads that wait for room */
+    struct list blocked; /* puts that wait for room, oldest first */
     struct list dirty, outstanding;
     bool wake_sent, closing, gone;
     bool drop_wanted;  /* the loop should drop what is too much ... */
     uint64_t drop_for; /* ... and leave room for so many bytes, which a put waits with */
     bool has_timeouts; /* a record came that has its own */
     uint64_t next_number;
+    uint64_t flushed_number;               /* batches up to this one wait for no more records */
+    uint64_t recent_bytes, recent_records; /* put since limit_gathering() last flushed */
     struct weir_producer_stats stats;
 
     /* The loop's. */

@@ -62,7 +62,8 @@ struct weir_producer_options {
     uint32_t batch_records; /* or as many; 16,384, which is the most */
     uint32_t linger_ms;     /* how long a smaller batch waits while others are in flight; 2 */
     uint32_t gather_ms; /* ... and when none are: 0, it goes at once. Larger batches compress and
-                         * aggregate better */
+                         * aggregate better. Either wait ends early when half of a record's timeout
+                         * has passed, or half a buffer has been put */
     uint32_t in_flight; /* batches on their way for each shard; 8, at most 32 */
     enum weir_compression compression;
     bool

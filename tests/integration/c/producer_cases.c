@@ -173,6 +173,39 @@ static void full_waits(void)
     printf("ok      full_waits\n");
 }
 
+static atomic_bool has_large, has_given_up;
+
+static void *put_small_ones(void *producer)
+{
+    struct weir_record record = record_of("x");
+    for (int i = 0; !has_large && !has_given_up; i++) {
+        if (weir_put(producer, &record, NULL) != WEIR_OK || i == 200000) {
+            has_given_up = true;
+        }
+    }
+    return NULL;
+}
+
+static void large_records_get_their_turn(void)
+{
+    static const char data[19000];
+    const struct weir_record record = {
+        .key = "k", .key_size = 1, .data = data, .data_size = sizeof(data)};
+    struct weir_producer *producer = open_producer(
+        (struct weir_producer_options){.buffer_bytes = 20000, .batch_records = 20, .in_flight = 1});
+    pthread_t small;
+    EXPECT(pthread_create(&small, NULL, put_small_ones, producer) == 0, "no thread");
+    enum weir_status status = WEIR_OK;
+    for (int i = 0; i < 20 && status == WEIR_OK; i++) {
+        status = weir_put_wait(producer, &record, NULL, NULL);
+    }
+    has_large = true;
+    (void)pthread_join(small, NULL);
+    weir_producer_close(producer);
+    EXPECT(status == WEIR_OK && !has_given_up, "small records took all the room: %d", (int)status);
+    printf("ok      large_records_get_their_turn\n");
+}
+
 static void oldest_are_dropped(void)
 {
     struct tally tally = {0};
@@ -274,6 +307,7 @@ int main(int argc, char **argv)
     futures();
     full_fails();
     full_waits();
+    large_records_get_their_turn();
     oldest_are_dropped();
     deadlines();
     closing_gives_up();

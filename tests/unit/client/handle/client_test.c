@@ -325,15 +325,72 @@ static void put_for(unsigned index, uint32_t timeout_ms)
     assert_int_equal(weir_put(scene.producer, &record, acked), WEIR_OK);
 }
 
-/* Two in one batch that is still gathered then. */
-TEST(each_record_fails_when_its_own_time_is_over)
+static void open_with(struct weir_producer_options options)
 {
-    begin(true);
-    struct weir_producer_options options = {.gather_ms = 1000};
     assert_int_equal(weir_producer_open_async(scene.fake.client, "orders", &options, 3000,
                                               producer_opened, NULL),
                      WEIR_OK);
     wait_over();
+}
+
+TEST(records_gather_while_a_flush_waits)
+{
+    begin(true);
+    open_with((struct weir_producer_options){.in_flight = 1});
+    scene.fake.brokers[0].swallow = 1000000;
+    put(0, 1);
+    assert_int_equal(weir_producer_flush_async(scene.producer, done, NULL), WEIR_OK);
+    for (unsigned i = 1; i < 100; i++) {
+        fake_run_ms(&scene.fake, 1);
+        put(i, 1);
+    }
+    scene.fake.brokers[0].swallow = 0;
+    while (scene.acked + scene.failed < 100) {
+        wait_over();
+    }
+    expect_log(100);
+    assert_in_range(scene.fake.log_count, 2, 10);
+    end();
+}
+
+TEST(gathering_leaves_time_to_send)
+{
+    begin(true);
+    open_with((struct weir_producer_options){.gather_ms = 60000, .delivery_timeout_ms = 2000});
+    put(0, 1);
+    wait_over();
+    assert_int_equal(scene.acked, 1);
+    put(1, 1);
+    fake_run_ms(&scene.fake, 10);
+    put_for(2, 400);
+    scene.expected = 3;
+    wait_over();
+    assert_int_equal(scene.acked, 3);
+    end();
+}
+
+TEST(gathering_does_not_fill_the_buffer)
+{
+    const struct weir_producer_options small[] = {{.gather_ms = 60000, .buffer_records = 20},
+                                                  {.gather_ms = 60000, .buffer_bytes = 1000}};
+    for (size_t i = 0; i < 2; i++) {
+        begin(true);
+        open_with(small[i]);
+        for (unsigned record = 0; record < 50; record++) {
+            put(record, 1);
+            fake_run_ms(&scene.fake, 10);
+        }
+        assert_in_range(scene.fake.log_count, 3, 10);
+        end();
+    }
+}
+
+/* Two in one batch, for a shard without a leader. */
+TEST(each_record_fails_when_its_own_time_is_over)
+{
+    begin(true);
+    scene.fake.leader = 0;
+    open_with((struct weir_producer_options){.gather_ms = 1000});
     put_for(0, 20);
     put_for(1, 120);
     fake_run_ms(&scene.fake, 400);
