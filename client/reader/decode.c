@@ -118,6 +118,7 @@ NODISCARD static enum status take_apart(const struct weir_read_record *whole,
     struct kpl_record user;
     while (status == STATUS_OK && kpl_next(&view, &user)) {
         if (!kpl_in_range(&user, source->range)) {
+            out->out_of_range++;
             continue;
         }
         status = grow(out);

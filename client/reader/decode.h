@@ -30,6 +30,7 @@ struct decoded {
     size_t count, capacity;
     uint8_t *plain; /* what was compressed */
     size_t plain_size;
+    size_t out_of_range;  /* user records that were left out */
     size_t rest_size;     /* of the batches at the end that exceeded the limit */
     uint64_t next_offset; /* behind the last batch; source->offset when there was none */
     uint64_t newest_ms;   /* arrival of the last batch; 0 when there was none */

@@ -1,9 +1,11 @@
 /* A reader's questions to brokers, and what it makes of the answers. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "client/cluster/log.h"
 #include "client/reader/reader.h"
 
 enum { LEADER_TRIES = 3 }; /* then a follower is asked once */
@@ -200,6 +202,20 @@ static void ask_read(struct weir_reader *reader)
 
 static void decode_next(struct weir_reader *reader);
 
+/* Each time that their number has doubled. */
+static void log_out_of_range(struct weir_reader *reader, size_t count)
+{
+    reader->out_of_range += count;
+    if (reader->out_of_range > 2 * reader->out_of_range_logged) {
+        reader->out_of_range_logged = reader->out_of_range;
+        client_log(
+            TRACE_WARNING, "reader",
+            "%s, shard %u: skipped %" PRIu64
+            " aggregated records so far whose keys belong to other shards. The KPL puts such records again, but other aggregators do not",
+            reader->opening.name, reader->shard, reader->out_of_range);
+    }
+}
+
 void reader_look(struct weir_reader *reader)
 {
     while (reader->ready == NULL && !list_empty(&reader->undecoded) && !reader->closing) {
@@ -392,6 +408,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
         list_push(reader->undecoded.next, &block->rest->node); /* to the front */
         block->rest = NULL;
     }
+    log_out_of_range(reader, block->decoded.out_of_range);
     reader_keep(reader, block);
     if (reader->until.reached) {
         drop_what_follows(reader, STATUS_OK);

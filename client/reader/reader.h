@@ -102,6 +102,7 @@ struct weir_reader {
     uint64_t fitting_bytes; /* a read of this size would fill that; 0: not known */
     bool uncounted;         /* weir_reader_options.uncounted */
     bool confirm_tip, deaggregate;
+    uint64_t out_of_range, out_of_range_logged; /* user records that were left out */
     uint32_t confirm_after_ms;
     struct coder own_coder, *coder;
     uint32_t stream, shard;
