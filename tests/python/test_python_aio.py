@@ -94,3 +94,54 @@ async def test_an_unfinished_handler_advances_no_checkpoint(client, stream, endi
         with pytest.raises(ending):
             await task
     assert resumes_at(client, stream) == 3
+
+
+@pytest.mark.parametrize("closed", ["producer", "client"])
+@on_a_loop
+async def test_closing_raises_what_another_task_has_flushed(cluster, stream, closed):
+    async def another_task():
+        with pytest.raises(weir.DeliveryError):
+            await producer.flush()
+
+    async with weir.aio.Client() as client:
+        producer = await client.producer(stream, delivery_timeout=0.1)
+        with frozen_brokers(cluster), pytest.raises(weir.DeliveryError):
+            async with producer if closed == "producer" else client:
+                await producer.put("1")
+                await asyncio.ensure_future(another_task())
+
+
+@pytest.mark.parametrize("automatic", [True, False])
+@on_a_loop
+async def test_a_handler_learns_of_failures_that_others_have_flushed(client, stream, automatic):
+    """A child task puts. With its own checkpoints, the handler flushes only in the next batch."""
+    async def forward():
+        await producer.put("0")
+
+    async def handle(batch):
+        if numbers(batch) == [0]:
+            await asyncio.gather(forward())
+            has_put.set()
+            await has_flushed.wait()
+        if automatic or numbers(batch) == [1]:
+            consumer.stop()
+            await producer.flush()
+            await batch.checkpoint_async()
+
+    put(client, stream, range(3))
+    client.create_stream(f"{stream}-out")
+    has_put, has_flushed = asyncio.Event(), asyncio.Event()
+    async with weir.aio.Client() as own:
+        producer = await own.producer(f"{stream}-out", linger=60)
+        consumer = await own.consumer(stream, application=stream, max_records=1, auto_checkpoint=automatic)
+        worker = asyncio.ensure_future(consumer.run(handle))
+        await has_put.wait()
+        await own.delete_stream(producer.stream)
+        while not producer.stats().failed:
+            await asyncio.sleep(0.01)
+        with pytest.raises(weir.DeliveryError):
+            await producer.flush()
+        has_flushed.set()
+        with pytest.raises(weir.DeliveryError):
+            await worker
+    assert resumes_at(client, stream) == 0

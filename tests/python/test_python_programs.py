@@ -195,3 +195,13 @@ def test_the_wheel_and_ssl_each_have_their_own_openssl(program):
         print(ssl.OPENSSL_VERSION, len(loaded()))
         """))
     assert output.split() == [*ssl.OPENSSL_VERSION.split(), "3"]
+
+
+def test_green_threads_are_refused(program):
+    """As with gevent, a thread's function runs on the system's thread that started it."""
+    _, errors = finish(program("""
+        import threading, weir
+        threading.Thread.start = threading.Thread.run
+        weir.Client()
+        """), 1)
+    assert "RuntimeError: weir needs real threads" in errors

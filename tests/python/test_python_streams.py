@@ -256,3 +256,36 @@ def test_credentials_are_renewed(stream, admin, monkeypatch, caplog):
             old.list_streams()
         producer.put("2").result()
         assert stored(client, stream) == [1, 2]
+
+
+def test_credentials_are_renewed_while_the_client_closes(stream, admin, monkeypatch):
+    def credentials():
+        calls.append(None)
+        return key
+
+    def delay_the_flush(_):
+        before = len(calls)
+        wait_for("further renewals", 5, lambda: len(calls) > before + 2)
+        renewed.append(True)
+
+    monkeypatch.setattr("weir._client._RENEW_SECONDS", 0.05)
+    key, calls, renewed = weir.Credentials(*admin.user(policy("kinesis:*")).key), [], []
+    with weir.Client(credentials=credentials) as client:
+        client.producer(stream, linger=60).put("1").add_done_callback(delay_the_flush)
+    assert renewed
+
+
+def test_a_refusal_names_the_stream(stream, admin):
+    with weir.Client(credentials=weir.Credentials(*admin.user(policy("kinesis:PutRecord")).key)) as client:
+        with pytest.raises(weir.DeliveryError, match=f"stream/{stream}"):
+            put(client, stream, [1])
+
+
+def test_an_aggregate_with_keys_of_other_shards_is_logged(client, stream, admin, caplog):
+    put(client, stream, range(10), aggregate=True, linger=60)
+    iterator = admin.kinesis.get_shard_iterator(StreamName=stream, ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")
+    client.create_stream("mixed", 2)
+    for record in admin.kinesis.get_records(ShardIterator=iterator["ShardIterator"])["Records"]:
+        admin.kinesis.put_record(StreamName="mixed", Data=record["Data"], PartitionKey="a")
+    skipped = 10 - len(stored(client, "mixed"))
+    wait_for("the warning", 5, lambda: f"mixed, shard 0: skipped {skipped} " in caplog.text)

@@ -61,6 +61,7 @@ class Client(Resource):
             self._key_file = os.path.abspath(_setting(key_file, "key_file", "WEIR_KEY"))
         self._credentials, self._timeout_ms = credentials, milliseconds("timeout", timeout)
         self._pid, self._is_closed = 0, False
+        self._needs_credentials = True  # until the last flush of close() is over
         self._connection()
 
     def create_stream(self, name: str, shards: int = 1, *, retention_hours: int = 24, allow_fewer_zones: bool = False,
@@ -152,6 +153,7 @@ class Client(Resource):
 
         with contextlib.ExitStack() as stack:
             stack.callback(_native.close, self._handle)
+            stack.callback(setattr, self, "_needs_credentials", False)
             with _threads.lock:
                 self._is_closed = True
                 for child in sorted(self._children, key=lambda child: -child._closing_order):
@@ -204,10 +206,12 @@ def _renew(reference: weakref.ref[Client]) -> None:
     while True:
         time.sleep(_RENEW_SECONDS)
         client = reference()
-        if client is None or client._is_closed:
+        if client is None or not client._needs_credentials:
             return
         try:
             _native.set_credentials(client._handle, client._access_key())
+        except ClosedError:
+            pass
         except Exception:
             logging.getLogger("weir").exception("the credentials could not be renewed")
         del client

@@ -14,6 +14,7 @@ from . import _native
 from ._arguments import integer, milliseconds
 from ._errors import ClosedError, Error, FencedError, Redeliver
 from ._lease import Batch, Lease
+from ._producer import Work, current_work
 from ._resource import Resource
 from ._threads import in_thread
 
@@ -71,6 +72,7 @@ class _Processor:
         return False
 
     def _attempt(self, lease: Lease, work: Callable[[], None]) -> bool:
+        outer = current_work.set(Work() if self.auto_checkpoint else lease._work)
         try:
             work()
             return True
@@ -80,6 +82,8 @@ class _Processor:
             _log.exception("%s, shard %d, starts again at its checkpoint", lease.stream, lease.shard)
         except BaseException as error:
             self.fail(error)
+        finally:
+            current_work.reset(outer)
         return False
 
     def _process(self, event: str, lease: Lease, delivery: Any) -> None:

@@ -9,6 +9,7 @@ from typing import Any, overload
 
 from . import _native
 from ._errors import ClosedError, Error, FencedError, InvalidError
+from ._producer import Work
 from ._threads import Call
 from ._values import Record
 
@@ -32,6 +33,7 @@ class Lease:
         self._lock = threading.RLock()  # keeps checkpoints in order
         self._handled: Record | None = None  # the last record of the last batch whose handler returned
         self._requested: Record | None = None  # the furthest checkpoint
+        self._work = Work()
         self._is_gone = self._is_released = self._has_ended = False
 
     @property

@@ -8,8 +8,10 @@ import operator
 import os
 import threading
 import time
+import weakref
 from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import Future
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Union
 
@@ -21,6 +23,7 @@ from ._values import Position
 
 Data = Union[bytes, bytearray, memoryview, str]
 _new = object.__new__
+_ticks = itertools.count(1)  # a logical clock for the reports of failures
 
 
 def _on_outcome(watchers: list[Any], _: object) -> None:
@@ -112,11 +115,30 @@ def pauses_for_room(timeout: float | None) -> Iterator[float]:
 
 class Caller:
     """A thread or task that shares a producer. Its flush must fail even if another's flush has reported its failed record."""
-    since: int | None = None  # the number of such reports at its first put that is not flushed yet
+    since: int | None = None  # the tick of the last such report before its first put that is not flushed yet
 
 
 class _ThisThread(Caller, threading.local):
     is_waiting = False  # for room
+
+
+class Work:
+    """What a shard's handlers do before a checkpoint. Any thread or task may have put for it, so its flush must fail
+    if any flush has reported a failure meanwhile."""
+
+    def __init__(self) -> None:
+        self._begun = next(_ticks)
+        self._told: weakref.WeakKeyDictionary[Producer, int] = weakref.WeakKeyDictionary()
+
+    def take_report(self, producer: Producer, tick: int) -> bool:
+        """Whether the report is new to it."""
+        if is_new := tick > self._told.get(producer, self._begun):
+            self._told[producer] = tick
+        return is_new
+
+
+current_work: ContextVar[Work | None] = ContextVar("weir.work", default=None)
+closing_task: ContextVar[object] = ContextVar("weir.closing_task", default=None)  # for which this thread closes something
 
 
 class Producer(Resource):
@@ -129,7 +151,8 @@ class Producer(Resource):
         self._client = client  # which renews the credentials
         self._keys = itertools.count(int.from_bytes(os.urandom(4), "big"))
         self._unreported: list[DeliveryError] = []  # by flushes that were interrupted
-        self._reports, self._last_report, self._thread = 0, DeliveryError(), _ThisThread()
+        self._report_tick, self._last_report, self._thread = 0, DeliveryError(), _ThisThread()
+        self._tasks: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary()  # of weir.aio
         self._turns: list[threading.Event] = []  # of the puts that wait for room, the oldest first
         self._keep_until_closed()
 
@@ -141,7 +164,7 @@ class Producer(Resource):
         if self._is_closed:
             raise ClosedError("the producer is closed")
         if self._thread.since is None:
-            self._thread.since = self._reports
+            self._thread.since = self._report_tick
         if key is None:
             key = b"%x" % next(self._keys)
         decimal = None if hash_key is None else f"{operator.index(hash_key):d}"
@@ -183,8 +206,10 @@ class Producer(Resource):
         """Waits until all earlier puts have an outcome, and their done callbacks have run.
 
         Raises DeliveryError if records have failed since the last flush, or since this thread's first put after its own last
-        flush. Raises DeadlineError if some are still pending after `timeout` seconds; those are not given up."""
-        with self._flushing(timeout, self._thread) as call:
+        flush. Raises DeadlineError if some are still pending after `timeout` seconds; those are not given up. The timeout
+        does not limit the wait for callbacks."""
+        task = closing_task.get()
+        with self._flushing(timeout, self._tasks.get(task, self._thread) if task else self._thread) as call:
             call.result()
 
     @contextlib.contextmanager
@@ -201,7 +226,7 @@ class Producer(Resource):
                 code, error = error.code, DeliveryError(str(error))
                 error.code, error.failed = code, failed
                 self._last_report = copy.copy(error)
-                self._reports += 1
+                self._report_tick = next(_ticks)
             elif error and pending:
                 error = DeadlineError(f"{pending} of the records had no acknowledgement after {timeout} s")
             if in_callback or pending:
@@ -220,10 +245,10 @@ class Producer(Resource):
             call.add_done_callback(keep)
             raise
         earlier, self._unreported = self._unreported, []
-        reports = self._reports
-        if caller.since not in (None, reports):
+        tick, work = self._report_tick, current_work.get()
+        if (work and work.take_report(self, tick)) or caller.since not in (None, tick):
             earlier.append(copy.copy(self._last_report))
-        caller.since = reports if pending else None
+        caller.since = tick if pending else None
         if error := max([call.result(), *earlier], key=lambda error: getattr(error, "failed", 0)):
             raise error
 

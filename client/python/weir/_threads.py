@@ -60,6 +60,8 @@ def start() -> None:
     global _has_started
     with lock:
         if not _has_started:
+            if in_thread(threading.get_native_id).result() == threading.get_native_id():  # dispatch() would block the whole program
+                raise RuntimeError("weir needs real threads, and cannot start one. With gevent or eventlet, use boto3 instead")
             _has_started = True
             callbacks.start("weir-callbacks")
             _logs.start("weir-logs")

@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 import collections
 import contextlib
+import contextvars
 import functools
 import inspect
 import os
-import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from concurrent.futures import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -48,8 +48,10 @@ class _Wrapper(Generic[R]):
         await self._finish(self._blocking._close, None)
 
     async def _finish(self, close: Callable[..., None], *args: Any) -> None:
+        context = contextvars.copy_context()
+        context.run(_producer.closing_task.set, asyncio.current_task())
         try:
-            await asyncio.wrap_future(in_thread(close, *args))
+            await asyncio.wrap_future(in_thread(context.run, close, *args))
         except asyncio.CancelledError as cancellation:
             in_thread(self._blocking._close_and_log, cancellation)  # shortens the wait, and logs what nobody awaits any more
             raise
@@ -65,7 +67,6 @@ class Producer(_Wrapper[_producer.Producer]):
         super().__init__(blocking)
         self._puts = 0
         self._turns: collections.OrderedDict[asyncio.Future[None], None] = collections.OrderedDict()  # of puts that wait for room
-        self._callers: weakref.WeakKeyDictionary[object, _producer.Caller] = weakref.WeakKeyDictionary()
 
     @property
     def stream(self) -> str:
@@ -76,7 +77,7 @@ class Producer(_Wrapper[_producer.Producer]):
         """Waits only for room in the buffer, behind earlier puts. Await its result too, for the acknowledgement."""
         caller = self._caller()  # now, because gather() runs the coroutine in another task
         if caller.since is None:
-            caller.since = self._blocking._reports
+            caller.since = self._blocking._report_tick
         return self._put(data, key, hash_key, timeout)
 
     async def _put(self, data: _producer.Data, key: str | bytes | None, hash_key: int | None, timeout: float | None) -> _producer.PutFuture:
@@ -113,7 +114,7 @@ class Producer(_Wrapper[_producer.Producer]):
             task = asyncio.current_task() or self
         except RuntimeError:  # a thread makes the coroutine for run_coroutine_threadsafe()
             task = self
-        return self._callers.get(task) or self._callers.setdefault(task, _producer.Caller())
+        return self._blocking._tasks.get(task) or self._blocking._tasks.setdefault(task, _producer.Caller())
 
     def flush(self, timeout: float | None = None) -> Coroutine[Any, Any, None]:
         return self._flush(timeout, self._caller())
