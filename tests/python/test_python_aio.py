@@ -96,7 +96,7 @@ async def test_an_unfinished_handler_advances_no_checkpoint(client, stream, endi
     assert resumes_at(client, stream) == 3
 
 
-@pytest.mark.parametrize("closed", ["producer", "client"])
+@pytest.mark.parametrize("closed", ["producer", "client", "in a task"])
 @on_a_loop
 async def test_closing_raises_what_another_task_has_flushed(cluster, stream, closed):
     async def another_task():
@@ -109,20 +109,27 @@ async def test_closing_raises_what_another_task_has_flushed(cluster, stream, clo
             async with producer if closed == "producer" else client:
                 await producer.put("1")
                 await asyncio.ensure_future(another_task())
+                if closed == "in a task":
+                    await asyncio.gather(producer.close())
 
 
 @pytest.mark.parametrize("automatic", [True, False])
 @on_a_loop
 async def test_a_handler_learns_of_failures_that_others_have_flushed(client, stream, automatic):
-    """A child task puts. With its own checkpoints, the handler flushes only in the next batch."""
+    """One child task puts, and another flushes first. With its own checkpoints, the handler flushes only in the next batch."""
     async def forward():
         await producer.put("0")
+
+    async def flush_first():
+        await has_flushed.wait()
+        with pytest.raises(weir.DeliveryError):
+            await producer.flush()
 
     async def handle(batch):
         if numbers(batch) == [0]:
             await asyncio.gather(forward())
             has_put.set()
-            await has_flushed.wait()
+            await asyncio.gather(flush_first())
         if automatic or numbers(batch) == [1]:
             consumer.stop()
             await producer.flush()

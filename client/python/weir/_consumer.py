@@ -84,6 +84,7 @@ class _Processor:
             self.fail(error)
         finally:
             current_work.reset(outer)
+            lease._work = Work(lease._work)  # tasks that outlive the call keep the old one
         return False
 
     def _process(self, event: str, lease: Lease, delivery: Any) -> None:

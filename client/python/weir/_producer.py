@@ -123,22 +123,24 @@ class _ThisThread(Caller, threading.local):
 
 
 class Work:
-    """What a shard's handlers do before a checkpoint. Any thread or task may have put for it, so its flush must fail
-    if any flush has reported a failure meanwhile."""
+    """One call of a consumer's handler. Any thread or task may have put for it, so its flush must fail if any flush has
+    reported a failure since it began, or since the `earlier` calls that it continues."""
 
-    def __init__(self) -> None:
-        self._begun = next(_ticks)
-        self._told: weakref.WeakKeyDictionary[Producer, int] = weakref.WeakKeyDictionary()
+    def __init__(self, earlier: Work | None = None) -> None:
+        self.task: object = self  # the handler's, in weir.aio
+        self._begun: int = earlier._begun if earlier else next(_ticks)
+        self._told: dict[tuple[int, bool], int] = earlier._told.copy() if earlier else {}
 
-    def take_report(self, producer: Producer, tick: int) -> bool:
-        """Whether the report is new to it."""
-        if is_new := tick > self._told.get(producer, self._begun):
-            self._told[producer] = tick
+    def take_report(self, producer: Producer, caller: Caller, tick: int) -> bool:
+        """Whether the report is new. Tasks that the handler has started do not take it from the handler itself."""
+        key = id(producer), caller is producer._tasks.get(self.task)
+        if is_new := tick > self._told.get(key, self._begun):
+            self._told[key] = tick
         return is_new
 
 
 current_work: ContextVar[Work | None] = ContextVar("weir.work", default=None)
-closing_task: ContextVar[object] = ContextVar("weir.closing_task", default=None)  # for which this thread closes something
+closing_tasks: ContextVar[tuple[object, ...]] = ContextVar("weir.closing_tasks", default=())  # for which this thread closes something
 
 
 class Producer(Resource):
@@ -208,8 +210,8 @@ class Producer(Resource):
         Raises DeliveryError if records have failed since the last flush, or since this thread's first put after its own last
         flush. Raises DeadlineError if some are still pending after `timeout` seconds; those are not given up. The timeout
         does not limit the wait for callbacks."""
-        task = closing_task.get()
-        with self._flushing(timeout, self._tasks.get(task, self._thread) if task else self._thread) as call:
+        caller = next((self._tasks[task] for task in closing_tasks.get() if task in self._tasks), self._thread)
+        with self._flushing(timeout, caller) as call:
             call.result()
 
     @contextlib.contextmanager
@@ -246,7 +248,7 @@ class Producer(Resource):
             raise
         earlier, self._unreported = self._unreported, []
         tick, work = self._report_tick, current_work.get()
-        if (work and work.take_report(self, tick)) or caller.since not in (None, tick):
+        if (work and work.take_report(self, caller, tick)) or caller.since not in (None, tick):
             earlier.append(copy.copy(self._last_report))
         caller.since = tick if pending else None
         if error := max([call.result(), *earlier], key=lambda error: getattr(error, "failed", 0)):

@@ -37,6 +37,7 @@ W = TypeVar("W", bound="_Wrapper[Any]")
 class _Wrapper(Generic[R]):
     def __init__(self, blocking: R) -> None:
         self._blocking = blocking
+        self._opener: object = None  # a task
 
     async def __aenter__(self: W) -> W:
         return self
@@ -49,7 +50,7 @@ class _Wrapper(Generic[R]):
 
     async def _finish(self, close: Callable[..., None], *args: Any) -> None:
         context = contextvars.copy_context()
-        context.run(_producer.closing_task.set, asyncio.current_task())
+        context.run(_producer.closing_tasks.set, (asyncio.current_task(), self._opener))  # wait_for() may close in a new task
         try:
             await asyncio.wrap_future(in_thread(context.run, close, *args))
         except asyncio.CancelledError as cancellation:
@@ -193,6 +194,8 @@ class _Tasks:
 
     async def _call(self, function: Callable[[T], object], argument: T) -> None:
         task = asyncio.current_task()
+        if work := _producer.current_work.get():
+            work.task = task
         if isinstance(argument, Batch) and task:
             if self._is_cancelled:
                 raise asyncio.CancelledError
@@ -263,6 +266,7 @@ class _Opening(Generic[W]):
         except asyncio.CancelledError:
             call.add_done_callback(self._discard)
             raise
+        self._opened._opener = asyncio.current_task()
         return self._opened
 
     async def __aexit__(self, *exception: Any) -> None:
