@@ -5,7 +5,6 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/minmax.h"
-#include "client/cluster/log.h"
 #include "client/reader/reader.h"
 
 enum { LEADER_TRIES = 3 }; /* then a follower is asked once */
