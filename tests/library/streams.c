@@ -114,15 +114,21 @@ static void on_flushed(const struct weir_flush_result *result, const struct weir
 
 CASE(a_flush_reports_a_failed_record_once)
 {
-    const struct weir_record late = {.key = "k", .key_size = 1, .timeout_ms = 1};
+    const struct weir_record record = {.key = "k", .key_size = 1};
     const struct weir_producer_options options = {.gather_ms = 60000};
     struct weir_producer *producer;
+    struct weir_future *future;
+    struct weir_ack ack;
     struct weir_flush_result result;
     create_filled("flushed");
     OK(weir_producer_open(client, "flushed", &options, 0, &producer, &why));
-    RETURNS(WEIR_TIMEOUT, weir_put_wait(producer, &late, NULL, &why));
+    OK(weir_put_future(producer, &record, &future));
+    OK(weir_stream_delete(client, "flushed", true, 0, &why));
+    OK(weir_future_wait(future, 60000, &ack));
+    assert_int_equal(ack.status, WEIR_NOT_FOUND);
+    weir_future_free(future);
     OK(weir_producer_flush(producer, &why));
-    RETURNS(WEIR_TIMEOUT,
+    RETURNS(WEIR_NOT_FOUND,
             awaited(weir_producer_flush_within_async(producer, 0, on_flushed, &result)));
     assert_true(result.failed == 1 && result.pending == 0);
     OK(weir_producer_flush_within(producer, 0, NULL, &why));
