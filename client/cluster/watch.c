@@ -32,7 +32,7 @@ static void on_patience(struct net_timer *timer)
 
 /* A controller that lags would take us back in time, and streams would seem deleted. After a power
  * cut all of them lag until one is elected and the log is applied. So we believe an older image only
- * from the active controller, or from another when we have tried for a while to reach that one. */
+ * when none has had more for a while, and from no follower if the active one can be reached. */
 static bool is_behind(struct cluster *cluster, const Weir__MetadataUpdate *update)
 {
     enum { CATCH_UP_MS = 2000 };
@@ -45,8 +45,8 @@ static bool is_behind(struct cluster *cluster, const Weir__MetadataUpdate *updat
         return is_older;
     }
     size_t active = controller_of_id(cluster, update->active_controller);
-    if (active < cluster->peer_count && cluster->peers[active]->open) {
-        return active != watch->peer;
+    if (active != watch->peer && active < cluster->peer_count && cluster->peers[active]->open) {
+        return true;
     }
     uint64_t now_ms = net_now_ms(cluster->loop);
     if (watch->catch_up_until_ms == 0) {
