@@ -162,26 +162,6 @@ static enum weir_status judge_copies(struct program *program, struct verdict *v,
     return WEIR_OK;
 }
 
-static enum weir_status judge_workers(struct program *program, struct verdict *v,
-                                      struct weir_error *error)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    Weir__GetFlows request = WEIR__GET_FLOWS__INIT;
-    struct admin_read call = {RPC_FLOWS, &request.base, &weir__flows__descriptor, &arena, NULL};
-    enum weir_status status = admin_read(program->client, &call, program->timeout_ms, error);
-    if (status != WEIR_OK) {
-        return status == WEIR_UNSUPPORTED || status == WEIR_DENIED ? WEIR_OK : status;
-    }
-    const Weir__Flows *flows = (const Weir__Flows *)call.reply;
-    for (size_t i = 0; i < flows->n_flows; i++) {
-        const Weir__Flow *flow = flows->flows[i];
-        if (flow->kind == FLOW_KIND(WORKER) && strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
-            against(v, "worker %s could not start again: %s", flow->name, flow->error);
-        }
-    }
-    return WEIR_OK;
-}
-
 /* Processes that answer as the ones that the cluster's status has; each also says itself whether
  * one may go on. */
 static void judge_processes(struct verdict *v, const struct processes *p)
@@ -218,6 +198,30 @@ static void said(void *to, enum upgrade_word word, const char *text)
         }
         break;
     }
+}
+
+static enum weir_status judge_workers(struct program *program, struct verdict *v,
+                                      struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__GetFlows request = WEIR__GET_FLOWS__INIT;
+    struct admin_read call = {RPC_FLOWS, &request.base, &weir__flows__descriptor, &arena, NULL};
+    enum weir_status status = admin_read(program->client, &call, program->timeout_ms, error);
+    if (status != WEIR_OK && status != WEIR_DENIED) {
+        return status == WEIR_UNSUPPORTED ? WEIR_OK : status;
+    }
+    const Weir__Flows *flows = status == WEIR_OK ? (const Weir__Flows *)call.reply : NULL;
+    if (flows == NULL || flows->left_out > 0 || flows->is_incomplete ||
+        (flows->hidden_kinds & (1U << FLOW_KIND(WORKER))) != 0) {
+        said(v, UPGRADE_CAREFUL, "not all workers were checked: see weirctl health");
+    }
+    for (size_t i = 0; flows != NULL && i < flows->n_flows; i++) {
+        const Weir__Flow *flow = flows->flows[i];
+        if (flow->kind == FLOW_KIND(WORKER) && strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
+            against(v, "worker %s could not start again: %s", flow->name, flow->error);
+        }
+    }
+    return WEIR_OK;
 }
 
 static enum weir_status judge_releases(struct verdict *v, const struct processes *p,
