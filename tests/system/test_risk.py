@@ -455,6 +455,7 @@ def test_data_in_memory_is_a_finding_on_more_than_one_machine(namespaces, c, tmp
         c.run("unshare", "-m", "sh", "-c", f'mount --bind "$0" {boot_id} && exec "$@"', tmp_path / "boot", LOCAL, "start", "broker-1", "--dir", c.dir)
         wait_until(lambda: f"{memory}/data on a memory file system" in str(health(c)), 30, lambda: str(health(c)), every=0.5)
         assert not health(c)["healthy"]
+        assert "on a memory file system" in c.run("weirctl", "upgrade", "check", check=False).stdout
         fill(c, 1)
         os.rename(f"{c.dir}/broker-2/data", f"{c.dir}/broker-2/away")
         findings(c, "disk_lost")

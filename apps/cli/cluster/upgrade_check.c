@@ -200,6 +200,17 @@ static void said(void *to, enum upgrade_word word, const char *text)
     }
 }
 
+/* Only a warning: moving those directories takes a rolling restart too. */
+static void warn_of_filesystems(struct verdict *v, const struct processes *p)
+{
+    static struct judge found; /* too large for the stack */
+    found.count = 0;
+    judge_filesystems(&found, p->asks, p->answers, p->count);
+    for (size_t i = 0; i < found.count; i++) {
+        said(v, UPGRADE_CAREFUL, found.finding[i].what);
+    }
+}
+
 static enum weir_status judge_workers(struct program *program, struct verdict *v,
                                       struct weir_error *error)
 {
@@ -381,6 +392,7 @@ static enum weir_status judge_all(struct program *program, struct verdict *v,
     judge_controllers(v, p->cluster);
     judge_brokers(v, p->cluster);
     judge_processes(v, p);
+    warn_of_filesystems(v, p);
     enum weir_status status = judge_releases(v, p, error);
     status = status == WEIR_OK ? judge_copies(program, v, error) : status;
     status = status == WEIR_OK ? judge_workers(program, v, error) : status;
