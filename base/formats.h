@@ -27,6 +27,15 @@
  *   the next  command 6                        968c09b
  *             origin 1                         968c09b
  *             SQL tasks 3                      9575685
+ *             escrow 2                         60cac7f
+ *             filler 1                         502e562
+ *             producers 2                      a4dd098
+ *             window note 3                    3c727f9
+ *             stamps 1                         2087c54
+ *
+ * Three of these have no number in their bytes, and so no macro here: fillers (proto/wire/filler.h),
+ * snapshots of producers, and notes with a tag (apps/delivery/window/window.h). What release 1.0 does
+ * with them is in docs/internals/formats.md.
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
@@ -115,8 +124,13 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 #define FORMAT_ARCHIVE 2 /* only of heads with holes */
 #define OLDEST_ARCHIVE 1
 
-/* The pages that brokers store for the controllers (proto/schema/escrow.proto). */
-#define FORMAT_ESCROW 1
+/* The pages that brokers store for the controllers (proto/schema/escrow.proto). Version 2 adds all
+ * streams and shards, so a page still says 1: the version needed to read it. */
+#define FORMAT_ESCROW 2
+#define OLDEST_ESCROW 1
+
+/* The file `stamps` in a controller's directory (controller/active/stamps_file.h). */
+#define FORMAT_STAMPS "1"
 
 /* The file `origin` on brokers' disks (broker/cluster/controllers/seen.h). */
 #define FORMAT_ORIGIN 1

@@ -326,7 +326,7 @@ static void reply_page(struct controller *c, struct session_call *call, Weir__Es
     read_rows(c, &at, &rows);
     Weir__EscrowHead head = current_head(c);
     Weir__EscrowPage page = WEIR__ESCROW_PAGE__INIT;
-    page.format = FORMAT_ESCROW;
+    page.format = OLDEST_ESCROW;
     page.copy = at.copy;
     page.number = at.number++;
     page.rows = rows.packed;

@@ -12,10 +12,11 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "base/formats.h"
 #include "base/text_file.h"
 #include "base/trace.h"
 
-#define STAMPS_HEADER "weir stamps 1\n"
+#define STAMPS_HEADER "weir stamps " FORMAT_STAMPS "\n"
 
 enum { STAMPS_LINE_BYTES = sizeof("18446744073709551615\n") };
 
