@@ -86,6 +86,7 @@ enum arn_kind access_kind(enum access_rule rule); /* of its first resource */
 bool access_action_is_shared(const char *action);
 /* Whether it removes records or their encryption. Such a policy can deny those too. Ignores case. */
 bool access_action_is_destructive(const char *action);
+extern const char *const access_destructive_actions[]; /* NULL ends them */
 
 /* An action that an operation needs an Allow of only with least privilege. The texts are static. */
 struct access_implied {

@@ -118,13 +118,14 @@ bool rule_is_of_kinesis(const struct rule *rule)
     return strncmp(rule->name, "kinesis_", strlen("kinesis_")) == 0;
 }
 
+const char *const access_destructive_actions[] = {"kinesis:DeleteStream", "kinesis:DeleteQueue",
+                                                  "kinesis:DecreaseStreamRetentionPeriod",
+                                                  "kinesis:StopStreamEncryption", NULL};
+
 bool access_action_is_destructive(const char *action)
 {
-    static const char *const actions[] = {"kinesis:DeleteStream", "kinesis:DeleteQueue",
-                                          "kinesis:DecreaseStreamRetentionPeriod",
-                                          "kinesis:StopStreamEncryption"};
-    for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {
-        if (strcasecmp(action, actions[i]) == 0) {
+    for (size_t i = 0; access_destructive_actions[i] != NULL; i++) {
+        if (strcasecmp(action, access_destructive_actions[i]) == 0) {
             return true;
         }
     }

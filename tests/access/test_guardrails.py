@@ -119,6 +119,7 @@ def test_a_streams_deny_of_everything_protects_its_records(scene):
     guest = scene.admin.user()
     stream.set_policy(document([{"Effect": effect, "Principal": {"AWS": who.arn}, "Action": "kinesis:*", "Resource": stream.arn}
                                 for effect, who in (("Deny", user), ("Allow", guest))]))
+    assert f"{stream.arn}\n    a Deny covers changes" in scene.run("weirctl iam check")
     guest.kinesis.list_shards(StreamARN=stream.arn)
     user.kinesis.increase_stream_retention_period(StreamARN=stream.arn, RetentionPeriodHours=99)  # as in 1.0.0
     for who in user, guest:

@@ -54,6 +54,24 @@ static void check_grantee(void *context, uint32_t statement, struct bytes princi
     }
 }
 
+/* In the policy of a stream or its queue, it holds for more than in 1.0.0, but not for all it names. */
+static void check_denied_changes(struct checking *c)
+{
+    struct iam_extents extents = {0};
+    if (strstr(c->where, "arn:aws:kinesis:") != c->where ||
+        strstr(c->where, "/consumer/") != NULL) {
+        return;
+    }
+    for (size_t i = 0; access_destructive_actions[i] != NULL; i++) {
+        iam_add_extents(c->policy, access_destructive_actions[i], &extents);
+    }
+    if (extents.denied != IAM_NOWHERE) {
+        tell(
+            c, "",
+            "a Deny covers changes. Unlike in 1.0.0 it holds for deleting, a shorter retention and ending encryption. Only identity policies deny other changes, such as removing this policy");
+    }
+}
+
 static void check(struct checking *c, const char *where, const char *text, enum iam_kind kind)
 {
     struct iam_policy *policy = NULL;
@@ -65,6 +83,9 @@ static void check(struct checking *c, const char *where, const char *text, enum 
     }
     c->policy = policy;
     iam_advise(policy, found, c);
+    if (kind == IAM_RESOURCE) {
+        check_denied_changes(c);
+    }
     iam_each_grantee(policy, check_grantee, c);
     iam_find_foreign(policy, &(struct iam_place){c->call->by.account, c->call->by.region, NULL},
                      found, c);
