@@ -4,11 +4,13 @@ WEIR_TEST_STORE is folder (the default), minio or garage. tests/sim/archive/loss
 import contextlib
 import json
 import os
+import shutil
 import signal
 
 import pytest
 from archive_restore import fetch_state, lose, restore, state_of, wait_restored, wait_safe
 from archived import PREFIX, archived, offset_of
+from harness.base import LOCAL
 from old_programs import commit_of, programs_of
 
 STORE = os.environ.get("WEIR_TEST_STORE", "folder")
@@ -217,6 +219,28 @@ def test_an_emptied_store_is_noticed_at_rest_and_under_uploads(start):
     delete(archive, "")
     os.kill(worker, signal.SIGCONT)
     archive.wait("the worker tells", lambda: "was emptied" in archive.status()["workers"][0]["error"])
+
+
+@pytest.mark.folder
+@pytest.mark.skipif(os.geteuid() != 0, reason="it mounts a directory")
+@pytest.mark.parametrize("is_copy, reason", [(False, "none of the cluster's objects"), (True, "must share one directory")], ids=["empty", "old_copy"])
+def test_a_worker_that_sees_another_directory_uploads_nothing(start, tmp_path, is_copy, reason):
+    archive = start(archivists=2)
+    cluster = archive.cluster
+    wait_safe(archive)
+    cluster.term("archivist-1", "archivist-2")
+    if is_copy:
+        shutil.copytree(archive.store.path, tmp_path, dirs_exist_ok=True)
+    cluster.start("archivist-1")
+    records = with_pieces(archive, 1, shards=8)
+    cluster.run("unshare", "-m", "sh", "-c", f'mount --bind "$0" {archive.store.path} && exec "$@"', tmp_path,
+                LOCAL, "start", "archivist-2", "--dir", cluster.dir)
+    records.put(400)
+    archive.wait("health tells", lambda: reason in str(archive.findings()) or list(tmp_path.rglob("*.piece")))
+    assert not list(tmp_path.rglob("*.piece"))
+    records.wait_dropped()
+    records.check()
+    assert not archive.status()["problems"]
 
 
 def test_a_store_that_lacks_only_its_marker_does_not_count_as_emptied(start):

@@ -3,7 +3,10 @@
  *
  * Uploads go on for a moment after a bucket was emptied, so new objects prove nothing. Each line has
  * a marker, which is written again only beside an old object. Reading it also tells a store that
- * withholds one object from one that serves nothing. */
+ * withholds one object from one that serves nothing.
+ *
+ * One path can name a different directory on each machine, and an old copy has a marker too. So in a
+ * directory, a worker must also find the newest state that any worker has reported. */
 #include <stdio.h>
 
 #include "apps/archivist/server/worker.h"
@@ -16,14 +19,15 @@ enum { UPLOAD_MS = 60000 }; /* a pack or a state may be named so long before it 
 
 /* ---- requests, which are not noted as failures ---- */
 
-static enum status list_root(struct lane *lane, bool only_folders, archive_visit *visit,
-                             struct error *error)
+static enum status list_below(struct lane *lane, const char *prefix, bool only_folders,
+                              archive_visit *visit, void *context, struct error *error)
 {
-    const struct objects_listing listing = {.bucket = lane->location.bucket,
-                                            .prefix = lane->location.root,
+    char key[STORE_KEY_BYTES];
+    const struct objects_listing listing = {.bucket = store_object(lane, prefix, key).bucket,
+                                            .prefix = key,
                                             .only_folders = only_folders,
                                             .visit = visit,
-                                            .context = lane};
+                                            .context = context};
     atomic_fetch_add(&lane->worker->requests[STORE_LIST], 1);
     enum status status = objects_each(lane->objects, &lane->location.target, &listing, error);
     return status == STATUS_NOT_FOUND ? (error->status = STATUS_UNAVAILABLE) : status;
@@ -77,6 +81,43 @@ static enum status find_old(void *context, const char *key, uint64_t bytes)
     return is_old ? STATUS_MORE : STATUS_OK;
 }
 
+static enum status find_state(void *context, const char *key, uint64_t bytes)
+{
+    (void)bytes;
+    const uint64_t *index = context;
+    return archive_name_index(key) >= *index ? STATUS_MORE : STATUS_OK;
+}
+
+/* Each state is looked for until it is found once, so its later loss stops nothing. */
+static enum status confirm_shared(struct lane *lane, struct error *error)
+{
+    struct worker *worker = lane->worker;
+    worker_lock(worker);
+    uint64_t index = worker->state.index;
+    bool is_new = worker->state.line == lane->line && index > worker->presence.state_index;
+    worker_unlock(worker);
+    if (!is_new || lane->location.target.type != TARGET_FOLDER) {
+        return STATUS_OK;
+    }
+    const struct archive_name states = archive_line_prefix(lane->line, "state", "");
+    enum status status = list_below(lane, states.text, false, find_state, &index, error);
+    if (status == STATUS_OK) {
+        return error_set(error, STATUS_UNAVAILABLE,
+                         "the directory lacks the newest metadata backup. All workers must share "
+                         "one directory: check the mount; if the backup is lost: weirctl archive "
+                         "reinitialize");
+    }
+    if (status != STATUS_MORE) {
+        return status;
+    }
+    worker_lock(worker);
+    if (worker->state.line == lane->line && worker->state.index == index) {
+        worker->presence.state_index = index;
+    }
+    worker_unlock(worker);
+    return STATUS_OK;
+}
+
 struct look {
     struct presence known;
     bool is_empty, had_marker, has_marker;
@@ -85,7 +126,7 @@ struct look {
 static enum status take_look(struct lane *lane, struct look *look, struct error *error)
 {
     const struct archive_name marker = archive_marker_name(lane->line);
-    enum status status = list_root(lane, true, find_any, error);
+    enum status status = list_below(lane, "", true, find_any, NULL, error);
     if (status == STATUS_MORE) {
         status = read_object(lane, marker.text, error);
         look->had_marker = look->has_marker = status == STATUS_OK;
@@ -93,7 +134,7 @@ static enum status take_look(struct lane *lane, struct look *look, struct error 
             return status;
         }
         status = status == STATUS_NOT_FOUND && look->known.marked_line == lane->line
-                     ? list_root(lane, false, find_old, error)
+                     ? list_below(lane, "", false, find_old, lane, error)
                      : STATUS_MORE;
     }
     if (status == STATUS_MORE) { /* a store that may only be read is present all the same */
@@ -136,12 +177,13 @@ enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *
     bool is_confirmed = !is_in_doubt && lane->location.target.type != TARGET_FOLDER &&
                         presence->version == lane->location_version &&
                         now_ms < presence->confirmed_ms + worker->view.lag_ms;
-    bool is_needless = !worker->has_objects || is_confirmed;
+    bool is_needless = !worker_has_state(worker) || is_confirmed;
     worker_unlock(worker);
     if (is_needless) {
         return STATUS_OK;
     }
     enum status status = take_look(lane, &look, error);
+    status = status == STATUS_OK ? confirm_shared(lane, error) : status;
     bool was_marker_lost =
         look.has_marker && !look.had_marker && look.known.marked_line == lane->line;
     worker_lock(worker);

@@ -74,6 +74,7 @@ enum store_method { STORE_PUT, STORE_GET, STORE_LIST, STORE_DELETE, STORE_METHOD
 struct presence {
     uint64_t version, confirmed_ms;              /* of the location; 0: it was empty */
     uint64_t marked_line, marked_ms, cluster_ms; /* this worker has seen that line's marker */
+    uint64_t state_index; /* of the newest state that this worker has uploaded or found */
 };
 
 /* Something that fails again and again, while other requests succeed. Times are steady. */
@@ -219,8 +220,9 @@ struct object store_object(const struct lane *lane, const char *name, char key[S
 
 /* ---- presence.c ---- */
 
-/* Without the lock. UNAVAILABLE: the lane's location has none of the cluster's objects. Unless
- * `is_in_doubt`, an object store is asked only once in each `lag`. */
+/* Without the lock. UNAVAILABLE: the lane's location has none of the cluster's objects, or is a
+ * directory without the newest state. Unless `is_in_doubt`, an object store is asked only once in
+ * each `lag`. */
 NODISCARD enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *error);
 /* Without the lock: whether the marker can be read now. */
 bool presence_serves_reads(struct lane *lane);
