@@ -113,7 +113,9 @@ void judge_filesystems(struct judge *judge, const struct weir_process_ask *asks,
             first_label(&answers[i], "weir_filesystem_unsafe", "kind", kind)) {
             judge_add(
                 judge, ABOUT("filesystem_unsafe", judge_kind_of(name), name), WARNING,
-                "check its mounts. Stop it, move that directory to a local disk with ext4 or XFS, and start it there, one process at a time",
+                strcmp(kind, "nobarrier") == 0
+                    ? "remount it with -o remount,barrier, and remove nobarrier or barrier=0 from /etc/fstab"
+                    : "check its mounts. Stop it, move that directory to a local disk with ext4 or XFS, and start it there, one process at a time",
                 "%s has %s on a %s file system, which can lose acknowledged data", name, path,
                 kind);
         }

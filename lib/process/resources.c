@@ -4,9 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -81,6 +84,30 @@ static void write_filesystems(const char *const *directories, size_t count, stru
     }
 }
 
+/* A line of mountinfo has the device as its third field, and the file system's options as its last. */
+static bool has_barriers_off(const char *directory)
+{
+    struct stat st;
+    FILE *mounts = stat(directory, &st) == 0 ? fopen("/proc/self/mountinfo", "re") : NULL;
+    if (mounts == NULL) {
+        return false;
+    }
+    char wanted[32], device[32];
+    (void)snprintf(wanted, sizeof(wanted), "%u:%u", major(st.st_dev), minor(st.st_dev));
+    AUTO(free_pointer) char *line = NULL;
+    size_t capacity = 0;
+    bool is_off = false;
+    while (!is_off && getline(&line, &capacity, mounts) > 0) {
+        bool is_wanted = sscanf(line, "%*s %*s %31s", device) == 1 && strcmp(device, wanted) == 0;
+        for (char *rest = is_wanted ? strrchr(line, ' ') : NULL; rest != NULL && !is_off;) {
+            const char *option = strsep(&rest, " ,\n");
+            is_off = strcmp(option, "nobarrier") == 0 || strcmp(option, "barrier=0") == 0;
+        }
+    }
+    (void)fclose(mounts);
+    return is_off;
+}
+
 /* NULL: nothing is known against it. */
 static const char *unsafe_kind(const char *directory)
 {
@@ -100,7 +127,7 @@ static const char *unsafe_kind(const char *directory)
             return kinds[i].kind;
         }
     }
-    return NULL;
+    return has_barriers_off(directory) ? "nobarrier" : NULL;
 }
 
 static void write_placement(const char *const *directories, size_t count, struct metrics *m)
@@ -112,8 +139,9 @@ static void write_placement(const char *const *directories, size_t count, struct
     if (fd >= 0 && read(fd, boot, sizeof(boot) - 1) > 0) {
         metrics_put(m, 1, "boot", boot, NULL);
     }
-    metrics_family(m, "weir_filesystem_unsafe", METRIC_GAUGE,
-                   "1: a data directory is in memory, or on a network file system.");
+    metrics_family(
+        m, "weir_filesystem_unsafe", METRIC_GAUGE,
+        "1: a data directory is in memory, on a network file system, or mounted without barriers.");
     for (size_t i = 0; i < count; i++) {
         const char *kind = unsafe_kind(directories[i]);
         if (kind != NULL) {

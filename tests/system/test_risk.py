@@ -463,3 +463,25 @@ def test_data_in_memory_is_a_finding_on_more_than_one_machine(namespaces, c, tmp
         expect_throughout(3, lambda: "empty directory" not in str(health(c)), "a replica in memory counts as safe")
     finally:
         c.run("umount", "-l", memory)
+
+
+def test_a_mount_without_barriers_is_a_finding(namespaces, c, tmp_path):
+    disk = tmp_path / "a disk"
+    disk.mkdir()
+    (tmp_path / "link").symlink_to(disk)
+    (tmp_path / "boot").write_text("another machine\n")
+    c.run("mkfs.ext4", "-q", "-J", "size=4", tmp_path / "image", "8G")
+    c.run("mount", "-o", "loop,noinit_itable", tmp_path / "image", disk)
+    try:
+        c.configure("broker-1", f"data-dir = {tmp_path}/link/data")
+        c.local("term", "broker-1")
+        c.run("unshare", "-m", "sh", "-c", 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', tmp_path / "boot",
+              LOCAL, "start", "broker-1", "--dir", c.dir)
+        for option in "nobarrier", "barrier=0":
+            c.run("mount", "-o", f"remount,{option}", disk)
+            wait_until(lambda: "/data on a nobarrier file system" in str(health(c)), 30, lambda: str(health(c)), every=0.5)
+            assert str(health(c)["findings"]).count("on a nobarrier file system") == 1
+            c.run("mount", "-o", "remount,barrier", disk)
+            wait_green(c)
+    finally:
+        c.run("umount", "-l", disk)
