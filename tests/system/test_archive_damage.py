@@ -223,15 +223,16 @@ def test_an_emptied_store_is_noticed_at_rest_and_under_uploads(start):
 
 @pytest.mark.folder
 @pytest.mark.skipif(os.geteuid() != 0, reason="it mounts a directory")
-@pytest.mark.parametrize("is_copy, reason", [(False, "none of the cluster's objects"), (True, "must share one directory")], ids=["empty", "old_copy"])
+@pytest.mark.parametrize("is_copy, reason", [(False, "none of this cluster's objects"), (True, "must share one directory")], ids=["empty", "old_copy"])
 def test_a_worker_that_sees_another_directory_uploads_nothing(start, tmp_path, is_copy, reason):
     archive = start(archivists=2)
     cluster = archive.cluster
     wait_safe(archive)
-    cluster.term("archivist-1", "archivist-2")
+    for name in "archivist-1", "archivist-2":
+        cluster.local("term", name)
     if is_copy:
         shutil.copytree(archive.store.path, tmp_path, dirs_exist_ok=True)
-    cluster.start("archivist-1")
+    cluster.local("start", "archivist-1")
     records = with_pieces(archive, 1, shards=8)
     cluster.run("unshare", "-m", "sh", "-c", f'mount --bind "$0" {archive.store.path} && exec "$@"', tmp_path,
                 LOCAL, "start", "archivist-2", "--dir", cluster.dir)

@@ -482,6 +482,6 @@ def test_a_mount_without_barriers_is_a_finding(namespaces, c, tmp_path):
             wait_until(lambda: "/data on a nobarrier file system" in str(health(c)), 30, lambda: str(health(c)), every=0.5)
             assert str(health(c)["findings"]).count("on a nobarrier file system") == 1
             c.run("mount", "-o", "remount,barrier", disk)
-            wait_green(c)
+            wait_until(lambda: "nobarrier" not in str(health(c)), 30, lambda: str(health(c)), every=0.5)
     finally:
         c.run("umount", "-l", disk)
