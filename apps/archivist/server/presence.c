@@ -104,8 +104,8 @@ static enum status confirm_shared(struct lane *lane, struct error *error)
     if (status == STATUS_OK) {
         return error_set(error, STATUS_UNAVAILABLE,
                          "the directory lacks the newest metadata backup. All workers must share "
-                         "one directory: check the mount; if the backup is lost: weirctl archive "
-                         "reinitialize");
+                         "one directory: check the mounts of all. Only if none has the backup: "
+                         "weirctl archive reinitialize --accept-loss");
     }
     if (status != STATUS_MORE) {
         return status;
