@@ -114,8 +114,7 @@ static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment)
 {
     struct count_outbox *box = &runtime_of(process)->counts;
-    if ((increment->delivered | increment->filtered | increment->rejected | increment->given_up |
-         increment->errors) == 0) {
+    if (flow_increment_is_empty(increment) && increment->run != FLOW_RUN_LAST_RECEIVES) {
         return 0;
     }
     (void)pthread_mutex_lock(&box->lock);

@@ -11,6 +11,12 @@ enum {
     LOSS_JITTER_MS = 10 * 1000, /* a loss is reported by its age, so its time varies */
 };
 
+bool flow_increment_is_empty(const Weir__FlowIncrement *increment)
+{
+    return (increment->delivered | increment->filtered | increment->rejected | increment->given_up |
+            increment->errors) == 0;
+}
+
 void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
                      uint64_t now_ms)
 {

@@ -10,6 +10,12 @@ enum {
     FLOW_REMEMBERED_MS = 24 * 3600 * 1000, /* for how long a loss or rejections are a finding */
 };
 
+/* The run of increments about a queue's messages in their last receive. With a lane, `sub_sequence` is
+ * how many a poller has now. Without one, the messages of lanes that have had no increment for
+ * FLOW_ABANDONED_MS become rejected. FLOW_POSITION of this run is the sum over all lanes. */
+enum { FLOW_RUN_LAST_RECEIVES = INT32_MAX, FLOW_ABANDONED_MS = 30 * 1000 };
+
+bool flow_increment_is_empty(const Weir__FlowIncrement *increment);
 /* `totals` borrows the increment's reason. */
 void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
                      uint64_t now_ms);

@@ -33,12 +33,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if len(request.body) < size:
             raise ConnectionResetError
         response = self.server.respond(request)
-        request.status, body = response if isinstance(response, tuple) else (response, b"")
+        request.status, body, *headers = response if isinstance(response, tuple) else (response, b"")
         self.server.requests.append(request)
         if request.status is None:
             raise ConnectionResetError
         body = body if isinstance(body, bytes) else json.dumps(body).encode()
         self.send_response_only(request.status)
+        for name, value in dict(*headers).items():
+            self.send_header(name, value)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -53,7 +55,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Subscriber(http.server.ThreadingHTTPServer):
-    """respond(request) returns a status, (status, bytes or JSON value), or None to close the connection. It may be replaced."""
+    """respond(request) returns a status, (status, bytes or JSON value[, headers]), or None to close the connection. It may be replaced."""
     request_queue_size = 128
 
     def __init__(self, respond=lambda request: 204, host="127.0.0.1"):

@@ -3,6 +3,7 @@ import base64
 import datetime
 import json
 import re
+import threading
 import time
 
 import pytest
@@ -130,6 +131,57 @@ def test_a_message_that_cannot_be_deleted_hides_no_other_of_its_batch(cluster, a
     cluster.run("weirctl", "delivery", "create", name, "--queue", name + ".fifo", "--invoke", name + "-f")
     expect_counts(cluster, f"delivery/{name}", delivered=3)
     assert released
+
+
+def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name, subscriber):
+    def respond(request):
+        bodies = [record["body"] for record in request.json()["Records"]] if request.body else []
+        seen.extend(bodies)
+        if bodies in (["killed"], ["slow"]):
+            release.wait(300)
+        return 500 if bodies == ["bad"] else 200, {}
+
+    def invoke(body):
+        admin.sqs.send_message(QueueUrl=url, MessageBody=body)
+        wait_for(body, 60, lambda: body in seen)
+
+    subscriber.respond, seen, release, flow = respond, [], threading.Event(), f"delivery/{name}"
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    dead = admin.sqs.create_queue(QueueName=name + "-dead")["QueueUrl"]
+    redrive = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-dead", "maxReceiveCount": 1}
+    url = admin.sqs.create_queue(QueueName=name, Attributes={"RedrivePolicy": json.dumps(redrive)})["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f", "--concurrency", "2")
+    try:
+        invoke("good")
+        invoke("bad")
+        wait_for("both counts", 40, lambda: counts_of(cluster, flow).items() >= {"delivered": 1, "rejected": 1}.items())
+        invoke("killed")
+        crash(cluster, "delivery-1", "controller-1")
+        invoke("slow")  # its worker lives, so it must not count as rejected
+        wait_until(lambda: counts_of(cluster, flow)["rejected"] > 1, 90, lambda: str(counts_of(cluster, flow)), every=1)
+    finally:
+        release.set()
+    expect_counts(cluster, flow, delivered=2, rejected=2)
+    assert "last receive" in counts_of(cluster, flow)["reason"]
+    wait_for("the dead letters", 40, lambda: admin.sqs.get_queue_attributes(
+        QueueUrl=dead, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"] == "2")
+
+
+def test_503_with_retry_after_uses_no_attempt(cluster, admin, name, subscriber):
+    def respond(request):
+        if request.body and request.json()["Records"] and len(declined) < 7:  # a plain 503 would be given up by then
+            declined.append(request)
+            return 503, {}, {"Retry-After": "1"}
+        return 200, {}
+
+    subscriber.respond, declined = respond, []
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    put(cluster, name, [{}])
+    mapping = admin.client("lambda").create_event_source_mapping(
+        EventSourceArn=f"arn:aws:kinesis:us-east-1:{ACCOUNT}:stream/{name}", FunctionName=name + "-f", StartingPosition="TRIM_HORIZON",
+        MaximumRetryAttempts=0)["UUID"]
+    wait_for("the retries", 90, lambda: len(declined) == 7)
+    expect_counts(cluster, f"delivery/mapping.{mapping}", delivered=1)
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -148,8 +148,29 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     return next;
 }
 
+static uint32_t max_receives_of(const struct message_batch *batch)
+{
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET,
+                                               .name = batch->plan->spec.source};
+    struct weir_queues *found = NULL;
+    if (clock_steady_ms() >= batch->limit->stale_at_ms) {
+        if (weir_queue_admin(batch->delivery->worker->client, &request, RENEW_CALL_MS, &found,
+                             NULL) == WEIR_OK) {
+            batch->limit->max_receives = found->queues[0].settings.max_receives;
+            weir_queues_free(found);
+        }
+        batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
+    }
+    return batch->limit->max_receives;
+}
+
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
 {
+    uint32_t last = max_receives_of(batch);
+    for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
+        batch->last_count += batch->received->messages[i].receive_count == last;
+    }
+    last_receives_begin(batch->last_receives, batch->last_count);
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {
         next = invoke_from(batch, sink, next, is_aborted);
     }
@@ -253,35 +274,19 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     }
 }
 
-static uint32_t max_receives_of(const struct message_batch *batch)
-{
-    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET,
-                                               .name = batch->plan->spec.source};
-    struct weir_queues *found = NULL;
-    if (clock_steady_ms() >= batch->limit->stale_at_ms) {
-        if (weir_queue_admin(batch->delivery->worker->client, &request, RENEW_CALL_MS, &found,
-                             NULL) == WEIR_OK) {
-            batch->limit->max_receives = found->queues[0].settings.max_receives;
-            weir_queues_free(found);
-        }
-        batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
-    }
-    return batch->limit->max_receives;
-}
-
 /* The queue moves them by itself, so they are counted at their last failure. */
 static void count_dead_letters(const struct message_batch *batch)
 {
     uint32_t last = batch->failure_count > 0 ? max_receives_of(batch) : 0;
-    uint64_t count = 0;
+    uint32_t count = 0;
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
         count +=
             batch->fates[i] == FATE_FAILED && batch->received->messages[i].receive_count == last;
     }
-    delivery_count(batch->delivery, OUTCOME_REJECTED, count,
-                   batch->error.text[0] != '\0'
-                       ? batch->error.text
-                       : "the function has listed it in batchItemFailures");
+    last_receives_end(batch->last_receives, batch->last_count, count,
+                      batch->error.text[0] != '\0'
+                          ? batch->error.text
+                          : "the function has listed it in batchItemFailures");
 }
 
 void messages_settle(struct message_batch *batch)

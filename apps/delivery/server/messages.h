@@ -3,6 +3,7 @@
 #pragma once
 
 #include "apps/delivery/server/worker.h"
+#include "apps/worker/last_receives.h"
 
 enum { MESSAGES_HELD_MS = 30000, MESSAGES_SUSPECTS = 4096 };
 
@@ -31,11 +32,13 @@ struct message_batch {
     const struct plan *plan;
     struct suspects *suspects;
     struct receive_limit *limit;
+    struct last_receives *last_receives;
     const struct weir_queue_messages *received;
     uint64_t received_ms; /* steady */
 
     uint8_t fates[WEIR_QUEUE_BATCH_MAX]; /* enum message_fate */
     size_t failure_count;
+    uint32_t last_count;     /* its part of `last_receives` */
     bool is_outage;          /* an invocation has failed without using an attempt */
     uint64_t retry_after_ms; /* as its response has asked */
     struct error error;      /* of the last invocation or call that has failed as a whole */

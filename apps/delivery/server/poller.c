@@ -45,6 +45,7 @@ struct poller {
     pthread_t renewer;
     struct suspects suspects;
     struct receive_limit limit;
+    struct last_receives last_receives;
     atomic_uint slot_count; /* rises with `turn` */
     struct slot slots[SPEC_CONCURRENCY_MAX];
 };
@@ -109,6 +110,7 @@ static void process_batch(struct slot *slot, struct sink *sink,
                                   .plan = plan,
                                   .suspects = &poller->suspects,
                                   .limit = &poller->limit,
+                                  .last_receives = &poller->last_receives,
                                   .received = received,
                                   .received_ms = clock_steady_ms()};
     if (!poller->stopping) {
@@ -295,6 +297,7 @@ static void *run_renewer(void *context)
             renew(&poller->slots[i]);
         }
         read_backlog(poller);
+        last_receives_tick(&poller->last_receives);
         for (int i = 0; i < 10 && !poller->aborting; i++) {
             clock_sleep_ms(TICK_MS / 10);
         }
@@ -309,11 +312,14 @@ struct poller *poller_start(struct delivery *delivery)
         return NULL;
     }
     poller->delivery = delivery;
+    poller->last_receives.process = delivery->worker->process;
+    poller->last_receives.owner = delivery->id;
     poller->scale = SCALE_MIN;
     memcpy(poller->queue, delivery->plan->spec.source, sizeof(poller->queue));
     (void)pthread_mutex_init(&poller->turn, NULL);
     (void)pthread_mutex_init(&poller->room_lock, NULL);
     (void)pthread_mutex_init(&poller->suspects.lock, NULL);
+    (void)pthread_mutex_init(&poller->last_receives.lock, NULL);
     (void)pthread_cond_init(&poller->room, NULL);
     if (pthread_create(&poller->renewer, NULL, run_renewer, poller) != 0) {
         free(poller);
@@ -347,6 +353,7 @@ void poller_close(struct poller *poller)
     (void)pthread_mutex_destroy(&poller->turn);
     (void)pthread_mutex_destroy(&poller->room_lock);
     (void)pthread_mutex_destroy(&poller->suspects.lock);
+    (void)pthread_mutex_destroy(&poller->last_receives.lock);
     (void)pthread_cond_destroy(&poller->room);
     free(poller);
 }

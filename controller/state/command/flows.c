@@ -21,7 +21,8 @@ static void add_increment(struct db *db, const Weir__FlowIncrement *in, struct a
     bool exists = subscription.size == 0
                       ? db_flow_owner_kind(db, in->owner, kind)
                       : db_subscription_get(db, in->owner, subscription, arena) != NULL;
-    if (!exists || (in->lane != 0 && !db_flow_lane_advance(db, in))) {
+    if (!exists || (in->lane != 0 && !db_flow_lane_advance(db, in)) ||
+        flow_increment_is_empty(in)) {
         return;
     }
     Weir__FlowCounts *totals = db_flow_counts(db, in->owner, in->subscription, arena);
@@ -39,7 +40,15 @@ static void add_increments(struct db *db, const Weir__FlowCount *in, struct aren
     const Weir__FlowIncrement call = {.lane = in->sender, .offset = in->sequence};
     bool is_new = db_flow_lane_advance(db, &call);
     for (size_t i = 0; is_new && i < in->n_increments; i++) {
-        add_increment(db, in->increments[i], arena);
+        Weir__FlowIncrement increment = *in->increments[i];
+        if (increment.run == FLOW_RUN_LAST_RECEIVES && increment.lane == 0) {
+            static char reason[] = "its worker stopped during the message's last receive";
+            int64_t before_ms = (int64_t)db_meta(db)->time_ms - FLOW_ABANDONED_MS;
+            increment.rejected = db_flow_receives(db, increment.owner, increment.run, before_ms);
+            db_flow_receives_forget(db, increment.owner, increment.run, before_ms);
+            increment.reason = reason;
+        }
+        add_increment(db, &increment, arena);
     }
 }
 

@@ -1,0 +1,28 @@
+/* A poller's messages that are in their last receive. If the worker crashes, the queue makes them dead
+ * letters. So the controllers store their number, and any poller of the delivery has a number that is
+ * no longer renewed counted as rejected (lib/flow/totals.h). Any thread, unless noted. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "apps/worker/counts.h"
+
+/* The owner initializes the first three members, and zeroes the rest. */
+struct last_receives {
+    struct worker_process *process;
+    uint64_t owner;       /* the id of the delivery */
+    pthread_mutex_t lock; /* of the next three */
+    uint64_t lane, sequence;
+    uint32_t open;
+    atomic_bool is_cut_off;        /* the controllers have not responded */
+    uint64_t tick_at_ms, quiet_ms; /* steady; when none were open anywhere, or that was unknown */
+};
+
+/* Before their invocation. Blocks until the number is stored, for at most 2 s. */
+void last_receives_begin(struct last_receives *all, uint32_t count);
+/* `rejected` of them have failed. Does not block. */
+void last_receives_end(struct last_receives *all, uint32_t count, uint32_t rejected,
+                       const char *reason);
+/* One thread, every few seconds. Blocks for at most 2 s. */
+void last_receives_tick(struct last_receives *all);
