@@ -162,6 +162,83 @@ def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
         wait_for("two compute tasks", 60, is_divided_again)
 
 
+@pytest.mark.parametrize("is_rollback", [False, True])
+def test_a_further_update_repeats_no_drained_record(own_cluster, is_rollback):
+    c = own_cluster
+    first = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1, 'v > 0')};"
+    second = first.replace("ts TIMESTAMP(3),", "us TIMESTAMP(3), ts AS us,")
+
+    def feed(seconds):
+        c.run("weir", "put", "e", stdin=lines({"k": i, "v": 1, "w": 1, "ts": stamp(i), "us": stamp(i + 1)} for i in seconds))
+
+    for name in "eo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=first)
+    feed(range(90))
+    wait_for("a closed window", 60, lambda: rows_of(c, "o"))
+    with ThreadPoolExecutor(1) as pool:
+        update = pool.submit(c.run, "weirctl", "sql", "update", "a", "-", stdin=second)
+        wait_for("the drain", 60, lambda: "draining the old version" in c.log("analyst-1"))
+        if is_rollback:
+            c.local("kill", "analyst-1")
+        update.result()
+    feed(range(90, 93))
+    third = first if is_rollback else second.replace("v > 0", "w > 0")
+    wait_for("the warning", 60, lambda: "drains" in c.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=third).stderr)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=third)
+    if is_rollback:
+        c.local("start", "analyst-1")
+    wait_for("both migrations", 60, lambda: c.log("analyst-1").count("the update keeps") >= 2 and describe(c)["state"] == "RUNNING")
+    feed([*range(93, 130), 900])
+    wait_for("the last window", 60, lambda: sums_of(c, "o").keys() >= set(range(130)))
+    assert sums_of(c, "o") == Counter(range(130))
+
+
+def describe(cluster):
+    return cluster.json("weirctl", "sql", "describe", "a")
+
+
+def test_short_windows_of_several_tasks_are_drained(own_cluster):
+    c = own_cluster
+    pump = "INSERT INTO o SELECT STREAM k, COUNT(*) FROM e WHERE v = %d GROUP BY k, STEP(e.ROWTIME BY INTERVAL '%d' SECOND);"
+    sql = f"""CREATE INPUT e (k INTEGER MAPPING '$.k', v INTEGER MAPPING '$.v') FROM STREAM 'e' FORMAT JSON;
+        CREATE STREAM o (k INTEGER, n BIGINT); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;
+        CREATE PUMP p AS {pump % (0, 1)} CREATE PUMP q AS {pump % (1, 9)}"""
+    keys = []
+
+    def feed():
+        keys.append(len(keys))
+        c.run("weir", "put", "e", stdin=lines({"k": keys[-1], "v": v} for v in (0, 1)))
+        return describe(c)
+
+    for name in "eo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1+2", stdin=sql)
+    wait_for("two compute tasks", 60, lambda: len(feed()["tasks"]) == 3 and rows_of(c, "o"))
+    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("'9'", "'7'")).stderr
+    wait_for("the delay", 60, lambda: "compute tasks stays at 1" in feed()["trouble"])
+    wait_for("two compute tasks", 60, lambda: len(feed()["tasks"]) == 3)
+    wait_for("the last window", 60, lambda: sums_of(c, "o") >= Counter(keys * 2))
+    assert sums_of(c, "o") == Counter(keys * 2)
+
+
+def test_a_failed_drain_is_reported(own_cluster):
+    c = own_cluster
+    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+    for name in "eop":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql + "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;")
+    c.run("weir", "put", "e", stdin=lines({"k": 1, "ts": stamp(i)} for i in range(90)))
+    wait_for("a closed window", 60, lambda: rows_of(c, "o"))
+    c.local("kill", "analyst-1")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("TUMBLE", "SESSION"))
+    c.run("weirctl", "stream", "delete", "p", "--yes")
+    c.local("start", "analyst-1")
+    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
+    assert describe(c)["state"] == "RUNNING"
+    wait_for("the finding", 60, lambda: "both versions" in subprocess.run([f"{c.bin}/weirctl", "health"], env=c.env, capture_output=True, text=True, check=False).stdout)
+
+
 @pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])
 def test_a_union_without_snapshots_is_drained(own_cluster, new):
     c = own_cluster

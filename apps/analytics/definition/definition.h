@@ -36,6 +36,8 @@ struct stored_table {
 /* As the time from which a checkpoint needs records: open windows have started empty at an update, so a
  * rebuild would count records again. Earlier releases take it for a time before all records. */
 enum { FROM_MS_DRAINED = 2 };
+/* As checkpoint.from_ms of the old version, unless that is FROM_MS_DRAINED: its drain may have begun. */
+enum { FROM_MS_DRAINING = FROM_MS_DRAINED + 1 };
 
 /* What updates leave for the workers: see live/handover.h. All zero: nothing. */
 struct handover {

@@ -321,6 +321,23 @@ static bool continues_watermark(const struct comparison *c, const struct output_
     return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
 }
 
+/* Whether a rebuild may give a window the records back that an earlier drain has emitted. */
+static bool refills_drained(const struct comparison *c, const struct plan_diff *diff,
+                            const struct output_pair *p, const struct plan_output *output)
+{
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    bool refills = false;
+    if (!c->update->follows_drain || p->a.windows == 0 || p->b.windows == 0) {
+        return false;
+    }
+    shape_mark_feeders(diff->after.plan, output, 1, feeds);
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        refills |= feeds[i] != 0 && !own->other && own->op->kind->finish;
+    }
+    return refills;
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -334,13 +351,15 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
         bool repeats =
             may_repeat(c, &p) && !is_updating && old->has_state && diff.dropped + diff.rebuilt > 0;
+        bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = p.old,
-            .is_inexact = plan->has_state ? repeats && !is_exact(c, &p) : p.change.rewinds,
-            .continues_watermark = continues_watermark(c, &p),
+            .is_inexact =
+                plan->has_state ? refills || (repeats && !is_exact(c, &p)) : p.change.rewinds,
+            .continues_watermark = continues_watermark(c, &p) && !c->update->follows_drain,
             .must_stay_whole = is_updating && p.b.windows > 0};
-        out->needs_snapshot |= repeats;
+        out->needs_snapshot |= repeats || refills;
         rewinding |= (uint32_t)p.change.rewinds << i;
     }
     if (out->needs_snapshot && c->update->has_snapshots) {

@@ -289,9 +289,11 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
     }
     bool may_keep = status == WEIR_OK && !p->starts_over && !moves_keys(&o, body);
-    /* A new version that starts as one task takes a snapshot of the old one if it needs it. */
-    out->has_snapshots =
-        o.has_snapshots || p->old->parallelism.tasks <= 2 || p->old->parallelism.compute == 1;
+    if (!o.has_snapshots && !p->starts_over && diff->before.plan->has_state) {
+        status = fetch_report(&o, error);
+    }
+    out->follows_drain =
+        o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
         list_fates(&o, out);
     } else if (status == WEIR_OK) {

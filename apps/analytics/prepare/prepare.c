@@ -90,7 +90,8 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .body_before = p->old,
                                                .body_after = body,
                                                .restated = diff.restated,
-                                               .has_snapshots = out->has_snapshots};
+                                               .follows_drain = out->follows_drain,
+                                               .has_snapshots = true};
         bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;

@@ -32,7 +32,7 @@ struct state_fate {
 struct forecast {
     struct state_fate *states; /* the lost ones first */
     size_t count, lost;
-    bool has_snapshots; /* the new version gets those of the old one */
+    bool follows_drain; /* as in handover_update */
     bool keeps_all;
     const char *old_rules;      /* why it does not get the newest rules; NULL: it does */
     struct sql_errors warnings; /* of rows that may be repeated */

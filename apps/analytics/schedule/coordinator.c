@@ -5,6 +5,7 @@ enum {
     TASK_MILLICORES = 10, /* added for each task, so that idle ones spread too */
     MOVES_MAX = 16,       /* under way at a time */
     SETTLE_MS = 60000,    /* that an update waits for the old version */
+    MIGRATE_MS = 600000,  /* and for one that is rebuilding after a drain, without failures */
 };
 
 struct round {
@@ -74,18 +75,44 @@ static void update(struct round *r, struct scheduled_app *app, uint32_t version,
     }
 }
 
+/* Until the migration ends, the stored snapshots still contain the rows that were drained. */
+static bool migrates_after_drain(const struct scheduled_app *app)
+{
+    bool migrates = false, has_drained = false;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        const struct checkpoint *own = &app->tasks[i].status.checkpoint;
+        migrates |= own->text_sum != app->profile.text_sum;
+        has_drained |= own->from_ms == FROM_MS_DRAINING || own->from_ms == FROM_MS_DRAINED;
+    }
+    return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
+}
+
+static bool is_failing(const struct scheduled_app *app)
+{
+    bool fails = false;
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        fails |= app->tasks[i].status.trouble[0] != '\0' && !app->tasks[i].status.is_advice;
+    }
+    return fails;
+}
+
 /* Writers for groups of keys cannot recover once their exchange is replaced, so they settle before an
- * update. The wait is bounded: the old version may be unable to run, and release 1.0 does not settle. */
+ * update. So does any version that has drained its predecessor.
+ * The wait is bounded: the old version may be unable to run, and release 1.0 does not settle. */
 static bool waits_to_settle(const struct round *r, struct scheduled_app *app, uint32_t version,
                             bool is_stuck)
 {
-    if (version == app->layout.version || !layout_is_by_key(&app->layout) ||
-        app_has_fallback(app) || app->next.version == version || is_stuck || app_is_settled(app)) {
+    bool migrates = migrates_after_drain(app);
+    bool is_ready = !migrates && (!layout_is_by_key(&app->layout) || app_is_settled(app));
+    if (version == app->layout.version || is_ready || app_has_fallback(app) ||
+        app->next.version == version || is_stuck) {
         app->update_due_ms = 0;
         return false;
     }
-    if (app->update_due_ms == 0 || !is_to_run(r, app)) {
-        app->update_due_ms = r->schedule->clock_ms + SETTLE_MS;
+    int64_t due_ms =
+        r->schedule->clock_ms + (migrates && !is_failing(app) ? MIGRATE_MS : SETTLE_MS);
+    if (app->update_due_ms == 0 || due_ms < app->update_due_ms || !is_to_run(r, app)) {
+        app->update_due_ms = due_ms;
     }
     return r->schedule->clock_ms < app->update_due_ms;
 }

@@ -1,4 +1,6 @@
 /* How many tasks an application needs, from the load that they report. */
+#include <stdio.h>
+
 #include "apps/analytics/schedule/internal.h"
 #include "base/minmax.h"
 
@@ -211,6 +213,19 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
 
 /* ---- reports ---- */
 
+static bool is_scaling_delayed(const struct schedule *schedule, const struct scheduled_app *app,
+                               const struct app_load *load)
+{
+    const struct profile *profile = &app->profile;
+    if (!waits_for_drained_windows(app) || app_checkpoint(app).from_ms != FROM_MS_DRAINED) {
+        return false;
+    }
+    return profile->parallelism.tasks == 0
+               ? load->writers.is_overloaded
+               : possible_size(schedule, profile, fixed_size(profile)).writers !=
+                     app->layout.writers;
+}
+
 bool app_report(const struct schedule *schedule, const struct scheduled_app *app,
                 const struct scaling *scaling, struct definition_report *out)
 {
@@ -244,6 +259,13 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
             out->is_advice = status->is_advice;
             memcpy(out->trouble, status->trouble, sizeof(out->trouble));
         }
+    }
+    if (out->trouble[0] == '\0' && is_scaling_delayed(schedule, app, &load)) {
+        out->is_advice = true;
+        (void)snprintf(
+            out->trouble, sizeof(out->trouble),
+            "the number of compute tasks stays at %u until the windows that an update drained have closed",
+            app->layout.writers);
     }
     return has_worker;
 }

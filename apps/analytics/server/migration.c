@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "apps/analytics/live/shape.h"
+#include "apps/analytics/live/trail.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
+#include "base/clock.h"
 #include "base/trace.h"
 #include "lib/sql/operator/standard.h"
 
@@ -40,6 +42,8 @@ static struct handover_update update_of(const struct run *run, int64_t time_ms)
                                     .body_before = &run->migration.old.body,
                                     .body_after = &run->text.body,
                                     .has_snapshots = true,
+                                    .follows_drain = run->runner->news.status.checkpoint.from_ms ==
+                                                     FROM_MS_DRAINED,
                                     .lacks_starts = run->runner->lacks_starts};
 }
 
@@ -110,12 +114,25 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
                                                                            : 0;
 }
 
+void migration_warn(struct runner *runner)
+{
+    runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
+}
+
+const char *migration_warning(const struct runner *runner)
+{
+    return clock_steady_ms() < runner->warns_until_ms
+               ? "an update could not finish the recovery or drain of the old version, so records may be in rows of both versions"
+               : "";
+}
+
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
  * worker would drain the same rows. False: this run must end, to wait for that or for the drain. */
 static bool drain_first(struct run *run)
 {
     struct runner *runner = run->runner;
-    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms &&
                       runner->view.app.crashed_ms <= checkpoint->time_ms;
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
@@ -125,11 +142,19 @@ static bool drain_first(struct run *run)
                 "%s: the old version cannot be drained, so records may be in rows of both versions",
                 runner->label);
         }
+        /* One of several writers has no snapshot if it has had no records. */
+        if (checkpoint->time_ms != 0 &&
+            (checkpoint->snapshot_ms != 0 || view->app.layout.writers == 1)) {
+            migration_warn(runner);
+        }
         runner->transition = (struct transition){0};
         return true;
     }
-    if (runner->drain_state == DRAIN_NONE &&
-        runner->view.stored.snapshot_ms == checkpoint->snapshot_ms) {
+    if (checkpoint->from_ms != FROM_MS_DRAINED) {
+        checkpoint->from_ms = FROM_MS_DRAINING; /* the coordinator then holds further updates */
+    }
+    if (runner->drain_state == DRAIN_NONE && view->stored.snapshot_ms == checkpoint->snapshot_ms &&
+        view->stored.from_ms == checkpoint->from_ms && !atomic_load(&runner->task->stop)) {
         trace(TRACE_INFO, "sql", "%s: draining the old version", runner->label);
         runner->drain_state = DRAIN_DUE;
         runner->recovers_version = run->migration.old_version;
@@ -263,7 +288,8 @@ static void migration_finish(struct run *run)
     checkpoint->snapshot_ms = m->time_ms;
     checkpoint->time_ms = m->resume_ms;
     checkpoint->attempts = 0;
-    if (m->reads_input && run->counts.from_ms < checkpoint->from_ms) {
+    if (m->reads_input && run->counts.from_ms < checkpoint->from_ms &&
+        checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = run->counts.from_ms;
     }
     if (run->runner->transition.drain.outputs != 0) {
@@ -277,7 +303,7 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms)
     const struct plan *plan = run->text.plan;
     int64_t oldest_ms = run->counts.from_ms;
     if (run->runner->news.status.checkpoint.from_ms != FROM_MS_DRAINED) {
-        return oldest_ms;
+        return oldest_ms == FROM_MS_DRAINING ? TRAIL_BEGINNING : oldest_ms;
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];

@@ -203,7 +203,7 @@ static const struct world *update(struct text before, struct text after, uint64_
     run(&w, before, stop);
     w.table = new.tables[0];
     const struct handover_update change = {
-        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false};
+        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false, false};
     assert_true(handover_plan(&change, &w.handover, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));
     run(&w, after, RECORDS);

@@ -19,6 +19,7 @@ static struct scene {
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms;
+    bool is_draining;
     bool has_no_exchange, is_stuck, never_settles;
 } s;
 
@@ -68,6 +69,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .start_ms = 1,
         .millicores = used < 1000 ? used : 1000,
         .is_stuck = s.is_stuck};
+    status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
     status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
     if (task.worker >= s.first_worker) {
         post(task.worker,
@@ -266,6 +268,26 @@ TEST(an_update_waits_for_current_snapshots_but_not_for_ever)
         assert_int_equal(tasks_of(2), 8);
         s.snapshot_ms = s.now_ms;
         pass(is_1_0 ? 40 : 5);
+        assert_int_equal(s.schedule.apps->layout.version, 2);
+    }
+}
+
+TEST(an_update_waits_for_the_migration_after_a_drain)
+{
+    enum { ENDS, IS_STUCK, IS_SLOW };
+    for (int outcome = ENDS; outcome <= IS_SLOW; outcome++) {
+        begin(1, 2, DIVISION_NONE);
+        s.profile.text_sum = 3;
+        s.is_draining = true;
+        pass(5);
+        s.first_worker++;
+        s.apps[0].version++;
+        pass(120);
+        assert_int_equal(s.schedule.apps->layout.version, 1);
+        assert_int_equal(tasks_of(2), 1);
+        s.profile.text_sum = outcome == ENDS ? 1 : 3;
+        s.is_stuck = outcome == IS_STUCK;
+        pass(outcome == IS_SLOW ? 600 : 5);
         assert_int_equal(s.schedule.apps->layout.version, 2);
     }
 }
