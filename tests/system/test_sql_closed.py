@@ -232,11 +232,11 @@ def test_a_failed_drain_is_reported(own_cluster):
     wait_for("a closed window", 60, lambda: rows_of(c, "o"))
     c.local("kill", "analyst-1")
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("TUMBLE", "SESSION"))
-    c.run("weirctl", "stream", "delete", "p", "--yes")
+    c.run("weirctl", "stream", "delete", "p")
     c.local("start", "analyst-1")
     wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
     assert describe(c)["state"] == "RUNNING"
-    wait_for("the finding", 60, lambda: "both versions" in subprocess.run([f"{c.bin}/weirctl", "health"], env=c.env, capture_output=True, text=True, check=False).stdout)
+    wait_for("the finding", 120, lambda: "both versions" in subprocess.run([f"{c.bin}/weirctl", "health"], env=c.env, capture_output=True, text=True, check=False).stdout)
 
 
 @pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])

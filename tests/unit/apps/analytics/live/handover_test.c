@@ -303,6 +303,8 @@ static void migrate(struct world *w, const struct handover_update *change,
     arena_release(&diff.arena);
 }
 
+enum { AFTER_DRAIN = 1 << 30 }; /* and later seeds */
+
 /* As update(), for a worker that has the old version's state. */
 static const struct world *update_with_state(struct text before, struct text after, uint64_t seed)
 {
@@ -323,7 +325,8 @@ static const struct world *update_with_state(struct text before, struct text aft
                                            .body_before = &old,
                                            .body_after = &new,
                                            .has_snapshots = true,
-                                           .lacks_starts = seed >= WITHOUT_STARTS};
+                                           .follows_drain = seed >= AFTER_DRAIN,
+                                           .lacks_starts = seed % AFTER_DRAIN >= WITHOUT_STARTS};
     assert_true(handover_plan(&change, &new.handover, &w.warnings));
     assert_true(handover_transition(&change, &transition));
     begin_course(&w, &course, plan_of(before));
@@ -454,6 +457,7 @@ TEST(each_record_is_in_one_result_of_either_version)
     for (size_t n = 0; n < PAIRS; n++) {
         (void)expect_once(texts[n / TEXTS % TEXTS], texts[n % TEXTS],
                           n % 3 > 0 ? n : WITHOUT_STARTS + n);
+        (void)expect_once(texts[n / TEXTS], texts[n % TEXTS], AFTER_DRAIN + n);
     }
 }
 
