@@ -16,7 +16,8 @@ struct receive {
     struct front_job job;
     Weir__QueueReceive request; /* for parts */
     uint8_t attempt[SHA256_BYTES];
-    bool is_repeatable; /* the client has named the attempt */
+    bool is_repeatable;  /* the client has named the attempt */
+    bool has_visibility; /* or else the queue's applies, which may change during a long poll */
     uint64_t wait_until_ms;
     struct permission permission;
     struct error failure; /* of any part */
@@ -70,6 +71,9 @@ static void call_part(struct receive *r, const Weir__QueueRow *row, struct part_
     if (call != NULL) {
         call->request.receive = r->request;
         call->request.receive.target = &call->target;
+        if (!r->has_visibility) {
+            call->request.receive.visibility_ms = row->settings->visibility_s * 1000;
+        }
         call->request.receive.may_yield =
             !r->is_back && row->topic == 0 && part.layout < favoured_layout(r, row);
         call->request.receive.has_fallback = !r->is_back && r->yielded != 0;
@@ -319,8 +323,8 @@ void receive_start(struct front *front, struct front_call *call, const Weir__Que
     weir__queue_receive__init(&r->request);
     r->request.max_messages = in->max_messages;
     r->request.max_bytes = in->max_bytes != 0 ? in->max_bytes : FRONT_RECEIVE_BYTES_MAX;
-    r->request.visibility_ms =
-        in->has_visibility ? in->visibility_ms : row->settings->visibility_s * 1000;
+    r->request.visibility_ms = in->visibility_ms;
+    r->has_visibility = in->has_visibility;
     r->request.dead = in->dead;
     r->request.keys = permission_init(&r->permission, &r->job);
     r->wait_until_ms = net_now_ms(front->loop) + wait_ms;

@@ -220,3 +220,13 @@ TEST_IN(rig_setup, rig_teardown, a_receive_comes_back_to_a_part_that_has_yielded
     }
     assert_in_range(detours, 13, 24);
 }
+
+TEST_IN(rig_setup, rig_teardown, a_waiting_poll_uses_the_new_visibility_timeout_of_its_queue)
+{
+    (void)poll_for(20000, "");
+    give(1, 0, false);
+    rig.settings.visibility_s = 600;
+    wake(1);
+    const Weir__QueueReceive *sent = rig_expect(RPC_LEDGER_RECEIVE, 1);
+    assert_int_equal(sent->visibility_ms, 600 * 1000);
+}
