@@ -274,6 +274,8 @@ void stage_release(struct stage *stage);
 /* ---- upkeep.c, snapshot.c, carry.c ---- */
 
 uint64_t upkeep_attend(struct part *part);
+/* After the part has taken its retention from its row. */
+void upkeep_follow_retention(struct part *part, bool is_raised);
 /* Of up to `most` references from the front of its back. */
 void write_page(struct line *line, uint32_t most);
 void write_due_pages(struct ledger *ledger);

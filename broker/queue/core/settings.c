@@ -53,7 +53,9 @@ static bool follow(struct part *part, const Weir__QueueRow *row)
     if (!is_listed) {
         return false;
     }
+    uint32_t former_retention_s = part->retention_s;
     describe(part, row, row->layouts[layout]->number);
+    upkeep_follow_retention(part, part->retention_s > former_retention_s);
     if (layout + 1 < row->n_layouts && part->closed_ms == 0) {
         struct fields close = {0};
         add(&close, max_u64(part->ledger->now_ms, 1), U48);

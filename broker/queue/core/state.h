@@ -200,6 +200,10 @@ struct part {
     uint64_t written_end, ordered_end; /* after its last record; its last CLOSE, CURSOR, REDRIVE */
     struct ledger_counters counters;
     struct part_clock clock;
+    struct {
+        uint64_t before_ms, end; /* messages born before that time, with ids below that offset */
+        bool is_pending;         /* the retention was raised, and some may still be in pages */
+    } expired;
     struct usage *usage;   /* NULL: no message with a group was received from a standard queue */
     const char *rejection; /* why a send was last throttled; or NULL */
     uint64_t rejected_ms;

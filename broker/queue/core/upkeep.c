@@ -90,9 +90,9 @@ static uint64_t first_removable_ms(struct part *part)
     return first_ms;
 }
 
-static void expire(struct part *part)
+static void expire(struct part *part, uint64_t horizon_ms)
 {
-    uint64_t horizon_ms = part_horizon_ms(part), before = part->messages;
+    uint64_t before = part->messages;
     if (part->oldest_ms >= horizon_ms) {
         return;
     }
@@ -105,6 +105,52 @@ static void expire(struct part *part)
         add(&fields, horizon_ms, U48);
         emit_record(part, KIND_EXPIRE, &fields);
         count_dropped(part, &part->counters.expired, before - part->messages);
+    }
+}
+
+/* An EXPIRE leaves a page of which only a part has expired. Returns whether to come again. */
+static bool expire_front(struct line *line)
+{
+    struct part *part = line->part;
+    struct source source = {.place = line->place, .run = line->node.key};
+    /* The line is freed with its last message. */
+    for (uint64_t left = line->count; left > 0 && !has_failed(part->ledger); left--) {
+        if (line->page_ring.count == 0 ||
+            line_page(line, 0)->born_ms.low >= part->expired.before_ms) {
+            return false;
+        }
+        enum status status = fetch_ref(line, 0, &source.ref);
+        if (status != STATUS_OK || source.ref.id >= part->expired.end ||
+            ref_born_ms(&source.ref) >= part->expired.before_ms) {
+            return status == STATUS_MORE;
+        }
+        if (part->ledger->aside_budget == 0) {
+            return true;
+        }
+        part->ledger->aside_budget--;
+        emit_gone(part, &source, GONE_EXPIRED);
+    }
+    return false;
+}
+
+/* A raised retention must not bring back what receives and counts have passed over. Nothing else is
+ * removed: the raise may have come long before this leader saw it, and in time for the rest. */
+void upkeep_follow_retention(struct part *part, bool is_raised)
+{
+    if (is_raised && !part->expired.is_pending && !is_over_stream(part)) {
+        expire(part, part->expired.before_ms);
+        part->expired.is_pending = true;
+    }
+    if (part->expired.is_pending) {
+        part->expired.is_pending = false;
+        for (struct line *line = line_after(part, NULL), *next; line != NULL; line = next) {
+            next = line_after(part, line);
+            part->expired.is_pending |= expire_front(line);
+        }
+    }
+    if (!part->expired.is_pending) {
+        part->expired.before_ms = part_horizon_ms(part);
+        part->expired.end = part->ledger->end;
     }
 }
 
@@ -176,12 +222,12 @@ uint64_t upkeep_attend(struct part *part)
     }
     if (next_sweep_ms(part) <= ledger->now_ms) {
         part->swept_ms = ledger->now_ms;
-        expire(part);
+        expire(part, part_horizon_ms(part));
         forget(part);
     }
     release_if_empty(&part->timeouts);
     release_if_empty(&part->visible[0]);
     release_if_empty(&part->visible[1]);
     release_if_empty(&part->ready_groups);
-    return next_sweep_ms(part);
+    return min_u64(next_sweep_ms(part), part->expired.is_pending ? part_stall(part) : NEVER);
 }

@@ -258,6 +258,29 @@ RIG_TEST(messages_expire_on_a_confirmed_clock_and_long_delays_count_from_their_e
     assert_int_equal(rig_part(JOBS).counters.expired, 4);
 }
 
+static void raise_retention_after_expiry(bool is_cold)
+{
+    SEND(JOBS, "a b c d e");
+    rig_pass(HOUR);
+    SEND(JOBS, "f g");
+    rig_queue(JOBS)->settings.retention_s = 60;
+    assert_counts(JOBS, "2 0 0 0");
+    rig.is_cold = is_cold;
+    rig_queue(JOBS)->settings.retention_s = 24 * 3600;
+    assert_receives("f", JOBS, .max = 1);
+    assert_int_equal(rig_part(JOBS).counters.expired, 5);
+}
+
+RIG_TEST(a_raised_retention_brings_no_expired_message_back)
+{
+    raise_retention_after_expiry(false);
+}
+
+RIG_TEST(a_raised_retention_brings_nothing_back_from_a_page_on_disk)
+{
+    raise_retention_after_expiry(true);
+}
+
 RIG_TEST(a_part_without_a_row_stays_until_it_expires_or_is_dropped)
 {
     SEND(JOBS, "a b c d");
