@@ -1,5 +1,7 @@
 #include "broker/gateway/front_call.h"
 
+#include "broker/gateway/leader_call.h"
+
 struct call {
     struct front_call front;
     struct gateway_request *r;
@@ -53,6 +55,9 @@ void gateway_call_front(struct gateway_request *r, enum rpc_method method, uint6
                                       .request = request,
                                       .arena = &r->arena,
                                       .done = on_front_reply};
+    if (method == RPC_QUEUE_SEND && gateway_put_invocation(r).is_retry) {
+        call->front.retried_since_ms = gateway_put_began_ms(r);
+    }
     if (method == RPC_QUEUE_RECEIVE || method == RPC_QUEUE_LOOK) {
         const Weir__QueueRow *row = catalog_get(r->options->catalog, queue);
         call->front.authorize = authorize;

@@ -1,24 +1,27 @@
 """Writes whose responses are lost, so that the SDK retries them, are stored once."""
+import json
 import os
 import random
 
 import pytest
 from botocore.exceptions import ConnectionClosedError
 from botocore.httpsession import URLLib3Session
+from harness import attempt
 from harness.base import wait_for
 from harness.clients import error_of, unique
 
-pytestmark = pytest.mark.cluster(settings=("limit-operations=off", "limit-read-calls=0", "limit-read-bytes=0"))
+pytestmark = pytest.mark.cluster(deliveries=1, settings=("limit-operations=off", "limit-read-calls=0", "limit-read-bytes=0"))
 FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
 
 
-def lossy(admin, service, losses, broker=0):
-    """A client that loses one response for each function in the list `losses`, and calls that before it retries."""
+def lossy(admin, service, losses, broker=0, arrives=True):
+    """A client that loses one response for each function in the list `losses`, and calls that before it retries.
+    Unless `arrives`, it loses the request instead."""
     client, session = admin.client(service, broker=broker, attempts=8), URLLib3Session(verify=admin.cluster.env["AWS_CA_BUNDLE"])
 
     def send(request, **_):
         if losses:
-            assert session.send(request).status_code in (200, 503)
+            assert not arrives or session.send(request).status_code in (200, 503)
             losses.pop()()
             raise ConnectionClosedError(endpoint_url=request.url)
 
@@ -111,6 +114,54 @@ def test_firehose_recognizes_a_retry_after_a_reshard(admin, tmp_path):
 
     lossy(admin, "firehose", [reshard]).put_record(DeliveryStreamName=name, Record={"Data": b"second"})
     assert [record["Data"] for record in read_all(admin.kinesis, stream)] == [b"first", b"second"]
+
+
+def new_key(admin):
+    return admin.kms.create_key()["KeyMetadata"]["KeyId"]
+
+
+def count_messages(admin, url):
+    return int(admin.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"])
+
+
+@pytest.mark.parametrize("was_stored", [True, False])
+def test_a_retried_publish_is_stored_once_after_its_topic_has_moved(admin, was_stored):
+    topic = admin.sns.create_topic(Name=unique("news"))["TopicArn"]
+    url = admin.sqs.create_queue(QueueName=unique("news"))["QueueUrl"]
+    arn = admin.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=arn)
+
+    def move(name, value):
+        return lambda: admin.sns.set_topic_attributes(TopicArn=topic, AttributeName=name, AttributeValue=value)
+
+    move("ArchivePolicy", '{"MessageRetentionPeriod": 2}')()
+    moves = [move("ArchivePolicy", '{"MessageRetentionPeriod": 3}'), move("KmsMasterKeyId", new_key(admin))]
+    response = lossy(admin, "sns", moves, arrives=was_stored).publish(TopicArn=topic, Message="once")
+    wait_for("the message is delivered", 60, lambda: count_messages(admin, url))
+    messages = admin.sqs.receive_message(QueueUrl=url, MaxNumberOfMessages=10)["Messages"]
+    messages += admin.sqs.receive_message(QueueUrl=url, WaitTimeSeconds=3).get("Messages", [])
+    assert [json.loads(message["Body"])["MessageId"] for message in messages] == [response["MessageId"]]
+
+
+@pytest.mark.parametrize("was_stored", [True, False])
+def test_a_retried_send_is_stored_once_after_its_queue_has_moved(admin, was_stored):
+    name = unique("jobs")
+    url = admin.sqs.create_queue(QueueName=name)["QueueUrl"]
+    admin.cluster.run("weirctl", "queue", "parts", name, "2")
+    moves = [lambda: admin.sqs.set_queue_attributes(QueueUrl=url, Attributes={"KmsMasterKeyId": new_key(admin)}),
+             lambda: admin.cluster.run("weirctl", "queue", "parts", name, "1")]
+    lossy(admin, "sqs", moves, arrives=was_stored).send_message(QueueUrl=url, MessageBody="once")
+    assert count_messages(admin, url) == 1
+
+
+def test_a_disabled_former_key_stops_no_retried_send(admin):
+    former = new_key(admin)
+    url = admin.sqs.create_queue(QueueName=unique("jobs"), Attributes={"KmsMasterKeyId": former})["QueueUrl"]
+    admin.sqs.send_message(QueueUrl=url, MessageBody="old")
+    admin.sqs.set_queue_attributes(QueueUrl=url, Attributes={"KmsMasterKeyId": new_key(admin)})
+    admin.kms.disable_key(KeyId=former)
+    wait_for("the key is disabled", 30, lambda: not attempt(admin.sqs.receive_message, "Disabled", QueueUrl=url, VisibilityTimeout=0))
+    assert lossy(admin, "sqs", [lambda: None], arrives=False).send_message(QueueUrl=url, MessageBody="new")["MessageId"]
 
 
 @pytest.fixture

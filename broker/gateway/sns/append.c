@@ -12,11 +12,15 @@ enum {
     NEW_ROUTE_MS = 100, /* between two looks at the metadata, if they do not change */
 };
 
+/* As Put.after: no shard has passed this offset, so it rejects a batch that it does not have. */
+#define ONLY_IF_DUPLICATE UINT64_MAX
+
 struct append {
     Weir__TopicRecord *records;
     uint32_t count;
     void (*on_stored)(struct sns_request *q, uint64_t shard, uint64_t first_offset);
     const uint8_t *token;
+    uint64_t place_since; /* the topic's places before this revision have no earlier attempt */
     uint32_t next_closed; /* the first shard that may have an earlier attempt and was not asked */
     struct batch_builder batch;
     Weir__Put put;
@@ -51,10 +55,15 @@ static void on_put_reply(struct leader_call *call, const struct leader_reply *re
         reply->status == STATUS_OK
             ? weir__put_reply__unpack(IN_ARENA(q->arena), reply->body.size, reply->body.data)
             : NULL;
+    bool was_closed = (uint32_t)call->shard + 1 == q->append->next_closed;
     if (stored != NULL) {
         q->append->on_stored(q, call->shard, stored->base_offset);
-    } else if (reply->status == STATUS_SEALED &&
-               (uint32_t)call->shard + 1 == q->append->next_closed) {
+    } else if (q->append->put.after == ONLY_IF_DUPLICATE &&
+               (reply->status == STATUS_INVALID || reply->status == STATUS_NOT_FOUND)) {
+        q->append->place_since += !was_closed;
+        q->append->next_closed = was_closed ? q->append->next_closed : 0;
+        route_batch(q->r);
+    } else if (reply->status == STATUS_SEALED && was_closed) {
         route_batch(q->r); /* its children are known */
     } else if (reply->status == STATUS_SEALED || reply->status == STATUS_NOT_FOUND ||
                reply->status == STATUS_KEY_UNAVAILABLE) {
@@ -92,6 +101,22 @@ static struct bytes build_batch(struct sns_request *q, struct hash_key hash)
     return batch;
 }
 
+/* The next former place that may have an earlier attempt, or else the one that takes messages. */
+static const Weir__TopicPlace *choose_place(struct sns_request *q, const Weir__TopicRow *row)
+{
+    struct append *a = q->append;
+    const Weir__TopicPlace *place = row->places[0];
+    for (size_t i = 1; i < row->n_places; place = row->places[i++]) {
+        if (place->since >= a->place_since && place->closed_ms >= gateway_put_began_ms(q->r) &&
+            route_stream(q->r->options->route, place->stream) != NULL) {
+            break;
+        }
+    }
+    a->next_closed = place->since == a->place_since ? a->next_closed : 0;
+    a->place_since = place->since;
+    return place;
+}
+
 static void route_batch(struct gateway_request *r)
 {
     struct sns_request *q = r->state;
@@ -101,7 +126,7 @@ static void route_batch(struct gateway_request *r)
         sns_respond_missing(q);
         return;
     }
-    const Weir__TopicPlace *place = row->places[row->n_places - 1];
+    const Weir__TopicPlace *place = choose_place(q, row);
     const struct hash_key hash = {.high = place->spread ? get_u64(a->token) : row->id};
     const struct route_stream *stream = route_stream(r->options->route, place->stream);
     const struct route_shard *shard =
@@ -117,6 +142,7 @@ static void route_batch(struct gateway_request *r)
     }
     weir__put__init(&a->put);
     a->put.shard = shard->shard;
+    a->put.after = place == row->places[row->n_places - 1] ? 0 : ONLY_IF_DUPLICATE;
     a->put.encrypt = stream->attributes->encrypted;
     a->call = (struct leader_call){.r = r,
                                    .shard = shard->shard,

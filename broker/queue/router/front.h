@@ -65,6 +65,8 @@ struct front_call {
     char *native_sender;
     /* A send with a source of 16 bytes, and numbers (M11). If a part fails, all of it does. */
     bool is_transfer;
+    /* Of a send that the client repeats: its first attempt was not before this Unix time. Else 0. */
+    uint64_t retried_since_ms;
     /* Of a receive or look; NULL: the client may have every message. Decides the request again, or
      * with a label (proto/schema/queue_keys.h) that key. Not called after front_cancel(). */
     enum status (*authorize)(struct front_call *call, const Weir__QueueRow *row, const char *label,

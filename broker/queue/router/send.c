@@ -1,8 +1,11 @@
 /* Sends: the way of each message to the part that stores it.
  *
- * A standard queue's request goes whole to one part of the newest layout. A FIFO message visits its
- * group's part in each layout, the oldest first, until one stores it or knows it as a duplicate
- * (M13). The messages of one group make these visits together, so they keep their order.
+ * A standard queue's request goes whole to one part of the newest layout. A retry first visits the
+ * layouts that were closed lately, which store nothing but know their tokens.
+ *
+ * A FIFO message visits its group's part in each layout, the oldest first, until one stores it or
+ * knows it as a duplicate (M13). The messages of one group make these visits together, so they keep
+ * their order.
  *
  * A transfer may be repeated much later and cut differently, so each of its messages visits all
  * layouts, and its part in each follows from the message alone. All parts of a layout reply before
@@ -59,6 +62,16 @@ static bool choose_transfer_part(struct send *s, const Weir__QueueRow *row, size
     return false;
 }
 
+static size_t first_standard_layout(const struct send *s, const Weir__QueueRow *row)
+{
+    uint64_t since_ms = s->job.call->retried_since_ms;
+    size_t first = row->n_layouts - 1;
+    while (since_ms != 0 && first > 0 && row->layouts[first - 1]->closed_ms >= since_ms) {
+        first--;
+    }
+    return first;
+}
+
 /* The next part that entry `index` has to visit. False: it is in a layout that we do not know yet. */
 static bool choose_part(struct send *s, const Weir__QueueRow *row, size_t index,
                         struct part_address *out)
@@ -68,15 +81,16 @@ static bool choose_part(struct send *s, const Weir__QueueRow *row, size_t index,
     /* Only the beginning of a token is the same in all retries (proto/wire/call_token.h). */
     uint64_t hash = is_fifo ? queue_group_hash(bytes_of_string(s->request->entries[index]->group))
                             : get_u64(s->request->token.data);
-    for (size_t i = is_fifo ? 0 : row->n_layouts - 1; i < row->n_layouts; i++) {
+    for (size_t i = is_fifo ? 0 : first_standard_layout(s, row); i < row->n_layouts; i++) {
         const Weir__QueueLayout *layout = row->layouts[i];
         if (layout->number > entry->layout) {
             entry->layout = layout->number;
             entry->asked = 0;
         }
         /* Where deduplication spans all groups, any closed part may know the id. */
-        size_t visits =
-            i + 1 < row->n_layouts && !row->settings->deduplicate_by_group ? layout->n_parts : 1;
+        size_t visits = is_fifo && i + 1 < row->n_layouts && !row->settings->deduplicate_by_group
+                            ? layout->n_parts
+                            : 1;
         for (; layout->number == entry->layout && entry->asked < visits; entry->asked++) {
             *out =
                 part_of_layout(layout, (hash % layout->n_parts + entry->asked) % layout->n_parts);
@@ -119,7 +133,11 @@ static void take_result(struct send *s, const Weir__QueueRow *row, const struct 
     struct entry *entry = &s->entries[call->entries[index]];
     enum status status =
         reply == NULL ? call->error.status : status_from_wire(reply->results[index]->status);
-    if (status == STATUS_SEALED || status == STATUS_EXPIRED) {
+    /* A former key that was disabled must not stop the sends under the new one. */
+    bool lacks_former_key = status_is_of_key(status) && s->job.call->retried_since_ms != 0 &&
+                            row->kind == WEIR__QUEUE_ROW__KIND__STANDARD &&
+                            call->part.layout < row->layouts[row->n_layouts - 1]->number;
+    if (status == STATUS_SEALED || status == STATUS_EXPIRED || lacks_former_key) {
         entry->asked++;
         return;
     }

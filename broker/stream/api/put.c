@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
 #include "proto/net/flat.h"
+#include "proto/wire/call_token.h"
 
 static void recycle(struct pending_put *p)
 {
@@ -152,6 +153,16 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
     return keep_first(api, &h, payload, taken, batch);
 }
 
+/* True: shard_put() will append nothing. It finds the duplicate, or is BUSY until it can tell. */
+static bool may_be_retry(const struct shard *shard, struct bytes batch)
+{
+    static const uint8_t no_token[CALL_TOKEN_BYTES];
+    struct batch_header h;
+    return batch_header_decode(batch, &h) == STATUS_OK &&
+           memcmp(h.dedup_token, no_token, sizeof(no_token)) != 0 &&
+           (!shard->producers_built || shard_has(shard, &h) > 0);
+}
+
 void api_append(struct api *api, struct session_call *call, const struct put_request *request)
 {
     uint64_t id = request->shard;
@@ -159,7 +170,8 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
     if (shard == NULL) {
         return;
     }
-    if (shard->open && request->after != 0 && request->after >= shard->end) {
+    if (shard->open && request->after != 0 && request->after >= shard->end &&
+        !may_be_retry(shard, call->attachment)) {
         api_refuse(api, call, id, STATUS_INVALID,
                    "the record would come before the one it follows");
         return;
