@@ -24,6 +24,7 @@ LIBRARIES = {
     "flink-sql": ("flink-sql.xml",),
     "spark": ("spark.xml",),
     "files": ("files.xml",),
+    "iceberg": ("iceberg.xml",),
 }
 THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it

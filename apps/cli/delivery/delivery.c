@@ -9,6 +9,7 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/common/values.h"
 #include "base/cleanup.h"
 #include "base/quantity.h"
 #include "lib/delivery/spec/expression.h"
@@ -119,6 +120,7 @@ static enum status take_special(const struct program *program, struct spec *out,
     }
     out->rotation = (enum spec_rotation)rotation;
     out->unpack = (enum spec_unpack)unpack;
+    out->no_create |= values_text(&(struct values){.program = program}, "--no-create") != NULL;
     out->no_ids |= given->no_ids;
     out->envelopes |= given->envelopes;
     out->backup_all |= given->backup_all;
@@ -129,6 +131,7 @@ static enum status take_options(const struct program *program, struct spec *out,
                                 struct error *error)
 {
     const struct program_delivery *given = &program->delivery;
+    const struct values values = {.program = program};
     const struct {
         const char *value, *name;
         char *out;
@@ -141,6 +144,10 @@ static enum status take_options(const struct program *program, struct spec *out,
         {given->error_prefix, "--error-prefix", out->error_prefix, sizeof(out->error_prefix)},
         {given->columns, "--columns", out->columns, sizeof(out->columns)},
         {given->table, "--table", out->table, sizeof(out->table)},
+        {values_text(&values, "--unique-keys"), "--unique-keys", out->unique_keys,
+         sizeof(out->unique_keys)},
+        {values_text(&values, "--partition-by"), "--partition-by", out->partition_by,
+         sizeof(out->partition_by)},
         {given->table_columns, "--table-columns", out->table_columns, sizeof(out->table_columns)},
         {given->copy_options, "--copy-options", out->copy_options, sizeof(out->copy_options)},
         {given->through, "--through", out->function, sizeof(out->function)},
@@ -209,8 +216,7 @@ int delivery_change(struct program *program, const struct weir_define_options *o
     return code;
 }
 
-/* A typing error is told now, and not by a worker later. *out says what it is. */
-static int find_target(struct program *program, const char *name, struct target *out)
+int delivery_find_target(struct program *program, const char *name, struct target *out)
 {
     struct weir_error error;
     struct error why;
@@ -233,6 +239,11 @@ static const char *misfit(const struct spec *spec, enum target_type type)
     if (spec->invokes) {
         return type == TARGET_FUNCTION ? NULL
                                        : "--invoke needs a target that was created with --function";
+    }
+    if (type == TARGET_ICEBERG) {
+        return spec->table[0] == '\0' ? "an Iceberg target needs --table NAMESPACE.TABLE"
+               : spec->key_count > 0  ? "Iceberg tables are partitioned with --partition-by"
+                                      : NULL;
     }
     bool named = type == TARGET_SEARCH || target_is_database(type);
     bool plain = type == TARGET_HTTP || type == TARGET_SEARCH || type == TARGET_SPLUNK;
@@ -269,7 +280,7 @@ static int check_backup(struct program *program, const struct spec *spec)
     if (spec->backup[0] == '\0') {
         return EXIT_CODE_OK;
     }
-    int code = find_target(program, spec->backup, &target);
+    int code = delivery_find_target(program, spec->backup, &target);
     if (code == EXIT_CODE_OK && !target_has_objects(target.type)) {
         return program_fail(program, WEIR_INVALID,
                             "--backup must be a directory or S3 target, and %s is not",
@@ -283,14 +294,17 @@ static int check_backup(struct program *program, const struct spec *spec)
                : code;
 }
 
-static int check_names(struct program *program, struct spec *spec)
+static int check_names(struct program *program, bool is_new, struct spec *spec)
 {
     static struct target target, function;
     struct weir_error error;
-    int code = find_target(program, spec->target, &target);
+    int code = delivery_find_target(program, spec->target, &target);
     const char *wrong = code == EXIT_CODE_OK ? misfit(spec, target.type) : NULL;
     if (wrong != NULL) {
         return program_fail(program, WEIR_INVALID, "%s", wrong);
+    }
+    if (is_new && target.type == TARGET_ICEBERG && program->compression == NULL) {
+        spec->format = FORMAT_SNAPPY;
     }
     struct error why;
     if (code == EXIT_CODE_OK && spec_check_target(spec, target.type, &why) != STATUS_OK) {
@@ -301,7 +315,7 @@ static int check_names(struct program *program, struct spec *spec)
                : code;
     code = code == EXIT_CODE_OK ? check_backup(program, spec) : code;
     if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
-        code = find_target(program, spec->function, &function);
+        code = delivery_find_target(program, spec->function, &function);
         if (code == EXIT_CODE_OK && function.type != TARGET_FUNCTION) {
             return program_fail(program, WEIR_INVALID, "%s is not a function", spec->function);
         }
@@ -329,7 +343,7 @@ static int define(struct program *program, const char *name, struct spec *spec,
     if (take_options(program, spec, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
-    code = check_names(program, spec);
+    code = check_names(program, what == WEIR_DEFINE_CREATE, spec);
     if (code != EXIT_CODE_OK) {
         return code;
     }

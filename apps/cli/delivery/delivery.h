@@ -14,3 +14,7 @@ int delivery_change(struct program *program, const struct weir_define_options *o
 int delivery_take_invoke(const struct program *program, bool is_new, struct spec *spec);
 /* False, too, if the delivery cannot be fetched. */
 bool delivery_reads_queue(const struct program *program, const char *name);
+
+/* Reads a target without its secrets, or prints why it cannot. Returns the exit code. */
+struct target;
+int delivery_find_target(struct program *program, const char *name, struct target *out);

@@ -5,6 +5,7 @@
 
 #include "apps/cli/common/values.h"
 #include "apps/cli/delivery/delivery.h"
+#include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/usable.h"
 
 static enum status read_authority(const char *path, struct target *out, struct error *error)
@@ -129,6 +130,62 @@ static enum status take_endpoint(const struct program *program, enum target_type
     return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
 }
 
+/* For every type, so that target_check() rejects them where they do not apply. */
+static enum status take_catalog_options(const struct program *program, struct target *out,
+                                        struct error *error)
+{
+    const struct values values = {.program = program};
+    const struct {
+        const char *option;
+        char *out;
+        size_t size;
+    } texts[] = {
+        {"--store", out->store, sizeof(out->store)},
+        {"--warehouse", out->warehouse, sizeof(out->warehouse)},
+        {"--oauth-url", out->oauth_url, sizeof(out->oauth_url)},
+        {"--oauth-scope", out->oauth_scope, sizeof(out->oauth_scope)},
+        {"--signing-name", out->signing_name, sizeof(out->signing_name)},
+    };
+    const char *auth = values_text(&values, "--auth");
+    enum status status =
+        auth == NULL || target_auth_parse(auth, &out->auth)
+            ? STATUS_OK
+            : error_set(error, STATUS_INVALID, "--auth must be none, bearer, oauth2 or sigv4");
+    for (size_t i = 0; i < sizeof(texts) / sizeof(*texts) && status == STATUS_OK; i++) {
+        status = take_text(values_text(&values, texts[i].option), texts[i].option, texts[i].out,
+                           texts[i].size, error);
+    }
+    return status;
+}
+
+static enum status take_catalog(const struct program *program, const char *where,
+                                struct target *out, struct error *error)
+{
+    const char *secret = secret_of(TARGET_ICEBERG);
+    out->type = TARGET_ICEBERG;
+    if (strstr(where, "://") == NULL) {
+        return take_text(where, "--iceberg", out->path, sizeof(out->path), error);
+    }
+    if (program->delivery.region != NULL || program->delivery.path_style) {
+        return error_set(error, STATUS_INVALID,
+                         "--region and --path-style are options of the target that --store names");
+    }
+    enum status status = take_text(where, "--iceberg", out->url, sizeof(out->url), error);
+    if (status == STATUS_OK) {
+        status = take_text(program->delivery.user, "--user", out->access_key,
+                           sizeof(out->access_key), error);
+    }
+    if (status == STATUS_OK && out->auth == TARGET_AUTH_BEARER) {
+        status = take_text(secret, "WEIR_ENDPOINT_KEY", out->session_token,
+                           sizeof(out->session_token), error);
+    } else if (status == STATUS_OK && out->auth == TARGET_AUTH_OAUTH2) {
+        status = take_text(secret, "WEIR_ENDPOINT_KEY", out->secret, sizeof(out->secret), error);
+    } else if (out->auth == TARGET_AUTH_SIGV4) {
+        memcpy(out->role, out->store, sizeof(out->role));
+    }
+    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
+}
+
 static enum status take_patterns(const struct program *program, struct target *out,
                                  struct error *error)
 {
@@ -147,13 +204,15 @@ static enum status take_target(const struct program *program, struct target *out
                                struct error *error)
 {
     const struct program_delivery *given = &program->delivery;
+    const char *iceberg = values_text(&(struct values){.program = program}, "--iceberg");
     const struct {
         const char *url;
         enum target_type type;
     } all[] = {{given->folder, TARGET_FOLDER},     {given->s3, TARGET_S3},
                {given->http, TARGET_HTTP},         {given->search, TARGET_SEARCH},
                {given->splunk, TARGET_SPLUNK},     {given->postgres, TARGET_POSTGRES},
-               {given->redshift, TARGET_REDSHIFT}, {given->function, TARGET_FUNCTION}};
+               {given->redshift, TARGET_REDSHIFT}, {given->function, TARGET_FUNCTION},
+               {iceberg, TARGET_ICEBERG}};
     size_t count = 0, which = 0;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         count += all[i].url != NULL;
@@ -162,19 +221,28 @@ static enum status take_target(const struct program *program, struct target *out
     if (count != 1) {
         return error_set(error, STATUS_INVALID,
                          "a target is one of --folder, --s3, --search, --splunk, --postgres, "
-                         "--redshift, --http and --function");
+                         "--redshift, --iceberg, --http and --function");
     }
     enum target_type type = all[which].type;
     out->worker_credentials =
         values_text(&(struct values){.program = program}, "--worker-credentials") != NULL;
+    if (take_catalog_options(program, out, error) != STATUS_OK) {
+        return STATUS_INVALID;
+    }
     enum status status =
         type == TARGET_FOLDER
             ? take_text(given->folder, "--folder", out->path, sizeof(out->path), error)
-        : type == TARGET_S3 ? take_store(program, out, error)
-                            : take_endpoint(program, type, all[which].url, out, error);
+        : type == TARGET_ICEBERG ? take_catalog(program, iceberg, out, error)
+        : type == TARGET_S3      ? take_store(program, out, error)
+                                 : take_endpoint(program, type, all[which].url, out, error);
     status = status == STATUS_OK ? take_patterns(program, out, error) : status;
     status = status == STATUS_OK ? target_check(out, error) : status;
     return status == STATUS_OK ? target_check_usable(out, error) : status;
+}
+
+static bool has_secret(const struct target *target)
+{
+    return target->secret[0] != '\0' || target->session_token[0] != '\0';
 }
 
 /* An update without a secret keeps the old ones, unless workers now have their own.
@@ -184,10 +252,12 @@ static size_t list_secrets(const struct target *target, enum weir_define what,
                            struct weir_secret out[1 + TARGET_TOKEN_PARTS])
 {
     size_t count = 0;
-    if (target->secret[0] == '\0' && !(target->worker_credentials && what == WEIR_DEFINE_UPDATE)) {
+    if (!has_secret(target) && !(target->worker_credentials && what == WEIR_DEFINE_UPDATE)) {
         return 0;
     }
-    out[count++] = (struct weir_secret){TARGET_SECRET, target->secret, strlen(target->secret)};
+    if (target->secret[0] != '\0' || what == WEIR_DEFINE_UPDATE) {
+        out[count++] = (struct weir_secret){TARGET_SECRET, target->secret, strlen(target->secret)};
+    }
     for (size_t i = 0; i < TARGET_TOKEN_PARTS; i++) {
         const char *part = target->session_token + i * TARGET_TOKEN_PART_BYTES;
         size_t size = strnlen(part, TARGET_TOKEN_PART_BYTES);
@@ -222,6 +292,30 @@ static int keep_sharing(struct program *program, const char *name, struct target
     return EXIT_CODE_OK;
 }
 
+static int check_catalog(struct program *program, const struct target *catalog,
+                         enum weir_define what)
+{
+    static struct target store;
+    bool signs = catalog->auth == TARGET_AUTH_SIGV4;
+    if (what == WEIR_DEFINE_CREATE && catalog->auth != TARGET_AUTH_NONE && !signs &&
+        !has_secret(catalog)) {
+        return program_fail(program, WEIR_INVALID,
+                            "set WEIR_ENDPOINT_KEY to the catalog's token or client secret");
+    }
+    int code = delivery_find_target(program, catalog->store, &store);
+    if (code == EXIT_CODE_OK && !target_has_objects(store.type)) {
+        return program_fail(program, WEIR_INVALID,
+                            "--store must be a directory or S3 target, and %s is not",
+                            catalog->store);
+    }
+    if (code == EXIT_CODE_OK && signs && (store.type != TARGET_S3 || target_is_confined(&store))) {
+        return program_fail(
+            program, WEIR_INVALID,
+            "--auth sigv4 signs with the credentials of --store, which must be an S3 target without --buckets");
+    }
+    return code;
+}
+
 static int define(struct program *program, const char *name, enum weir_define what)
 {
     static struct target target;
@@ -231,6 +325,9 @@ static int define(struct program *program, const char *name, enum weir_define wh
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
     int kept = what == WEIR_DEFINE_UPDATE ? keep_sharing(program, name, &target) : EXIT_CODE_OK;
+    if (kept == EXIT_CODE_OK && target.store[0] != '\0') {
+        kept = check_catalog(program, &target, what);
+    }
     if (kept != EXIT_CODE_OK) {
         return kept;
     }
@@ -290,8 +387,7 @@ static int print_targets(const struct program *program, const struct weir_defini
         target_write(&target, &json);
         json_object_end(&json);
         table_add(&table, TABLE_PLAIN, "%s", row->name);
-        table_add(&table, TABLE_PLAIN, "%s",
-                  target.type == TARGET_FOLDER ? target.path : target.url);
+        table_add(&table, TABLE_PLAIN, "%s", target.url[0] == '\0' ? target.path : target.url);
         table_add(&table, TABLE_PLAIN, "%s", target.region);
         table_add(&table, TABLE_PLAIN, "%s",
                   target.worker_credentials ? "(the workers')" : target.access_key);

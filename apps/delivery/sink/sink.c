@@ -83,6 +83,7 @@ enum status sink_send(struct sink *sink, const struct target *target, const stru
     case TARGET_POSTGRES:
     case TARGET_REDSHIFT:
     case TARGET_FUNCTION:
+    case TARGET_ICEBERG:
     default:
         return error_set(error, STATUS_INVALID, "%s does not accept records",
                          url_shown(target->url).text);

@@ -82,6 +82,9 @@ static const struct field fields[] = {
     TEXT(attributes),
     TEXT(table_columns),
     TEXT(copy_options),
+    TEXT(unique_keys),
+    TEXT(partition_by),
+    FLAG(no_create),
     TEXT(backup),
     TEXT(backup_bucket),
     TEXT(backup_prefix),
@@ -149,6 +152,43 @@ enum status spec_columns(const struct spec *spec, struct columns *out, struct er
                                            .is_case_sensitive = spec->case_sensitive,
                                            .converts_dots = spec->convert_dots};
     return columns_parse_with(spec->columns, &options, out, error);
+}
+
+size_t spec_unique_keys(const struct spec *spec, struct bytes out[SPEC_UNIQUE_KEYS_MAX])
+{
+    size_t count = 0;
+    for (const char *at = spec->unique_keys; *at != '\0' && count < SPEC_UNIQUE_KEYS_MAX;) {
+        at += strspn(at, " ");
+        size_t length = strcspn(at, ","), size = length;
+        while (size > 0 && at[size - 1] == ' ') {
+            size--;
+        }
+        out[count++] = bytes_of(at, size);
+        at += length + (at[length] == ',');
+    }
+    return count;
+}
+
+static enum status check_unique_keys(const struct spec *spec, struct error *error)
+{
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
+    size_t count = spec_unique_keys(spec, keys), commas = 0;
+    for (const char *at = spec->unique_keys; *at != '\0'; at++) {
+        commas += *at == ',';
+    }
+    bool is_valid = count == 0 || count == commas + 1;
+    for (size_t i = 0; i < count; i++) {
+        is_valid = is_valid && keys[i].size > 0;
+        for (size_t j = 0; j < i; j++) {
+            is_valid = is_valid && !bytes_equal(keys[i], keys[j]);
+        }
+    }
+    return is_valid
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_INVALID,
+                     "unique keys are up to %d different column names separated by commas, not '%.80s'",
+                     SPEC_UNIQUE_KEYS_MAX, spec->unique_keys);
 }
 
 static enum status check_invoking(const struct spec *spec, struct error *error)
@@ -232,6 +272,7 @@ enum status spec_check(const struct spec *spec, struct error *error)
         }
     }
     enum status status = check_invoking(spec, error);
+    status = status == STATUS_OK ? check_unique_keys(spec, error) : status;
     return status == STATUS_OK ? check_prefixes(spec, error) : status;
 }
 

@@ -21,6 +21,7 @@ enum {
     SPEC_EXTENSION_BYTES = 129,
     SPEC_DELIMITER_BYTES = 65,
     SPEC_KEYS_MAX = 50,
+    SPEC_UNIQUE_KEYS_MAX = 32,
     SPEC_QUERY_BYTES = 5121,
     SPEC_PATH_BYTES = 1025,
     SPEC_COLUMNS_BYTES = 32768,
@@ -118,6 +119,13 @@ struct spec {
     char table_columns[SPEC_TEXT_BYTES]; /* of Redshift's COPY */
     char copy_options[SPEC_TEXT_BYTES];  /* ditto */
 
+    /* Of PostgreSQL and Iceberg: "a,b", the columns by which records replace and delete rows. */
+    char unique_keys[SPEC_PATH_BYTES];
+    /* Of Iceberg, where `table` is NAMESPACE.TABLE. A missing table is created with `columns`, which
+     * are inferred if there are none, and partitioned by "day(ts),bucket(16,id),region". */
+    char partition_by[SPEC_PATH_BYTES];
+    bool no_create; /* a missing table is an error */
+
     /* Where errors go when the target is no store of objects, Redshift's files, and, if wanted, all
      * records as they came. */
     char backup[SPEC_NAME_BYTES]; /* a target; "": there is none */
@@ -169,6 +177,10 @@ NODISCARD enum status spec_check(const struct spec *spec, struct error *error);
 /* Sets the partition keys from "KEY=PATH,KEY=PATH"; a comma in quotes or brackets is the path's.
  * INVALID with a sentence. */
 NODISCARD enum status spec_parse_keys(const char *text, struct spec *out, struct error *error);
+
+/* The names in `unique_keys`, which they point into, without the spaces around them. Returns their
+ * count. spec_check() rejects empty, repeated and too many names. */
+size_t spec_unique_keys(const struct spec *spec, struct bytes out[SPEC_UNIQUE_KEYS_MAX]);
 
 /* The definition's columns, which it has. As columns_parse(). */
 struct columns;

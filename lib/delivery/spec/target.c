@@ -9,8 +9,9 @@
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/sharing.h"
 
-static const char *const type_words[] = {"folder",   "s3",       "http",     "search", "splunk",
-                                         "postgres", "redshift", "function", NULL};
+static const char *const type_words[] = {"folder",   "s3",       "http",     "search",  "splunk",
+                                         "postgres", "redshift", "function", "iceberg", NULL};
+static const char *const auth_words[] = {"none", "bearer", "oauth2", "sigv4", NULL};
 
 const char *const target_token_parts[TARGET_TOKEN_PARTS] = {
     "session-token",   "session-token-b", "session-token-c", "session-token-d",
@@ -35,8 +36,25 @@ static const struct field fields[] = {
     TEXT(buckets),
     TEXT(functions),
     TEXT(share_with),
+    TEXT(store),
+    TEXT(warehouse),
+    {"auth", FIELD_CHOICE, offsetof(struct target, auth), 0, auth_words},
+    TEXT(oauth_url),
+    TEXT(oauth_scope),
+    TEXT(signing_name),
 };
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
+
+bool target_auth_parse(const char *word, enum target_auth *out)
+{
+    for (int i = 0; auth_words[i] != NULL; i++) {
+        if (strcmp(word, auth_words[i]) == 0) {
+            *out = (enum target_auth)i;
+            return true;
+        }
+    }
+    return false;
+}
 
 static enum status check_url(const char *url, bool may_have_path, struct error *error)
 {
@@ -73,6 +91,46 @@ static enum status check_database(const char *url, struct error *error)
     return STATUS_OK;
 }
 
+static bool is_http_url(const char *url)
+{
+    return check_url(url, true, &(struct error){0}) == STATUS_OK;
+}
+
+/* NULL: none. */
+static const char *catalog_problem(const struct target *t)
+{
+    bool is_oauth = t->auth == TARGET_AUTH_OAUTH2, signs = t->auth == TARGET_AUTH_SIGV4;
+    if (!is_oauth && (t->oauth_url[0] != '\0' || t->oauth_scope[0] != '\0')) {
+        return "--oauth-url and --oauth-scope need --auth oauth2";
+    }
+    if (signs != (t->signing_name[0] != '\0')) {
+        return "--auth sigv4 and --signing-name, such as glue or s3tables, need each other";
+    }
+    if (t->type != TARGET_ICEBERG || t->url[0] == '\0') {
+        return t->store[0] != '\0' || t->warehouse[0] != '\0' || t->auth != TARGET_AUTH_NONE
+                   ? "--store, --warehouse and --auth are for an Iceberg REST catalog"
+                   : NULL;
+    }
+    if (!is_http_url(t->url) || strpbrk(t->url, "?#") != NULL || t->path[0] != '\0') {
+        return "a catalog's address must be https://HOST:PORT (or http://), with an optional path";
+    }
+    if (t->store[0] == '\0') {
+        return "a REST catalog needs --store, the S3 or directory target that has its tables' files";
+    }
+    if (is_oauth != (t->access_key[0] != '\0')) {
+        return "--auth oauth2 and --user, the client ID, need each other";
+    }
+    if (t->oauth_url[0] != '\0' && !is_http_url(t->oauth_url)) {
+        return "--oauth-url must begin with https:// or http://";
+    }
+    if (t->signing_name[strspn(t->signing_name, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0') {
+        return "--signing-name is the name of a service, such as glue or s3tables";
+    }
+    return strcmp(t->role, signs ? t->store : "") != 0
+               ? "only a catalog's store signs its requests, with --auth sigv4"
+               : NULL;
+}
+
 enum status target_check(const struct target *target, struct error *error)
 {
     if (target_check_patterns(target, error) != STATUS_OK ||
@@ -84,7 +142,12 @@ enum status target_check(const struct target *target, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "worker credentials are only for an object store without an access key");
     }
-    if (target->type == TARGET_FOLDER) {
+    const char *problem = catalog_problem(target);
+    if (problem != NULL) {
+        return error_set(error, STATUS_INVALID, "%s", problem);
+    }
+    if (target->type == TARGET_FOLDER ||
+        (target->type == TARGET_ICEBERG && target->url[0] == '\0')) {
         return target->path[0] == '/'
                    ? STATUS_OK
                    : error_set(error, STATUS_INVALID,

@@ -30,6 +30,15 @@ enum target_type {
     TARGET_POSTGRES, /* PostgreSQL, or what speaks as it does */
     TARGET_REDSHIFT,
     TARGET_FUNCTION, /* records pass through it: it is asked as Firehose asks Lambda functions */
+    TARGET_ICEBERG,  /* a catalog of Apache Iceberg: REST at `url`, or else the directory `path` */
+};
+
+/* How requests to a REST catalog are authenticated. */
+enum target_auth {
+    TARGET_AUTH_NONE,
+    TARGET_AUTH_BEARER, /* `session_token` is the token */
+    TARGET_AUTH_OAUTH2, /* client credentials: `access_key` is the ID, `secret` the secret */
+    TARGET_AUTH_SIGV4,  /* `role` names the store whose region and keys sign */
 };
 
 /* Whether it keeps objects under their names. */
@@ -58,6 +67,13 @@ struct target {
     char roles[TARGET_PATH_BYTES], buckets[TARGET_PATH_BYTES], functions[TARGET_PATH_BYTES];
     /* Of a store: the only other servers that get its credentials (sharing.h); "": it has no such list. */
     char share_with[TARGET_PATH_BYTES];
+    /* Of a REST catalog, whose `url` ends before /v1. */
+    char store[TARGET_ROLE_BYTES];     /* the S3 or directory target that has the tables' files */
+    char warehouse[TARGET_PATH_BYTES]; /* "": the catalog's default */
+    enum target_auth auth;
+    char oauth_url[TARGET_PATH_BYTES];      /* "": the catalog's /v1/oauth/tokens */
+    char oauth_scope[TARGET_PATH_BYTES];    /* "": catalog */
+    char signing_name[TARGET_REGION_BYTES]; /* the service in SigV4's scope, such as glue */
     /* Not in the body. */
     struct target_grant {
         char name[TARGET_ROLE_BYTES], url[TARGET_PATH_BYTES];
@@ -69,6 +85,9 @@ struct target {
 
 /* The names of the definition's secrets that hold the parts of the session token, in order. */
 extern const char *const target_token_parts[TARGET_TOKEN_PARTS];
+
+/* False: it is not none, bearer, oauth2 or sigv4. */
+NODISCARD bool target_auth_parse(const char *word, enum target_auth *out);
 
 /* INVALID with a sentence. */
 NODISCARD enum status target_check(const struct target *target, struct error *error);

@@ -164,8 +164,50 @@ static enum status check_index(const char *index, struct error *error)
                      index);
 }
 
+/* The parts of the name become parts of paths and URLs. */
+static bool is_table_name(const char *name)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
+    const char *last = strrchr(name, '.');
+    return last != NULL && last[1] != '\0' && name[0] != '.' && strstr(name, "..") == NULL &&
+           name[strspn(name, allowed)] == '\0';
+}
+
+static enum status check_iceberg(const struct spec *spec, struct error *error)
+{
+    if (!is_table_name(spec->table)) {
+        return error_set(
+            error, STATUS_INVALID,
+            "an Iceberg table's name is NAMESPACE.TABLE, of letters, digits, _ and -, not '%.80s'",
+            spec->table);
+    }
+    if (spec->bucket[0] != '\0' || spec->prefix[0] != '\0') {
+        return error_set(
+            error, STATUS_INVALID,
+            "the catalog decides where an Iceberg table's files are: --bucket and --prefix do not apply");
+    }
+    return spec->file != SPEC_PARQUET || spec->format == FORMAT_ZIP ||
+                   spec->format == FORMAT_HADOOP_SNAPPY
+               ? error_set(
+                     error, STATUS_INVALID,
+                     "Iceberg tables are written as Parquet, compressed with snappy, zstd, gzip or none")
+               : STATUS_OK;
+}
+
 enum status spec_check_target(const struct spec *spec, enum target_type type, struct error *error)
 {
+    if (type == TARGET_ICEBERG) {
+        return check_iceberg(spec, error);
+    }
+    if (spec->partition_by[0] != '\0' || spec->no_create) {
+        return error_set(error, STATUS_INVALID,
+                         "--partition-by and --no-create apply only to Iceberg tables");
+    }
+    if (spec->unique_keys[0] != '\0' && type != TARGET_POSTGRES) {
+        return error_set(error, STATUS_INVALID,
+                         "--unique-keys applies only to PostgreSQL and Iceberg tables");
+    }
     if (type == TARGET_FOLDER && spec->storage_class[0] != '\0') {
         return error_set(error, STATUS_INVALID,
                          "the target %s is a directory, which has no storage class %s",
