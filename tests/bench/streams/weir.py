@@ -81,6 +81,8 @@ class WeirKinesis(KinesisApi, Weir):
     def __init__(self, name, bin_dir, settings=(), is_cbor=False):
         super().__init__(name, bin_dir, ["limit-subscription-bytes=0", *settings])
         self.is_cbor, self.consumer_numbers = is_cbor, itertools.count()
+        if is_cbor:  # its events are JSON too
+            self.unsupported = (*self.unsupported, "fan-out")
 
     def subscribing(self, stream):
         """Each load gets a new consumer, since one may subscribe to a shard only once in five seconds."""
