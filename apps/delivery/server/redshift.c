@@ -361,7 +361,8 @@ static enum status load_good_records(struct load *load, struct error *error)
             break;
         }
         load->is_unlogged = p->receipt.refused == before;
-        status = load_pending(load, error);
+        bool is_in_vain = load->is_unlogged && p->files->is_search_too_long;
+        status = is_in_vain ? STATUS_VALIDATION : load_pending(load, error);
     }
     if (status != STATUS_VALIDATION) {
         return status;
