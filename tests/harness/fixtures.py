@@ -6,6 +6,7 @@ import pytest
 
 from . import Administrator, Cluster, Subscriber, crashes
 from .base import TREE
+from .iceberg import Lakehouse
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -71,3 +72,9 @@ def subscribers():
 @pytest.fixture
 def subscriber(subscribers):
     return subscribers()
+
+
+@pytest.fixture(scope="session")
+def lakehouse():
+    with Lakehouse() as running:
+        yield running
