@@ -146,6 +146,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
+          *(f"apps/delivery/iceberg/{name}.h" for name in ("create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "lib/function/attempt.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
@@ -157,7 +158,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "broker/stream/shard/due.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/worker/probes", "lib/risk/",
+        "apps/delivery/iceberg/", "apps/worker/probes", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

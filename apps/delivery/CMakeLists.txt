@@ -19,6 +19,7 @@ weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/unpack.c
     LINK aws weir_headers delivery_spec delivery_orc gzip)
+add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_sink SOURCES sink/sink.c sink/parcel.c
     sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/connection.c sink/sql.c sink/rows.c sink/table.c

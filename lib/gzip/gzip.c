@@ -32,10 +32,10 @@ enum status gzip_pack(struct bytes plain, struct buf *out)
     return status;
 }
 
-enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
+static enum status inflate_all(struct bytes packed, int window, size_t most, struct buf *out)
 {
     z_stream z = {.next_in = packed.data, .avail_in = (uInt)packed.size};
-    int code = inflateInit2(&z, ANY_HEADER_WINDOW);
+    int code = inflateInit2(&z, window);
     out->size = 0;
     while (code == Z_OK && out->size <= most) {
         z.avail_out = (uInt)min_u64(STEP_BYTES, most + 1 - out->size);
@@ -46,7 +46,8 @@ enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
         z.next_out = out->data + out->size;
         code = inflate(&z, Z_NO_FLUSH);
         out->size = (size_t)(z.next_out - out->data);
-        if (code == Z_STREAM_END && z.avail_in > 0) { /* members can be concatenated */
+        if (code == Z_STREAM_END && z.avail_in > 0 &&
+            window > 0) { /* members can be concatenated */
             code = inflateReset(&z);
         }
     }
@@ -58,4 +59,14 @@ enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
     return code == Z_STREAM_END  ? STATUS_OK
            : code == Z_MEM_ERROR ? STATUS_NO_MEMORY
                                  : STATUS_CORRUPT;
+}
+
+enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
+{
+    return inflate_all(packed, ANY_HEADER_WINDOW, most, out);
+}
+
+enum status gzip_unpack_raw(struct bytes packed, size_t most, struct buf *out)
+{
+    return inflate_all(packed, -MAX_WBITS, most, out);
 }

@@ -10,3 +10,5 @@ NODISCARD enum status gzip_pack(struct bytes plain, struct buf *out);
 /* Also reads concatenated members, and the zlib format.
  * After TOO_LARGE (more than `most` bytes) or CORRUPT, *out has what was unpacked until then. */
 NODISCARD enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out);
+/* The same for deflate data without a header. What follows their end is ignored. */
+NODISCARD enum status gzip_unpack_raw(struct bytes packed, size_t most, struct buf *out);

@@ -3,7 +3,7 @@ add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(record
     SOURCES scan.c csv.c path.c names.c numeral.c times.c iso_time.c moment.c scalar.c
             time_pattern.c time_pattern_read.c time_pattern_write.c
-            columns.c cells.c duplicates.c unmatched.c infer.c
+            columns.c cells.c duplicates.c unmatched.c infer.c change.c
     LINK base m)
 
 weir_require(PCRE2 libpcre2-8>=10.36)

@@ -15,9 +15,10 @@ struct cell {
     const uint8_t *member; /* where the record names it; NULL: the record lacks it */
     struct bytes text;     /* as the record has it; of a string what it means */
     union {
-        int64_t number; /* integers; booleans; days or microseconds since 1970 */
-        double real;    /* of a float: a value that a float can hold */
-        int128 decimal; /* times 10^scale */
+        int64_t number;   /* integers; booleans; days or microseconds since 1970 */
+        double real;      /* of a float: a value that a float can hold */
+        int128 decimal;   /* times 10^scale */
+        uint8_t uuid[16]; /* `text` points here */
         /* Of a struct: an array with a cell for each field. Of an array: a list of `count` elements.
          * Of a map: a list of `count` keys, each followed by its value. */
         struct {

@@ -473,6 +473,10 @@ const char *column_type_text(const struct column *column, char out[COLUMN_TYPE_B
     }
     if (column->type == COLUMN_DECIMAL) {
         (void)snprintf(out, COLUMN_TYPE_BYTES, "decimal(%u,%u)", column->precision, column->scale);
+    } else if (column->variant == COLUMN_TIME || column->variant == COLUMN_UUID) {
+        (void)snprintf(out, COLUMN_TYPE_BYTES, column->variant == COLUMN_TIME ? "time" : "uuid");
+    } else if (column->variant == COLUMN_FIXED) {
+        (void)snprintf(out, COLUMN_TYPE_BYTES, "fixed[%u]", column->length);
     } else if (column->length > 0) {
         (void)snprintf(out, COLUMN_TYPE_BYTES, "varchar(%u)", column->length);
     } else {

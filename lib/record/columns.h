@@ -40,6 +40,15 @@ enum column_type {
     COLUMN_TYPES,
 };
 
+/* Types that only the schema of an Iceberg table can have, as variants of those above. */
+enum column_variant {
+    COLUMN_PLAIN,
+    COLUMN_LOCAL, /* a timestamp without a zone */
+    COLUMN_TIME,  /* a bigint: microseconds since midnight */
+    COLUMN_FIXED, /* binary, of exactly `length` bytes */
+    COLUMN_UUID,  /* ditto, of 16 */
+};
+
 struct column {
     const char *name;          /* in files: lower case unless it was in double quotes */
     const char *database_name; /* lower case unless it was quoted in any way */
@@ -57,6 +66,11 @@ struct column {
     size_t child_count;
     uint16_t *table; /* of a struct: child index + 1, by the hash of the name */
     size_t table_size;
+    /* Set only for Iceberg. */
+    enum column_variant variant;
+    int32_t field_id;
+    bool has_field_id;
+    bool is_required; /* row_read() does not check it */
 };
 
 /* The options of Firehose's deserializers. A zeroed struct has the defaults. */

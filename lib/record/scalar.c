@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/date.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "lib/record/cells.h"
@@ -138,17 +139,43 @@ static const char *read_timestamp(const struct column *column, struct cell *cell
     return why;
 }
 
+static const char *read_time_of_day(struct bytes text, int64_t *out_us)
+{
+    struct iso_time time;
+    if (times_read_iso(text, &time) && !time.has_date && !time.is_doubtful && time.offset_s == 0) {
+        *out_us = time.local_us;
+    } else if (scalar_read_integer(text, INT64_MAX, out_us) != NULL) {
+        return "it is neither a time such as 14:30:00 nor microseconds since midnight";
+    }
+    return *out_us >= 0 && *out_us < (int64_t)DAY_S * SECOND_US ? NULL : out_of_range;
+}
+
+static const char *read_binary(const struct column *column, struct cell *cell)
+{
+    if (column->variant == COLUMN_UUID) {
+        if (!uuid_read((const char *)cell->text.data, cell->text.size, cell->uuid)) {
+            return "it is not a UUID";
+        }
+        cell->text = bytes_of(cell->uuid, sizeof(cell->uuid));
+    }
+    return column->length == 0 || cell->text.size == column->length
+               ? NULL
+               : "it has a different number of bytes";
+}
+
 const char *cell_parse_scalar(const struct column *column, struct cell *cell)
 {
-    bool is_text = column->type == COLUMN_STRING || column->type == COLUMN_BINARY;
+    bool is_text = column->type == COLUMN_STRING ||
+                   (column->type == COLUMN_BINARY && column->variant != COLUMN_UUID);
     cell->text = is_text ? cell->text : scalar_trimmed(cell->text);
     cell->is_set = is_text || cell->text.size > 0;
     if (!cell->is_set) {
         return NULL;
     }
     switch (column->type) {
-    case COLUMN_STRING:
     case COLUMN_BINARY:
+        return read_binary(column, cell);
+    case COLUMN_STRING:
         return column->length == 0 || utf8_length(cell->text) <= column->length ? NULL
                                                                                 : "it is too long";
     case COLUMN_BOOLEAN:
@@ -157,7 +184,9 @@ const char *cell_parse_scalar(const struct column *column, struct cell *cell)
     case COLUMN_SMALLINT:
     case COLUMN_INT:
     case COLUMN_BIGINT:
-        return scalar_read_integer(cell->text, largest_of(column->type), &cell->number);
+        return column->variant == COLUMN_TIME
+                   ? read_time_of_day(cell->text, &cell->number)
+                   : scalar_read_integer(cell->text, largest_of(column->type), &cell->number);
     case COLUMN_FLOAT:
     case COLUMN_DOUBLE:
         return scalar_read_real(cell->text, column->type == COLUMN_FLOAT, &cell->real);

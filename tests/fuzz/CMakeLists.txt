@@ -78,5 +78,6 @@ weir_fuzz(text LINK client_cli client_multilang client_bootstrap controller_serv
 weir_fuzz(sql LINK sql_task)
 weir_fuzz(application LINK analytics_configuration)
 weir_fuzz(rows LINK delivery_sink)
+weir_fuzz(iceberg LINK delivery_iceberg)
 weir_fuzz(filter LINK topics)
 weir_fuzz(console LINK console_request)

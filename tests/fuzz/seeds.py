@@ -212,7 +212,45 @@ TEXT = {
 }
 
 
+# ---- Iceberg ----
+
+def avro(*values):
+    """Numbers that are not negative, and bytes."""
+    out = b""
+    for value in values:
+        number, tail = (2 * len(value), value) if isinstance(value, bytes) else (2 * value, b"")
+        while number > 127:
+            out, number = out + bytes([number & 127 | 128]), number >> 7
+        out += bytes([number]) + tail
+    return out
+
+
+def write_iceberg():
+    def record(name, fields):
+        return {"type": "record", "name": name, "fields": [{"field-id": number, "type": kind} for number, kind in fields.items()]}
+    schema = record("m", {500: "string", **dict.fromkeys((501, 502, 503, 504, 505, 506, 512, 513, 514), "long"),
+                          507: ["null", {"type": "array", "items": record("r", {510: "bytes"})}], 9: {"type": "map", "values": "r"}})
+    plain = avro(b"m.avro", *range(9), 1, 1, b"low", 0, 1, b"key", b"value", 0)
+    blocks = {"null": plain, "deflate": zlib.compress(plain)[2:-4],
+              "snappy": bytes([len(plain), len(plain) - 1 << 2]) + plain + struct.pack(">I", zlib.crc32(plain)),
+              "zstandard": struct.pack("<IBBHB", 0xFD2FB528, 0x20, len(plain), len(plain) << 3 | 1, 0) + plain}
+    for codec, block in blocks.items():
+        head = avro(2, b"avro.schema", json.dumps(schema).encode(), b"avro.codec", codec.encode(), 0)
+        write("iceberg", codec, b"Obj\1" + head + bytes(16) + avro(1, block) + bytes(16))
+    columns = {"a": ("string", "truncate[2]", "äöü"), "b": ("decimal(20,2)", "truncate[7]", -1.5), "c": ("time", "bucket[3]", "10:00:00"),
+               "d": ("timestamp", "month", "2026-01-02 03:04:05"), "e": ("fixed[2]", "identity", "ab"),
+               "f": ({"type": "map", "key-id": 8, "key": "int", "value-id": 9, "value": "uuid"}, None, {"1": None})}
+    fields = [{"id": ord(name), "name": name, "type": kind, "required": name < "c"} for name, (kind, _, _) in columns.items()]
+    spec = [{"source-id": ord(name), "field-id": 1000 + ord(name), "transform": how} for name, (_, how, _) in columns.items() if how]
+    table = {"format-version": 2, "table-uuid": "u", "location": "/t", "last-sequence-number": 1, "current-schema-id": 0,
+             "default-spec-id": 0, "schemas": [{"fields": fields}], "current-snapshot-id": 1, "snapshots": [{"snapshot-id": 1}],
+             "partition-specs": [{"spec-id": 0, "fields": spec}, {"spec-id": 1, "fields": []}]}
+    rows = [{name: value for name, (_, _, value) in columns.items()}, {"a": "x", "__deleted": True}]
+    write("iceberg", "table", "\n".join(map(json.dumps, [table, *rows])).encode())
+
+
 def main():
+    write_iceberg()
     write_messages()
     for name, (reader, text) in TEXT.items():
         write("text", name, bytes([reader]) + text)

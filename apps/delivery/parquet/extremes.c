@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/minmax.h"
+#include "base/text.h"
 
 static bool is_below(struct bytes a, struct bytes b)
 {
@@ -79,6 +80,33 @@ enum status extremes_merge(struct extremes *to, const struct extremes *from)
     to->trues += from->trues;
     to->has_nan = to->has_nan || from->has_nan;
     return status;
+}
+
+struct cell extremes_cell(const struct extremes *e, enum column_type type, bool is_most)
+{
+    struct cell cell = {.decimal = is_most ? e->most : e->least};
+    if (type == COLUMN_FLOAT || type == COLUMN_DOUBLE) {
+        cell.real = is_most ? e->most_real : e->least_real;
+        if (cell.real == 0) { /* the formats want both zeros within the range */
+            cell.real = is_most ? 0.0 : -0.0;
+        }
+    } else if (type != COLUMN_DECIMAL) {
+        cell.number = (int64_t)(is_most ? e->most : e->least);
+    }
+    return cell;
+}
+
+size_t extremes_text_above(struct bytes text, size_t most, uint8_t *out)
+{
+    for (size_t size = utf8_cut(text, most).size; size > 0; size = utf8_cut(text, size - 1).size) {
+        uint8_t last = text.data[size - 1];
+        if (last != 0x7f && last != 0xbf && last != 0xff) {
+            memcpy(out, text.data, size);
+            out[size - 1]++;
+            return size;
+        }
+    }
+    return 0;
 }
 
 void extremes_release(struct extremes *extremes)

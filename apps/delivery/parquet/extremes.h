@@ -23,3 +23,9 @@ NODISCARD enum status extremes_add(struct extremes *to, enum column_type type,
 /* NO_MEMORY. */
 NODISCARD enum status extremes_merge(struct extremes *to, const struct extremes *from);
 void extremes_release(struct extremes *extremes);
+
+/* The least or the greatest value of a column that has values, and no texts. */
+struct cell extremes_cell(const struct extremes *extremes, enum column_type type, bool is_most);
+/* A text of at most `most` bytes above all that begin like `text`: a prefix whose last character is
+ * raised by one. Returns its size; 0: there is none. */
+size_t extremes_text_above(struct bytes text, size_t most, uint8_t *out);

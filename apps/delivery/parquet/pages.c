@@ -77,6 +77,9 @@ enum status column_data_add(struct column_data *d, struct levels levels, const s
     if (status != STATUS_OK || !cell->is_set) {
         return status;
     }
+    if (physical_is_fixed_binary(d->column)) {
+        return buf_append(&d->values, cell->text.data, cell->text.size);
+    }
     if (type == COLUMN_STRING || type == COLUMN_BINARY) {
         status = d->no_dictionary ? STATUS_OK : add_word(d, cell->text);
         return status == STATUS_OK ? add_text(&d->values, cell->text) : status;
@@ -190,7 +193,7 @@ static enum status fill_page(const struct column_data *d, struct page_end from, 
     if (d->most.repetition > 0) {
         status = put_levels(d->repetitions.data + from.entries, count, d->most.repetition, page);
     }
-    if (status == STATUS_OK) {
+    if (status == STATUS_OK && d->most.definition > 0) {
         status = put_levels(d->definitions.data + from.entries, count, d->most.definition, page);
     }
     if (status == STATUS_OK && by_words) {

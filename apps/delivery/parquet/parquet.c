@@ -31,10 +31,11 @@ static const char *repeated_name(const struct column *column)
     return column->type == COLUMN_MAP ? "key_value" : "list";
 }
 
-/* The only columns that are required. */
-static bool is_key(const struct column *column)
+/* The key of a map always is. */
+static bool is_required(const struct column *column)
 {
-    return column->parent->type == COLUMN_MAP && column->number == column->parent->number + 1;
+    return column->is_required ||
+           (column->parent->type == COLUMN_MAP && column->number == column->parent->number + 1);
 }
 
 struct parquet *parquet_new(const struct columns *columns, struct parquet_options options)
@@ -63,7 +64,7 @@ struct parquet *parquet_new(const struct columns *columns, struct parquet_option
         }
         p->data[i].column = &p->stored[i];
         p->data[i].most.repetition = (uint8_t)(above.repetition + repeats);
-        p->data[i].most.definition = (uint8_t)(above.definition + repeats + !is_key(column));
+        p->data[i].most.definition = (uint8_t)(above.definition + repeats + !is_required(column));
         p->leaves += !column_is_nested(column);
     }
     return p;
@@ -131,6 +132,11 @@ uint64_t parquet_rows(const struct parquet *p)
     return p->rows;
 }
 
+const struct extremes *parquet_extremes(const struct parquet *p, const struct column *column)
+{
+    return &p->data[column->number].extremes;
+}
+
 /* ---- the footer ---- */
 
 enum { REQUIRED = 0, OPTIONAL = 1, REPEATED = 2 };
@@ -145,8 +151,32 @@ static int converted_type(const struct column *column)
         [COLUMN_BIGINT] = 18,  [COLUMN_FLOAT] = -1,   [COLUMN_DOUBLE] = -1,    [COLUMN_STRING] = 0,
         [COLUMN_BINARY] = -1,  [COLUMN_DATE] = 6,     [COLUMN_TIMESTAMP] = 10, [COLUMN_DECIMAL] = 5,
         [COLUMN_ARRAY] = 3,    [COLUMN_MAP] = 1,      [COLUMN_STRUCT] = -1};
+    if (column->variant != COLUMN_PLAIN) {
+        return -1;
+    }
     return column->type == COLUMN_TIMESTAMP && column->precision == 3 ? TIMESTAMP_MILLIS
                                                                       : types[column->type];
+}
+
+/* Parquet's LogicalType, for what a ConvertedType cannot say. */
+static void write_logical_type(const struct column *column, struct thrift *t)
+{
+    enum { TIME = 7, TIMESTAMP = 8, UUID = 14, IS_UTC = 1, UNIT = 2, MICROS = 2 };
+    bool is_uuid = column->variant == COLUMN_UUID, is_time = column->variant == COLUMN_TIME;
+    if (!is_uuid && !is_time && column->type != COLUMN_TIMESTAMP) {
+        return;
+    }
+    thrift_struct(t, 10);
+    thrift_struct(t, is_uuid ? UUID : is_time ? TIME : TIMESTAMP);
+    if (!is_uuid) {
+        thrift_bool(t, IS_UTC, column->variant == COLUMN_PLAIN);
+        thrift_struct(t, UNIT);
+        thrift_struct(t, MICROS);
+        thrift_end(t);
+        thrift_end(t);
+    }
+    thrift_end(t);
+    thrift_end(t);
 }
 
 static void write_element(const struct column *column, struct thrift *t)
@@ -159,7 +189,7 @@ static void write_element(const struct column *column, struct thrift *t)
         }
     }
     if (column->parent != NULL) {
-        thrift_i32(t, 3, is_key(column) ? REQUIRED : OPTIONAL);
+        thrift_i32(t, 3, is_required(column) ? REQUIRED : OPTIONAL);
     }
     thrift_text(t, 4, bytes_of_string(column->name));
     if (column_is_nested(column)) {
@@ -171,6 +201,10 @@ static void write_element(const struct column *column, struct thrift *t)
     if (column->type == COLUMN_DECIMAL) {
         thrift_i32(t, 7, (int32_t)column->scale);
         thrift_i32(t, 8, (int32_t)column->precision);
+    }
+    if (column->has_field_id) {
+        thrift_i32(t, 9, column->field_id);
+        write_logical_type(column, t);
     }
     thrift_end(t);
 }

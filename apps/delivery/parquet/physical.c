@@ -14,6 +14,9 @@ enum physical physical_type(const struct column *column)
         [COLUMN_DOUBLE] = PHYSICAL_DOUBLE,   [COLUMN_STRING] = PHYSICAL_BYTES,
         [COLUMN_BINARY] = PHYSICAL_BYTES,    [COLUMN_DATE] = PHYSICAL_INT32,
         [COLUMN_TIMESTAMP] = PHYSICAL_INT64};
+    if (physical_is_fixed_binary(column)) {
+        return PHYSICAL_FIXED;
+    }
     return column->type != COLUMN_DECIMAL ? types[column->type]
            : column->precision <= 9       ? PHYSICAL_INT32
            : column->precision <= 18      ? PHYSICAL_INT64
@@ -30,6 +33,9 @@ size_t physical_width(const struct column *column)
     enum physical type = physical_type(column);
     if (type != PHYSICAL_FIXED) {
         return widths[type];
+    }
+    if (physical_is_fixed_binary(column)) {
+        return column->length;
     }
     size_t at = 0;
     while (at + 1 < sizeof(digits) && digits[at] < column->precision) {
@@ -64,28 +70,12 @@ size_t physical_encode(const struct column *column, const struct cell *cell,
 
 enum { OLD_MAX = 1, OLD_MIN, NULL_COUNT, MAX = 5, MIN, IS_MAX_EXACT, IS_MIN_EXACT };
 
-/* A short text above all that begin like `text`: a prefix whose last character is raised by one.
- * Its size; 0: there is none. */
-static size_t upper_bound(struct bytes text, uint8_t out[BOUND_BYTES])
-{
-    for (size_t size = utf8_cut(text, BOUND_BYTES).size; size > 0;
-         size = utf8_cut(text, size - 1).size) {
-        uint8_t last = text.data[size - 1];
-        if (last != 0x7f && last != 0xbf) {
-            memcpy(out, text.data, size);
-            out[size - 1]++;
-            return size;
-        }
-    }
-    return 0;
-}
-
 static void write_texts(const struct extremes *e, struct thrift *t)
 {
     uint8_t room[BOUND_BYTES];
     struct bytes most = buf_bytes(&e->most_text);
     bool is_most_exact = most.size <= BOUND_BYTES;
-    most = is_most_exact ? most : bytes_of(room, upper_bound(most, room));
+    most = is_most_exact ? most : bytes_of(room, extremes_text_above(most, BOUND_BYTES, room));
     if (is_most_exact || most.size > 0) {
         thrift_text(t, MAX, most);
         thrift_text(t, MIN, utf8_cut(buf_bytes(&e->least_text), BOUND_BYTES));
@@ -97,15 +87,7 @@ static void write_texts(const struct extremes *e, struct thrift *t)
 static struct bytes encode_bound(const struct column *column, const struct extremes *e,
                                  bool is_most, uint8_t out[PHYSICAL_BYTES_MAX])
 {
-    struct cell cell = {.decimal = is_most ? e->most : e->least};
-    if (column->type == COLUMN_FLOAT || column->type == COLUMN_DOUBLE) {
-        cell.real = is_most ? e->most_real : e->least_real;
-        if (cell.real == 0) { /* the format wants both zeros within the range */
-            cell.real = is_most ? 0.0 : -0.0;
-        }
-    } else if (column->type != COLUMN_DECIMAL) {
-        cell.number = (int64_t)(is_most ? e->most : e->least);
-    }
+    struct cell cell = extremes_cell(e, column->type, is_most);
     return bytes_of(out, physical_encode(column, &cell, out));
 }
 
@@ -114,8 +96,8 @@ void physical_write_statistics(const struct column *column, const struct extreme
 {
     uint8_t least_room[PHYSICAL_BYTES_MAX], most_room[PHYSICAL_BYTES_MAX];
     enum physical type = physical_type(column);
-    bool has_range = e->values > 0 && !e->has_nan;
-    if (!has_range || type == PHYSICAL_BYTES) {
+    bool has_range = e->values > 0 && !e->has_nan && physical_width(column) <= BOUND_BYTES;
+    if (!has_range || type == PHYSICAL_BYTES || physical_is_fixed_binary(column)) {
         thrift_i64(t, NULL_COUNT, (int64_t)e->nulls);
         if (has_range) {
             write_texts(e, t);

@@ -17,6 +17,11 @@ enum physical {
 
 enum { PHYSICAL_BYTES_MAX = 16 };
 
+static inline bool physical_is_fixed_binary(const struct column *column)
+{
+    return column->type == COLUMN_BINARY && column->length > 0;
+}
+
 /* All of these take a column that is not nested. */
 enum physical physical_type(const struct column *column);
 /* Bytes of a value; 1 for a boolean, 0 for a text. */

@@ -1,0 +1,347 @@
+/* Records into data files and a delete file. With unique keys the records are read from the last to
+ * the first, so the first change that is seen of a key is the one that counts. */
+#include "apps/delivery/iceberg/manifest.h"
+#include "apps/delivery/iceberg/value.h"
+#include "apps/delivery/parquet/words.h"
+#include "apps/delivery/record/convert.h"
+#include "base/array.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "lib/record/change.h"
+#include "lib/record/scan.h"
+
+/* In all open files together; each takes about 2 KiB before it has values. */
+enum { OPEN_COLUMNS_MAX = 8192 };
+
+/* JSON objects, borrowed from the records. */
+struct objects {
+    struct bytes *at;
+    size_t count, capacity;
+};
+
+/* The rows of one partition: in an open file, or else to be read again at the end. */
+struct partition_rows {
+    struct parquet *file;
+    struct objects deferred;
+};
+
+struct filing {
+    const struct iceberg_writer *writer;
+    const struct iceberg_io *io;
+    struct iceberg_files *out;
+    struct row_reader reader, rereader, key_reader; /* only the first counts unmatched members */
+    struct words partitions, keys;                  /* tuples */
+    struct partition_rows *rows;                    /* by the number in `partitions` */
+    size_t count, capacity;
+    struct parquet *deletes;
+    struct buf partition, key; /* of the current row */
+    struct objects earlier;    /* in the current record */
+    struct error why;          /* the current row is rejected */
+};
+
+static void filing_release(struct filing *f)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        parquet_free(f->rows[i].file);
+        free(f->rows[i].deferred.at);
+    }
+    free(f->rows);
+    free(f->earlier.at);
+    parquet_free(f->deletes);
+    row_reader_release(&f->reader);
+    row_reader_release(&f->rereader);
+    row_reader_release(&f->key_reader);
+    words_release(&f->partitions);
+    words_release(&f->keys);
+    buf_release(&f->partition);
+    buf_release(&f->key);
+}
+
+static enum status remember(struct objects *objects, struct bytes object)
+{
+    if (!ARRAY_ROOM(objects->at, objects->count, objects->capacity)) {
+        return STATUS_NO_MEMORY;
+    }
+    objects->at[objects->count++] = object;
+    return STATUS_OK;
+}
+
+/* Opens the file with its first row. */
+static enum status add_to_file(const struct iceberg_writer *w, enum iceberg_content content,
+                               struct parquet **file, const struct cell *cells)
+{
+    if (*file == NULL) {
+        *file = parquet_new(&w->of[content].columns, (struct parquet_options){.codec = w->codec});
+    }
+    return *file == NULL ? STATUS_NO_MEMORY : parquet_add(*file, cells);
+}
+
+/* ---- one row: INVALID and VALIDATION reject it ---- */
+
+/* NOLINTNEXTLINE(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
+static enum status check_required(const struct column *column, const struct cell *cell,
+                                  struct error *why)
+{
+    if (!cell->is_set && column->is_required) {
+        return error_set(
+            why, STATUS_VALIDATION, "Data does not match the schema. Column %.130s %s.",
+            (const char *)column->path.data,
+            column->parent->type == COLUMN_STRUCT ? "is required" : "cannot contain null");
+    }
+    enum status status = STATUS_OK;
+    if (!cell->is_set || !column_is_nested(column)) {
+        return status;
+    }
+    if (column->type == COLUMN_STRUCT) {
+        for (size_t i = 0; i < column->child_count && status == STATUS_OK; i++) {
+            status = check_required(&column->children[i], &cell->first[i], why);
+        }
+        return status;
+    }
+    size_t at = 0;
+    for (const struct cell *part = cell->first; part != NULL && status == STATUS_OK;
+         part = part->next) {
+        status = check_required(&column->children[at++ % column->child_count], part, why);
+    }
+    return status;
+}
+
+/* `cells` are those of the key columns. EXISTS: a later change has the key. */
+static enum status claim_key(struct filing *f, const struct cell *cells)
+{
+    const struct columns *columns = &f->writer->of[ICEBERG_DELETES].columns;
+    uint32_t known = f->keys.count, number = 0;
+    f->key.size = 0;
+    for (size_t i = 0; i < columns->count; i++) {
+        const struct column *column = &columns->column[i];
+        if (!cells[i].is_set && (column->is_required || cells[i].member == NULL)) {
+            return error_set(&f->why, STATUS_VALIDATION,
+                             "The record has no value for the unique key %s.", column->name);
+        }
+        if (value_append(column, &cells[i], &f->key) != STATUS_OK) {
+            return STATUS_NO_MEMORY;
+        }
+    }
+    if (words_add(&f->keys, buf_bytes(&f->key), &number) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    return number < known ? STATUS_EXISTS
+                          : add_to_file(f->writer, ICEBERG_DELETES, &f->deletes, cells);
+}
+
+static enum status add_to_partition(struct filing *f, const struct row *row)
+{
+    uint32_t number = 0;
+    bool is_only_one = f->partition.size == 0 && f->count == 1;
+    if (!is_only_one &&
+        (words_add(&f->partitions, buf_bytes(&f->partition), &number) != STATUS_OK ||
+         !ARRAY_ROOM(f->rows, f->count, f->capacity))) {
+        return STATUS_NO_MEMORY;
+    }
+    if (number == f->count) {
+        f->rows[f->count++] = (struct partition_rows){0};
+    }
+    struct partition_rows *rows = &f->rows[number];
+    return number * f->writer->input.total < OPEN_COLUMNS_MAX
+               ? add_to_file(f->writer, ICEBERG_DATA, &rows->file, row->cells)
+               : remember(&rows->deferred, row->source);
+}
+
+static enum status insert_row(struct filing *f, const struct row *row)
+{
+    const struct iceberg_writer *w = f->writer;
+    const struct iceberg_layout *data = &w->of[ICEBERG_DATA];
+    enum status status = partition_of_row(&data->spec, row->cells, &f->partition, &f->why);
+    for (size_t i = 0; w->has_required && i < data->columns.count && status == STATUS_OK; i++) {
+        status = check_required(&data->columns.column[i], &row->cells[i], &f->why);
+    }
+    if (status == STATUS_OK && w->keys.count > 0) {
+        struct cell key[SPEC_UNIQUE_KEYS_MAX];
+        for (size_t i = 0; i < w->keys.count; i++) {
+            key[i] = row->cells[w->keys.at[i]];
+        }
+        status = claim_key(f, key);
+    }
+    return status == STATUS_OK ? add_to_partition(f, row) : status;
+}
+
+/* Only the key has to fit the schema. */
+static enum status delete_row(struct filing *f, struct bytes object)
+{
+    struct row key;
+    if (f->writer->keys.count == 0) {
+        return error_set(&f->why, STATUS_VALIDATION,
+                         "The record deletes a row, but the delivery has no unique keys.");
+    }
+    enum status status = row_read(&f->key_reader, &object, &key, &f->why);
+    return status == STATUS_OK ? claim_key(f, key.cells) : status;
+}
+
+/* Without keys, a table with the column CHANGE_DELETED is a log of changes. */
+static bool deletes_row(const struct iceberg_writer *w, const struct row *row, bool has_cells)
+{
+    bool is_log = w->keys.count == 0 && w->deleted_at < w->of[ICEBERG_DATA].columns.count;
+    bool lacks_member =
+        has_cells && !w->input.is_case_sensitive && row->cells[w->deleted_at].member == NULL;
+    return !is_log && !lacks_member && change_is_deletion(row->source);
+}
+
+/* `status` is what row_read() said. */
+static enum status apply_row(struct filing *f, const struct row *row, enum status status,
+                             uint64_t arrival_ms)
+{
+    if ((status == STATUS_OK || status == STATUS_VALIDATION) &&
+        deletes_row(f->writer, row, status == STATUS_OK)) {
+        status = delete_row(f, row->source);
+    } else if (status == STATUS_OK) {
+        status = insert_row(f, row);
+    }
+    if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
+        f->out->rejected++;
+        return convert_fail(row->source, arrival_ms, status, f->why.text, &f->out->failed);
+    }
+    return status == STATUS_EXISTS ? STATUS_OK : status;
+}
+
+/* ---- records ---- */
+
+/* It has any number of objects. */
+static enum status apply_record(struct filing *f, struct bytes record, uint64_t arrival_ms)
+{
+    enum status status = STATUS_OK, read;
+    struct row row;
+    while (status == STATUS_OK &&
+           (read = row_read(&f->reader, &record, &row, &f->why)) != STATUS_NOT_FOUND) {
+        bool must_wait =
+            f->writer->keys.count > 0 && read != STATUS_NO_MEMORY && scan_trimmed(record).size > 0;
+        status =
+            must_wait ? remember(&f->earlier, row.source) : apply_row(f, &row, read, arrival_ms);
+    }
+    while (status == STATUS_OK && f->earlier.count > 0) {
+        struct bytes object = f->earlier.at[--f->earlier.count];
+        read = row_read(&f->rereader, &object, &row, &f->why);
+        row.source = f->earlier.at[f->earlier.count];
+        status = apply_row(f, &row, read, arrival_ms);
+    }
+    return status;
+}
+
+static enum status apply_forwards(struct filing *f, const struct group *group)
+{
+    struct group_reader in = group_reader_at(group, 0);
+    struct bytes record;
+    const struct item *item;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
+        status = apply_record(f, record, item->arrival_ms);
+    }
+    return status;
+}
+
+static enum status apply_backwards(struct filing *f, const struct group *group)
+{
+    size_t offset = group_reader_at(group, group->records).offset;
+    enum status status = STATUS_OK;
+    for (size_t i = group->records; offset > 0 && status == STATUS_OK; i--) {
+        const struct item *item = &group->items[i - 1];
+        offset -= (size_t)item->size + item->behind;
+        status = apply_record(f, bytes_of(group->data.data + offset, item->size), item->arrival_ms);
+    }
+    return status;
+}
+
+/* A redrive must find the changes of a key in their order. */
+static enum status reverse_lines(struct buf *lines)
+{
+    struct buf reversed = {0};
+    enum status status = buf_reserve(&reversed, lines->size);
+    for (size_t end = lines->size; end > 0 && status == STATUS_OK;) {
+        const uint8_t *before = memrchr(lines->data, '\n', end - 1);
+        size_t begin = before == NULL ? 0 : (size_t)(before + 1 - lines->data);
+        status = buf_append(&reversed, lines->data + begin, end - begin);
+        end = begin;
+    }
+    buf_release(lines);
+    *lines = reversed;
+    return status;
+}
+
+/* ---- files ---- */
+
+static enum status store_file(struct filing *f, enum iceberg_content content,
+                              struct parquet *parquet, struct bytes partition, struct error *error)
+{
+    AUTO(buf_release) struct buf body = {0};
+    AUTO(arena_release) struct arena arena = {0};
+    char uuid[UUID_TEXT_BYTES];
+    iceberg_random_uuid(f->io, uuid);
+    struct bytes uri = arena_format(&arena, "%s/data/%s%s.parquet", f->writer->location, uuid,
+                                    content == ICEBERG_DELETES ? "-deletes" : "");
+    enum status status = arena.failed ? STATUS_NO_MEMORY : parquet_finish(parquet, &body);
+    const struct manifest_file file = {
+        .uri = uri, .partition = partition, .bytes = body.size, .parquet = parquet};
+    status = status == STATUS_OK
+                 ? manifest_add_entry(&f->writer->of[content], &file, &f->out->of[content])
+                 : status;
+    return status == STATUS_OK
+               ? f->io->put(f->io->context, (const char *)uri.data, buf_bytes(&body), error)
+               : status;
+}
+
+static enum status store_partition(struct filing *f, uint32_t number, struct error *error)
+{
+    struct partition_rows *rows = &f->rows[number];
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < rows->deferred.count && status == STATUS_OK; i++) {
+        struct row row;
+        status = row_read(&f->rereader, &rows->deferred.at[i], &row, &f->why);
+        CHECK(status == STATUS_OK || status == STATUS_NO_MEMORY);
+        status = status == STATUS_OK ? add_to_file(f->writer, ICEBERG_DATA, &rows->file, row.cells)
+                                     : status;
+    }
+    if (status == STATUS_OK) {
+        status = store_file(f, ICEBERG_DATA, rows->file, words_at(&f->partitions, number), error);
+    }
+    parquet_free(rows->file);
+    rows->file = NULL;
+    return status;
+}
+
+enum status iceberg_files_write(const struct iceberg_writer *writer,
+                                const struct group *const *groups, size_t group_count,
+                                const struct iceberg_io *io, struct iceberg_files *out,
+                                struct error *error)
+{
+    AUTO(filing_release)
+    struct filing f = {.writer = writer,
+                       .io = io,
+                       .out = out,
+                       .reader = {.columns = &writer->input, .unmatched = &out->unmatched},
+                       .rereader = {.columns = &writer->input},
+                       .key_reader = {.columns = &writer->of[ICEBERG_DELETES].columns}};
+    bool has_keys = writer->keys.count > 0;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < group_count && status == STATUS_OK; i++) {
+        status = has_keys ? apply_backwards(&f, groups[group_count - 1 - i])
+                          : apply_forwards(&f, groups[i]);
+    }
+    status = status == STATUS_OK && has_keys ? reverse_lines(&out->failed) : status;
+    words_release(&f.keys);
+    if (status == STATUS_OK && f.deletes != NULL) {
+        status = store_file(&f, ICEBERG_DELETES, f.deletes, (struct bytes){0}, error);
+    }
+    for (uint32_t i = 0; i < f.count && status == STATUS_OK; i++) {
+        status = store_partition(&f, i, error);
+    }
+    return iceberg_result(status, error);
+}
+
+void iceberg_files_release(struct iceberg_files *files)
+{
+    for (size_t i = 0; i < ICEBERG_CONTENTS; i++) {
+        buf_release(&files->of[i].encoded);
+        buf_release(&files->of[i].partitions);
+    }
+    buf_release(&files->failed);
+    *files = (struct iceberg_files){0};
+}

@@ -1,0 +1,81 @@
+/* What a writer consists of, and the manifests that it writes. Private to this folder. */
+#pragma once
+
+#include "apps/delivery/iceberg/avro.h"
+#include "apps/delivery/iceberg/list.h"
+#include "apps/delivery/iceberg/partition.h"
+#include "apps/delivery/iceberg/schema.h"
+#include "base/hex.h"
+
+/* Of the data files or the delete files. */
+struct iceberg_layout {
+    enum iceberg_content content;
+    struct columns columns; /* all of the table's, or its keys */
+    struct partition_spec spec;
+    struct bytes entry_schema; /* Avro's */
+    /* A checksum of that in hexadecimal. The UUID in a manifest's name begins with it, so the list
+     * alone tells which manifests can be merged by copying their entries. */
+    char tag[9];
+};
+
+struct iceberg_writer {
+    const char *uuid, *location;
+    int64_t schema_id;
+    struct bytes schema;
+    enum parquet_codec codec;
+    struct iceberg_layout of[ICEBERG_CONTENTS]; /* without keys only the first */
+    struct schema_keys keys;
+    struct columns input; /* the table's, followed by CHANGE_DELETED unless it has that */
+    size_t deleted_at;    /* the position of that column */
+    bool has_required;
+    struct arena arena;
+};
+
+/* Pieces of Avro schemas. */
+#define AVRO_FIELD(id, name, type)    "{\"name\":\"" name "\",\"type\":" type ",\"field-id\":" #id "}"
+#define AVRO_OPTIONAL(id, name, type) AVRO_FIELD(id, name, "[\"null\"," type "],\"default\":null")
+#define AVRO_RECORD_OF(name, fields) \
+    "{\"type\":\"record\",\"name\":\"" name "\",\"fields\":[" fields "]}"
+#define AVRO_LIST_OF(id, type) "{\"type\":\"array\",\"items\":" type ",\"element-id\":" #id "}"
+#define AVRO_TYPE(name)        "\"" #name "\""
+
+/* Inside this folder NO_MEMORY has no message; public functions add it with this. */
+static inline enum status iceberg_result(enum status status, struct error *error)
+{
+    return status == STATUS_NO_MEMORY ? error_set(error, status, "out of memory") : status;
+}
+
+void iceberg_random_uuid(const struct iceberg_io *io, char out[UUID_TEXT_BYTES]);
+
+/* Sets entry_schema, in the arena, and the tag. NO_MEMORY. */
+NODISCARD enum status manifest_prepare(struct iceberg_layout *layout, struct arena *arena);
+
+struct manifest_file {
+    struct bytes uri, partition;
+    uint64_t bytes;
+    const struct parquet *parquet;
+};
+/* NO_MEMORY. */
+NODISCARD enum status manifest_add_entry(const struct iceberg_layout *layout,
+                                         const struct manifest_file *file,
+                                         struct iceberg_entries *to);
+
+/* A manifest that is being written. Set the first three in a zeroed struct. */
+struct manifest_draft {
+    const struct iceberg_writer *writer;
+    const struct iceberg_layout *layout;
+    const struct iceberg_io *io;
+    struct avro_writer avro;
+    struct iceberg_manifest listed;
+    struct iceberg_range ranges[PARTITION_FIELDS_MAX];
+    bool lacks_ranges;
+};
+void manifest_begin(struct manifest_draft *draft, const struct iceberg_snapshot *snapshot);
+/* Stores it and appends it to the list. */
+NODISCARD enum status manifest_finish(struct manifest_draft *draft, struct iceberg_list *list,
+                                      struct error *error);
+void manifest_draft_release(struct manifest_draft *draft);
+
+/* The message for a failure of the Avro reader. */
+enum status manifest_unreadable(enum status why, const char *uri, const struct avro_reader *reader,
+                                struct error *error);
