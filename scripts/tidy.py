@@ -39,9 +39,10 @@ LAYERS = {
     "lib/dynamodb": "",
     "lib/gzip": "",
     "lib/record": "lib/gzip",
+    "lib/record/file": "lib/gzip lib/record",
     "lib/topics": "proto/schema",
     "lib/delivery/name": "lib/record",
-    "lib/delivery/spec": "lib/delivery/name lib/record",
+    "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
     "lib/delivery/event": "lib/aws",
@@ -125,7 +126,7 @@ LAYERS = {
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "lib/sql": "lib/delivery/name lib/record",
+    "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/analytics lib/aws lib/http lib/process",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
@@ -134,7 +135,7 @@ PARTS = {
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
-                "apps/analytics/definition apps/analytics/live lib/record lib/sql/plan "
+                "apps/analytics/definition apps/analytics/live lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin proto/schema",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
@@ -155,7 +156,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/totals.h", "apps/worker/counts.h",
-          "controller/state/db/flows.h", "lib/sql/record/nested.h", "broker/stream/shard/due.h",
+          "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/delivery/iceberg/", "apps/worker/probes", "lib/risk/",

@@ -1,5 +1,7 @@
 #include "lib/gzip/gzip.h"
 
+#include <stdlib.h>
+
 #define ZLIB_CONST
 #include <zlib.h>
 
@@ -69,4 +71,58 @@ enum status gzip_unpack(struct bytes packed, size_t most, struct buf *out)
 enum status gzip_unpack_raw(struct bytes packed, size_t most, struct buf *out)
 {
     return inflate_all(packed, -MAX_WBITS, most, out);
+}
+
+struct gzip_stream {
+    z_stream z;
+    bool is_complete;
+};
+
+struct gzip_stream *gzip_stream_new(void)
+{
+    struct gzip_stream *stream = calloc(1, sizeof(*stream));
+    if (stream != NULL && inflateInit2(&stream->z, GZIP_WINDOW) != Z_OK) {
+        free(stream);
+        return NULL;
+    }
+    return stream;
+}
+
+void gzip_stream_free(struct gzip_stream *stream)
+{
+    if (stream != NULL) {
+        (void)inflateEnd(&stream->z);
+        free(stream);
+    }
+}
+
+enum status gzip_stream_unpack(struct gzip_stream *stream, struct bytes *packed, struct buf *out)
+{
+    z_stream *z = &stream->z;
+    while (stream->is_complete && packed->size > 0 && packed->data[0] == 0) { /* padding */
+        *packed = bytes_of(packed->data + 1, packed->size - 1);
+    }
+    if (stream->is_complete && packed->size == 0) {
+        return STATUS_OK;
+    }
+    if (buf_reserve(out, STEP_BYTES) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    z->next_in = packed->data;
+    z->avail_in = (uInt)packed->size;
+    z->next_out = out->data + out->size;
+    z->avail_out = STEP_BYTES;
+    int code = inflate(z, Z_NO_FLUSH);
+    out->size += STEP_BYTES - z->avail_out;
+    *packed = bytes_of(z->next_in, z->avail_in);
+    stream->is_complete = code == Z_STREAM_END;
+    code = stream->is_complete ? inflateReset(z) : code;
+    return code == Z_OK || code == Z_BUF_ERROR ? STATUS_OK
+           : code == Z_MEM_ERROR               ? STATUS_NO_MEMORY
+                                               : STATUS_CORRUPT;
+}
+
+bool gzip_stream_is_complete(const struct gzip_stream *stream)
+{
+    return stream->is_complete;
 }

@@ -6,6 +6,11 @@ weir_library(record
             columns.c cells.c duplicates.c unmatched.c infer.c change.c
     LINK base m)
 
+weir_library(record_file
+    SOURCES file/file.c file/text.c file/json_rows.c file/csv_header.c file/csv_rows.c file/csv_values.c
+            file/objects.c debezium.c
+    LINK record gzip)
+
 weir_require(PCRE2 libpcre2-8>=10.36)
 weir_library(record_search SOURCES search.c posix_pattern.c condition.c where.c
     LINK record gzip PkgConfig::PCRE2)

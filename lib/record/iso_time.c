@@ -1,4 +1,8 @@
 /* The usual spellings of times, which are tried before all others: see times.h. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
 #include "base/date.h"
 #include "lib/record/times.h"
 
@@ -148,4 +152,33 @@ bool times_read_epoch_ms(struct bytes text, int64_t *out_ms)
     }
     *out_ms = ms;
     return whole == 10 || whole == 13 || whole == 16 || whole == 19;
+}
+
+const char *times_write_iso(const struct iso_time *time, char out[TIMES_ISO_BYTES])
+{
+    int64_t seconds = times_floor(time->local_us, SECOND_US), days = times_floor(seconds, DAY_S);
+    int second = (int)(seconds - days * DAY_S), minutes = abs(time->offset_s) / 60;
+    struct date date = date_of_days(days);
+    size_t size = 0;
+    CHECK(time->has_date || time->has_clock);
+    if (time->has_date) {
+        size = (size_t)snprintf(out, TIMES_ISO_BYTES, "%04d-%02d-%02d%s", (int)date.year,
+                                date.month, date.day, time->has_clock ? "T" : "");
+    }
+    if (!time->has_clock) {
+        return out;
+    }
+    size += (size_t)snprintf(out + size, TIMES_ISO_BYTES - size, "%02d:%02d:%02d.%06d",
+                             second / 3600, second / 60 % 60, second % 60,
+                             (int)(time->local_us - seconds * SECOND_US));
+    while (out[size - 1] == '0') {
+        size--;
+    }
+    size -= out[size - 1] == '.';
+    out[size] = '\0';
+    if (time->has_zone) {
+        (void)snprintf(out + size, TIMES_ISO_BYTES - size, "%c%02d:%02d",
+                       time->offset_s < 0 ? '-' : '+', minutes / 60, minutes % 60);
+    }
+    return out;
 }

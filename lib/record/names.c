@@ -65,3 +65,27 @@ uint32_t names_hash(struct bytes name)
     }
     return hash ^ hash >> 16;
 }
+
+static bool is_part_of_name(uint8_t byte)
+{
+    uint8_t lower = byte | 0x20;
+    return (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte >= 0x80;
+}
+
+bool names_match_loosely(struct bytes field, struct bytes name)
+{
+    for (size_t a = 0, b = 0;; a++, b++) {
+        while (a < field.size && !is_part_of_name(field.data[a])) {
+            a++;
+        }
+        while (b < name.size && !is_part_of_name(name.data[b])) {
+            b++;
+        }
+        if (a == field.size || b == name.size) {
+            return a == field.size && b == name.size;
+        }
+        if (!names_match(bytes_of(field.data + a, 1), bytes_of(name.data + b, 1))) {
+            return false;
+        }
+    }
+}

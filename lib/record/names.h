@@ -10,3 +10,6 @@
 bool names_match(struct bytes a, struct bytes b);
 /* Equal for names that match. */
 uint32_t names_hash(struct bytes name);
+
+/* Ignores punctuation, spaces and the case of ASCII: the heading "Customer ID" names customer_id. */
+bool names_match_loosely(struct bytes field, struct bytes name);

@@ -49,6 +49,10 @@ bool times_read_iso(struct bytes text, struct iso_time *out);
 /* Any spelling of times_read_timestamp() but a number. Sets local_us, offset_s and has_zone. */
 const char *times_read_text(struct bytes text, struct iso_time *out);
 
+enum { TIMES_ISO_BYTES = 64 };
+/* Writes the parts that it has, as 2026-02-01T10:00:00.25+01:00. Returns `out`. */
+const char *times_write_iso(const struct iso_time *time, char out[TIMES_ISO_BYTES]);
+
 /* Seconds, milliseconds, microseconds or nanoseconds since 1970, told apart by having 10, 13, 16 or
  * 19 digits before the point: the years 2001 to 2286. */
 bool times_read_epoch_ms(struct bytes text, int64_t *out_ms);

@@ -28,7 +28,8 @@ weir_library(sql_operator
 
 weir_library(sql_record
     SOURCES record/reader.c record/cell.c record/nested.c record/json.c record/layout.c record/learn.c record/csv.c record/writer.c record/discover.c
-    LINK sql_text)
+            record/formats.c
+    LINK sql_text record_file)
 
 weir_library(sql_plan
     SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c

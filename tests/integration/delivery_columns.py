@@ -41,7 +41,7 @@ def inferred(cluster, lake):
     cluster.create("packed", shards=1)
     client_of(cluster, "kinesis").put_record(StreamName="packed", PartitionKey="k", Data=gzip.compress(b'{"id": 1}'))
     packed = cluster.run("weirctl", "delivery", "schema", "infer", "--stream", "packed", check=False)
-    expect(packed.returncode != 0 and "gzip" in packed.stderr, packed)
+    expect(packed.stdout == "id bigint\n" and "gzip" in packed.stderr, packed)
     records = [{"id": n, "detail-type": "x", "at": "2026-02-01T10:00:00.123456Z", "detail": {"tags": ["a"] * (n % 3)}} for n in range(60)]
     cluster.run("weir", "put", "events", "--quiet", stdin="".join(json.dumps(record) + "\n" for record in records) + "oops\n")
     said = cluster.run("weirctl", "delivery", "schema", "infer", "--stream", "events")

@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "apps/cli/common/signals.h"
+#include "lib/gzip/gzip.h"
 #include "lib/record/csv.h"
+#include "lib/record/file/file.h"
 #include "lib/record/path.h"
 #include "lib/record/scalar.h"
 
@@ -23,6 +25,10 @@ void input_init(struct input *input, struct values *values, const char *option, 
         values_require(values, is_tab || strlen(delimiter) == 1,
                        "--delimiter must be one character, or \\t");
         input->lines.delimiter = is_tab ? '\t' : (uint8_t)delimiter[0];
+    }
+    input->has_rows = values_text(values, "--rows") != NULL;
+    if (input->has_rows) {
+        return;
     }
     if (field == NULL || field[strspn(field, "0123456789+-")] == '\0') {
         input->position = values_number(values, option, 1, POSITION_MAX, 0);
@@ -60,6 +66,17 @@ static const char *wrong_format(struct bytes line)
     return NULL;
 }
 
+static void suggest_rows(const struct input *input, struct bytes line)
+{
+    const char *format = gzip_is_packed(line) ? "gzip" : file_guess(line);
+    if (format != NULL && !input->program->quiet && !input->program->json) {
+        (void)fprintf(
+            stderr,
+            "%s: hint: standard input looks like %s: --rows makes a record with named fields of each row\n",
+            input->program->name, format);
+    }
+}
+
 enum lines_got input_next(struct input *input, struct bytes *out)
 {
     static const char utf16[] =
@@ -77,6 +94,9 @@ enum lines_got input_next(struct input *input, struct bytes *out)
     if (wrong != NULL && got == LINES_ONE && input->takes_any_bytes) {
         (void)fprintf(stderr, "%s: warning: standard input %s\n", input->program->name, wrong);
         wrong = NULL;
+    }
+    if (got == LINES_ONE && input->number == 0 && input->takes_any_bytes) {
+        suggest_rows(input, *out);
     }
     if (wrong != NULL) {
         input->code = program_fail(input->program, WEIR_INVALID, "standard input %s", wrong);
@@ -122,10 +142,30 @@ static struct bytes csv_key(struct input *input, struct bytes line)
     return value.size == 0 && input->takes_any_bytes ? raw : value;
 }
 
+/* A heading need not be a valid path, so it is tried as a name first. */
+static const char *row_key(struct input *input, struct bytes row, struct bytes *out)
+{
+    struct bytes field = bytes_of_string(input->field);
+    struct bytes quoted = arena_format(
+        &input->keys, strchr(input->field, '"') ? "$['%s']" : "$[\"%s\"]", input->field);
+    const struct bytes paths[] = {quoted, field};
+    for (size_t i = 0; i < 2 && !input->keys.failed; i++) {
+        if (path_is_valid(paths[i]) && path_text(paths[i], row, &input->keys, out) == STATUS_OK) {
+            return NULL;
+        }
+    }
+    return input->keys.failed
+               ? "out of memory"
+               : "the row has no value in a field with the name that --key-field gives";
+}
+
 const char *input_key(struct input *input, struct bytes line, struct bytes *out)
 {
     uint8_t delimiter = input->lines.delimiter;
     enum status status = STATUS_OK;
+    if (input->has_rows) {
+        return row_key(input, line, out);
+    }
     if (input->position == 0) {
         status = path_text(bytes_of_string(input->field), line, &input->keys, out);
     } else {

@@ -17,6 +17,7 @@ struct input {
     /* Set for a stream, which takes any bytes: a compressed input is only warned of, a blank line is
      * a record unless it needs a key, and a key may be blank. */
     bool takes_any_bytes;
+    bool has_rows; /* --rows: the lines are JSON objects */
     bool has_warned;
     struct arena keys; /* those that are no plain part of their line */
 };

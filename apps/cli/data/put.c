@@ -1,4 +1,4 @@
-/* weir put: every line of standard input becomes a record.
+/* weir put: every line of standard input, or with --rows every row, becomes a record.
  *
  * The main thread reads and puts; acknowledgements come on the handle's thread, which only notes
  * them; a third thread writes them to the log of acknowledgements as fast as the disk takes them,
@@ -11,6 +11,7 @@
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/signals.h"
+#include "apps/cli/data/file_input.h"
 #include "apps/cli/data/input.h"
 #include "apps/status/judge.h"
 #include "base/clock.h"
@@ -19,17 +20,20 @@
 
 enum {
     ERRORS_SHOWN = 5,
+    BAD_ROWS_SHOWN = 100,
     PROGRESS_MS = 200,
     WHY_MS = 2000,
     STALL_MS = 5000,       /* without an acknowledgement: the reason is looked for */
     RANDOM_KEY_BYTES = 16, /* as hexadecimal digits */
     LINES_AT_ONCE = 64,
+    ROW_BYTES_AT_ONCE = 1024 * 1024,
 };
 
 struct put {
     const struct program *program;
     struct weir_producer *producer;
     struct input input;
+    struct file_input file;
     struct weir_producer_options options;
     FILE *log;
     uint64_t begin_ms;
@@ -70,7 +74,8 @@ static void note_ack(struct put *put, uint64_t line, const struct weir_ack *ack)
 static void note_failure(struct put *put, uint64_t line, enum weir_status status, const char *text)
 {
     put->timed_out |= status == WEIR_TIMEOUT || status == WEIR_UNCERTAIN;
-    if (put->failed++ < ERRORS_SHOWN) {
+    if (put->failed++ <
+        (put->input.has_rows && status == WEIR_INVALID ? BAD_ROWS_SHOWN : ERRORS_SHOWN)) {
         (void)program_fail(put->program, status, "line %" PRIu64 ": %s", line, text);
     }
 }
@@ -104,9 +109,18 @@ static void show_progress(const struct put *put)
 {
     double seconds = (double)(clock_steady_ms() - put->begin_ms) / 1000;
     double rate = seconds > 0 ? (double)put->acked / seconds : 0;
-    program_progress("%" PRIu64 " read, %" PRIu64 " acknowledged, %.0f per second, %" PRIu64
+    char share[16] = "";
+    int percent = file_input_percent(&put->file);
+    if (percent >= 0 && put->read == 0) {
+        program_progress("finding the types of the columns: %d%%", percent);
+        return;
+    }
+    if (percent >= 0) {
+        (void)snprintf(share, sizeof(share), "%d%%: ", percent);
+    }
+    program_progress("%s%" PRIu64 " read, %" PRIu64 " acknowledged, %.0f per second, %" PRIu64
                      " failed",
-                     put->read, put->acked, rate, put->failed);
+                     share, put->read, put->acked, rate, put->failed);
 }
 
 /* Under the lock, which is released while it writes. */
@@ -280,6 +294,52 @@ static int put_lines(struct put *put)
     return go_on ? input->code : EXIT_CODE_FAILED;
 }
 
+static void print_file_note(void *context, const char *text)
+{
+    struct put *put = context;
+    (void)pthread_mutex_lock(&put->lock);
+    (void)program_fail(put->program, WEIR_INVALID, "note: %s", text);
+    (void)pthread_mutex_unlock(&put->lock);
+}
+
+/* Puts all rows; the exit code so far. Until they are put, they live in the arena of their keys. */
+static int put_rows(struct put *put)
+{
+    struct arena *arena = &put->input.keys;
+    struct together some = {0};
+    struct file_row row;
+    enum file_event event = FILE_ROW;
+    bool go_on = true;
+    put->file.options.note = print_file_note;
+    put->file.options.context = put;
+    for (uint64_t read = 0, bytes = 0; go_on && event != FILE_END && event != FILE_FAILED;) {
+        event = file_input_next(&put->file, some.count == 0, &row);
+        read += event == FILE_ROW || event == FILE_BAD_ROW;
+        struct bytes copy = event == FILE_ROW ? arena_copy(arena, row.data) : bytes_of(NULL, 0);
+        bytes += copy.size;
+        if (copy.data != NULL) {
+            add_line(put, &some, row.line, copy);
+        } else if (event == FILE_ROW || event == FILE_BAD_ROW) {
+            fail_line(put, row.line, WEIR_INVALID,
+                      event == FILE_ROW ? "out of memory" : row.error.text);
+        }
+        if (event != FILE_ROW || some.count == LINES_AT_ONCE || bytes > ROW_BYTES_AT_ONCE) {
+            go_on = put_together(put, &some, read);
+            arena_reuse(arena);
+            bytes = 0;
+        }
+    }
+    if (event == FILE_FAILED) {
+        (void)pthread_mutex_lock(&put->lock);
+        (void)program_fail(put->program, WEIR_INVALID, "stopped at line %" PRIu64 ": %s", row.line,
+                           row.error.text);
+        (void)pthread_mutex_unlock(&put->lock);
+    }
+    file_input_release(&put->file);
+    input_release(&put->input);
+    return go_on && event == FILE_END ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+}
+
 /* ---- the command ---- */
 
 enum status take_encoding(const struct program *program, struct weir_producer_options *out,
@@ -354,10 +414,10 @@ static int summary(struct put *put, int code)
     code = code == EXIT_CODE_OK ? printed : code;
     if (!put->program->quiet && !put->program->json) {
         (void)fprintf(stderr,
-                      "%" PRIu64 " line%s read, %" PRIu64 " record%s acknowledged, %" PRIu64
+                      "%" PRIu64 " %s%s read, %" PRIu64 " record%s acknowledged, %" PRIu64
                       " failed, in %.2f s (%.0f per second)\n",
-                      put->read, put->read == 1 ? "" : "s", put->acked, put->acked == 1 ? "" : "s",
-                      put->failed, seconds, rate);
+                      put->read, put->input.has_rows ? "row" : "line", put->read == 1 ? "" : "s",
+                      put->acked, put->acked == 1 ? "" : "s", put->failed, seconds, rate);
     }
     return code == EXIT_CODE_OK && put->failed > 0 ? EXIT_CODE_FAILED : code;
 }
@@ -372,7 +432,7 @@ static int put_all(struct put *put)
     if (isatty(STDIN_FILENO) != 0 && !put->program->quiet) {
         (void)fprintf(stderr, "Each line that you type becomes a record; Ctrl-D ends.\n");
     }
-    int code = put_lines(put);
+    int code = put->input.has_rows ? put_rows(put) : put_lines(put);
     if (weir_producer_flush(put->producer, &error) != WEIR_OK) {
         code = program_error(put->program, &error);
     }
@@ -418,6 +478,7 @@ int run_put(struct program *program, const char *const *words)
     struct values values = {.program = program};
     input_init(&put.input, &values, "--key-field", RECORD_BYTES_MAX);
     put.input.takes_any_bytes = true;
+    file_input_init(&put.file, &values, put.input.lines.delimiter);
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {
         return code;

@@ -100,6 +100,16 @@ static enum status take_word(const char *word, const char *name, const char *con
                : error_set(error, STATUS_INVALID, "%s is not a valid value for %s", word, name);
 }
 
+enum status delivery_take_input_format(const struct program *program, enum input_format *out,
+                                       struct error *error)
+{
+    int format = (int)*out;
+    enum status status = take_word(args_given(&program->args, "--input-format", 0),
+                                   "--input-format", input_format_names, &format, error);
+    *out = (enum input_format)format;
+    return status;
+}
+
 /* What only some kinds of targets look at. */
 static enum status take_special(const struct program *program, struct spec *out,
                                 struct error *error)
@@ -124,7 +134,10 @@ static enum status take_special(const struct program *program, struct spec *out,
     out->no_ids |= given->no_ids;
     out->envelopes |= given->envelopes;
     out->backup_all |= given->backup_all;
-    return status;
+    status = status == STATUS_OK ? delivery_take_input_format(program, &out->input, error) : status;
+    return status == STATUS_OK && strcmp(out->columns, "auto") == 0
+               ? delivery_infer_columns(program, out, error)
+               : status;
 }
 
 static enum status take_options(const struct program *program, struct spec *out,

@@ -7,11 +7,20 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/json_reader.h"
+#include "lib/gzip/gzip.h"
+#include "lib/record/change.h"
 #include "lib/record/columns.h"
+#include "lib/record/debezium.h"
 #include "lib/record/infer.h"
 #include "lib/record/moment.h"
+#include "lib/record/scan.h"
 
-enum { SAMPLE_RECORDS = 1000, SAMPLE_RECORDS_MAX = 1000000 };
+enum {
+    SAMPLE_RECORDS = 1000,
+    AUTO_RECORDS = 100000,
+    AUTO_BYTES = 64 * 1024 * 1024,
+    SAMPLE_RECORDS_MAX = 1000000
+};
 
 static int define(struct program *program, const char *name, enum weir_define what)
 {
@@ -154,31 +163,67 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
 /* ---- infer ---- */
 
 struct sample {
+    const char *stream;
+    enum input_format format;
+    uint64_t unreadable; /* parts of records */
     struct weir_reader_options from;
     uint64_t wanted, records;
+    uint64_t bytes, bytes_max; /* beyond that, each further shard is read only once; 0: no limit */
     struct infer *infer;
+    struct infer_counts counts;
     bool failed; /* out of memory */
-    bool has_gzip;
+    bool has_gzip, has_arrays, has_debezium;
 };
 
+/* A deletion may have placeholders for its values, and its marker is no column. */
+static enum status sample_object(void *context, struct bytes object)
+{
+    struct sample *sample = context;
+    bool is_skipped = sample->format == INPUT_DEBEZIUM && change_is_deletion(object);
+    sample->bytes += object.size;
+    sample->has_debezium |= debezium_is_event(object);
+    return is_skipped ? STATUS_OK : infer_add(sample->infer, object);
+}
+
+static enum status count_unreadable(void *context, struct bytes part, const char *why)
+{
+    struct sample *sample = context;
+    (void)part;
+    (void)why;
+    sample->unreadable++;
+    return STATUS_OK;
+}
+
+static void sample_record(struct sample *sample, struct bytes record)
+{
+    const struct object_sink sink = {sample_object, count_unreadable, sample};
+    struct json_reader json = scan_of(scan_trimmed(record), NULL);
+    bool is_gzip = gzip_is_packed(record),
+         is_array = json_take(&json, '[') && json_take(&json, '{');
+    enum input_format format =
+        sample->format == INPUT_RAW && (is_gzip || is_array) ? INPUT_JSON : sample->format;
+    sample->failed |= record_objects(record, format, NULL, &sink) != STATUS_OK;
+    sample->has_gzip |= is_gzip;
+    sample->has_arrays |= is_array;
+    sample->records++;
+}
+
 /* Reads until the sample has `until` records, or the shard has no more. */
-static enum weir_status sample_shard(struct program *program, uint32_t shard, uint64_t until,
+static enum weir_status sample_shard(const struct program *program, uint32_t shard, uint64_t until,
                                      struct sample *sample, struct weir_error *error)
 {
     struct weir_reader *reader = NULL;
-    enum weir_status status = weir_reader_open(program->client, program->stream, shard,
+    enum weir_status status = weir_reader_open(program->client, sample->stream, shard,
                                                &sample->from, program->timeout_ms, &reader, error);
     for (bool more = true; status == WEIR_OK && more && sample->records < until;) {
         struct weir_records *records = NULL;
         status = weir_reader_get(reader, program_left_ms(program), &records, error);
-        more = status == WEIR_OK && records->count > 0 && !records->at_tip;
+        more = status == WEIR_OK && records->count > 0 && !records->at_tip &&
+               (sample->bytes_max == 0 || sample->bytes < sample->bytes_max);
         for (size_t i = 0; status == WEIR_OK && i < records->count && sample->records < until;
              i++) {
             const struct weir_read_record *record = &records->records[i];
-            sample->failed |=
-                infer_add(sample->infer, bytes_of(record->data, record->data_size)) != STATUS_OK;
-            sample->has_gzip |= record->data_size >= 2 && memcmp(record->data, "\x1f\x8b", 2) == 0;
-            sample->records++;
+            sample_record(sample, bytes_of(record->data, record->data_size));
         }
         weir_records_free(records);
     }
@@ -192,12 +237,12 @@ static bool is_readable(const char *state)
 }
 
 /* Each shard gives an equal share of what is still wanted: shards may have different records. */
-static enum weir_status sample_stream(struct program *program, struct sample *sample,
+static enum weir_status sample_stream(const struct program *program, struct sample *sample,
                                       struct weir_error *error)
 {
     struct weir_stream *stream = NULL;
     uint64_t shards = 0;
-    enum weir_status status = weir_stream_describe(program->client, program->stream, false,
+    enum weir_status status = weir_stream_describe(program->client, sample->stream, false,
                                                    program->timeout_ms, &stream, error);
     for (uint32_t i = 0; status == WEIR_OK && i < stream->shard_count; i++) {
         shards += is_readable(stream->shards[i].state);
@@ -213,20 +258,41 @@ static enum weir_status sample_stream(struct program *program, struct sample *sa
     return status;
 }
 
-static int print_columns(struct program *program, const struct sample *sample)
+/* Appends the columns to `text`, and prints warnings. */
+static enum status infer_from_stream(const struct program *program, struct sample *sample,
+                                     struct buf *text, struct error *error)
 {
-    AUTO(buf_release) struct buf text = {0};
-    struct infer_counts counts = infer_counts(sample->infer);
-    if (sample->failed || infer_write(sample->infer, &text) != STATUS_OK) {
-        return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    struct weir_error why = {0};
+    if (sample->format == INPUT_CSV) {
+        return error_set(error, STATUS_INVALID, "CSV without a header has no names to infer");
     }
-    if (text.size == 0) {
-        return program_fail(
-            program, WEIR_INVALID, "stream %s: %s", program->stream,
-            sample->records == 0 ? "there are no records to infer columns from"
-            : sample->has_gzip
-                ? "the records are compressed by gzip; columns are inferred from plain JSON only"
-                : "none of the records that were read is a JSON object with fields");
+    sample->infer = infer_new();
+    if (sample->infer == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    enum weir_status status = sample_stream(program, sample, &why);
+    struct infer_counts counts = infer_counts(sample->infer);
+    counts.rejected += sample->unreadable;
+    sample->counts = counts;
+    sample->failed |= infer_write(sample->infer, text) != STATUS_OK;
+    infer_free(sample->infer);
+    if (status != WEIR_OK) {
+        return error_set(error, (enum status)status, "%s", why.text);
+    }
+    if (sample->failed) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (text->size == 0) {
+        return error_set(
+            error, STATUS_INVALID, "stream %s: %s", sample->stream,
+            sample->records == 0
+                ? "there are no records to infer columns from"
+                : "none of the records that were read is a JSON object with fields: check --input-format, or put the file with weir put --rows");
+    }
+    if (sample->has_debezium) {
+        (void)fputs(
+            "weirctl: these are Debezium's events: --input-format debezium-json gives their rows\n",
+            stderr);
     }
     if (counts.rejected > 0) {
         (void)fprintf(stderr, "weirctl: records that are not JSON objects were left out: %llu\n",
@@ -236,6 +302,55 @@ static int print_columns(struct program *program, const struct sample *sample)
         (void)fprintf(stderr, "weirctl: fields that cannot be columns were left out: %llu\n",
                       (unsigned long long)counts.left_out);
     }
+    return STATUS_OK;
+}
+
+enum status delivery_infer_columns(const struct program *program, struct spec *spec,
+                                   struct error *error)
+{
+    AUTO(buf_release) struct buf text = {0};
+    struct sample sample = {.stream = spec->source,
+                            .format = spec->input,
+                            .from = {.confirm_tip = true, .deaggregate = true},
+                            .wanted = AUTO_RECORDS,
+                            .bytes_max = AUTO_BYTES};
+    if (spec->source[0] == '\0' || spec->function[0] != '\0' || spec->unpack == SPEC_UNPACK_LOGS ||
+        spec->split == SPEC_SPLIT_DELIMITER) {
+        return error_set(
+            error, STATUS_INVALID,
+            "--columns auto needs --stream, and cannot foresee the results of --through, --split TEXT or --unpack cloudwatch-logs");
+    }
+    enum status status = infer_from_stream(program, &sample, &text, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (text.size >= sizeof(spec->columns)) {
+        return error_set(error, STATUS_INVALID,
+                         "the records have too many fields for --columns auto");
+    }
+    (void)snprintf(spec->columns, sizeof(spec->columns), "%.*s", (int)text.size,
+                   (const char *)text.data);
+    if (spec->input == INPUT_RAW && (sample.has_gzip || sample.has_arrays)) {
+        spec->input = INPUT_JSON;
+        spec->split = SPEC_SPLIT_NONE;
+    }
+    (void)fprintf(stderr, "weirctl: the columns are %s\n", spec->columns);
+    return STATUS_OK;
+}
+
+static int print_columns(struct program *program, struct sample *sample)
+{
+    AUTO(buf_release) struct buf text = {0};
+    struct error why;
+    enum status status = infer_from_stream(program, sample, &text, &why);
+    if (status != STATUS_OK) {
+        return program_fail(program, (enum weir_status)status, "%s", why.text);
+    }
+    if (sample->format == INPUT_RAW && (sample->has_gzip || sample->has_arrays)) {
+        (void)fputs(
+            "weirctl: some records are arrays or gzip: deliver them with --input-format json\n",
+            stderr);
+    }
     if (!program->json) {
         (void)printf("%.*s\n", (int)text.size, (const char *)text.data);
         return EXIT_CODE_OK;
@@ -244,21 +359,21 @@ static int print_columns(struct program *program, const struct sample *sample)
     json_object_begin(&json, NULL);
     json_text(&json, "columns", buf_bytes(&text));
     json_number(&json, "records", sample->records);
-    json_number(&json, "objects", counts.objects);
-    json_number(&json, "rejected", counts.rejected);
+    json_number(&json, "objects", sample->counts.objects);
+    json_number(&json, "rejected", sample->counts.rejected);
     json_object_end(&json);
     return program_print_json(program, &json);
 }
 
 int run_delivery_schema_infer(struct program *program, const char *const *words)
 {
-    struct sample sample = {.from = {.confirm_tip = true, .deaggregate = true},
+    struct sample sample = {.stream = program->stream,
+                            .from = {.confirm_tip = true, .deaggregate = true},
                             .wanted = SAMPLE_RECORDS};
-    struct weir_error error;
     struct error why;
     enum status status = program->stream == NULL
                              ? error_set(&why, STATUS_INVALID, "--stream is required")
-                             : STATUS_OK;
+                             : delivery_take_input_format(program, &sample.format, &why);
     (void)words;
     if (status == STATUS_OK && program->count != NULL) {
         status =
@@ -271,11 +386,5 @@ int run_delivery_schema_infer(struct program *program, const char *const *words)
     if (status != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
-    sample.infer = infer_new();
-    int code = sample.infer == NULL ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
-               : sample_stream(program, &sample, &error) != WEIR_OK
-                   ? program_error(program, &error)
-                   : print_columns(program, &sample);
-    infer_free(sample.infer);
-    return code;
+    return print_columns(program, &sample);
 }

@@ -12,6 +12,8 @@
 #define FAILED_DATABASE   "database-failed"
 #define FAILED_FUNCTION   "function-failed"
 
+#define INPUT_FORMAT_ERROR "InputFormat.ParseError" /* a code of FAILED_PROCESSING */
+
 struct failure {
     const char *type; /* one of those above: which members a line has, and their order */
     const char *code, *text;

@@ -9,6 +9,7 @@
 #include "base/sha256.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/columns.h"
 #include "lib/record/scan.h"
 
 /* A record on its way, and what is known of it. */
@@ -86,12 +87,11 @@ static enum status add_passing(const struct arrival *a, struct bytes data)
 
 static enum status fail_key(const struct arrival *a, struct bytes data, enum status why)
 {
-    return fail(
-        a, data, EXTRACTION_FAILED,
-        why == STATUS_NOT_FOUND ? "partitionKeys values must not be null or empty"
-        : why == STATUS_VALIDATION
-            ? "strftime needs a Unix time in seconds: divide milliseconds by 1000, and parse a string with fromdate"
-            : NO_JSON);
+    return fail(a, data, EXTRACTION_FAILED,
+                why == STATUS_NOT_FOUND ? "partitionKeys values must not be null or empty"
+                : why == STATUS_VALIDATION
+                    ? "strftime needs a Unix time, or a time such as 2026-02-01 10:00:00"
+                    : NO_JSON);
 }
 
 /* The records of one partition key are in one group, which a function gets in order. */
@@ -205,8 +205,33 @@ static enum status split_delimiter(const struct arrival *a, struct bytes data)
     return status;
 }
 
+static enum status add_input_object(void *context, struct bytes object)
+{
+    return add_one(context, object);
+}
+
+static enum status fail_input(void *context, struct bytes part, const char *why)
+{
+    return fail(context, part, INPUT_FORMAT_ERROR, why);
+}
+
+static enum status read_input_format(struct arrival a, struct bytes data)
+{
+    AUTO(columns_release) struct columns columns = {0};
+    const struct object_sink sink = {add_input_object, fail_input, &a};
+    enum input_format format = a.spec->input;
+    bool has_columns =
+        (format == INPUT_CSV || format == INPUT_CSV_HEADER) && a.spec->columns[0] != '\0';
+    enum status status = has_columns ? spec_columns(a.spec, &columns, NULL) : STATUS_OK;
+    return status == STATUS_OK ? record_objects(data, format, has_columns ? &columns : NULL, &sink)
+                               : status;
+}
+
 static enum status split(const struct arrival *a, struct bytes data)
 {
+    if (a->spec->input != INPUT_RAW) {
+        return read_input_format(*a, data);
+    }
     switch (a->spec->split) {
     case SPEC_SPLIT_JSON:
         return split_json(a, data);
@@ -242,7 +267,7 @@ static enum status add_messages(const struct arrival *a, struct bytes packed, st
 static enum status unpack(const struct arrival *a, struct bytes data)
 {
     AUTO(buf_release) struct buf text = {0};
-    enum status status = gzip_unpack(data, UNPACKED_MAX, &text);
+    enum status status = gzip_unpack(data, RECORD_UNPACKED_MAX, &text);
     if (status == STATUS_CORRUPT || status == STATUS_TOO_LARGE) {
         return fail(a, data, "Decompression.Failed",
                     status == STATUS_CORRUPT ? "The record is not gzip"

@@ -3,8 +3,6 @@
 
 #include "base/json_reader.h"
 
-enum { UNPACKED_MAX = 20 * 1024 * 1024 }; /* an error's line has it in base64 */
-
 /* The messages of {"messageType": "DATA_MESSAGE", "logEvents": [{"message": "..."}]}, one after
  * another, also of several such documents; control messages are left out. A zeroed struct with the reader set is at the beginning. */
 struct log_events {

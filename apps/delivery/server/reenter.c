@@ -1,5 +1,5 @@
 /* Records that one version of a definition has processed enter another. The steps are unpacking,
- * splitting, the function, and sorting by partition keys. What a step has done to a record is neither
+ * splitting or the input format, the function, and sorting by partition keys. What a step has done to a record is neither
  * undone nor done twice. */
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 
 /* How far a record has come. */
-enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_PASSED };
+enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_OBJECT, STAGE_PASSED };
 
 struct entering {
     struct transfer *transfer;
@@ -30,9 +30,13 @@ static enum stage stage_of(const struct spec *old, const char *code)
     if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.")) {
         return STAGE_RAW;
     }
-    if (old->function[0] != '\0' && !begins_with(code, "RecordDeAggregation.") &&
+    bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
+    if (is_read && old->function[0] != '\0' && !begins_with(code, "RecordDeAggregation.") &&
         !begins_with(code, "Lambda.")) {
         return STAGE_PASSED;
+    }
+    if (is_read && old->input != INPUT_RAW) {
+        return STAGE_OBJECT;
     }
     return old->unpack == SPEC_UNPACK_NOTHING ? STAGE_RAW : STAGE_UNPACKED;
 }
@@ -45,6 +49,10 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
     if ((stage == STAGE_PASSED) != e->takes_passed) {
         return STATUS_OK;
     }
+    enum input_format input = e->transfer->plan->spec.input;
+    bool is_event =
+        stage == STAGE_OBJECT && e->from->spec->input == INPUT_JSON && input == INPUT_DEBEZIUM;
+    e->spec->input = stage < STAGE_OBJECT || is_event ? input : INPUT_RAW;
     e->spec->unpack = stage == STAGE_RAW ? wanted : SPEC_UNPACK_NOTHING;
     if (stage == STAGE_UNPACKED && e->from->spec->unpack == SPEC_UNPACK_GZIP &&
         wanted != SPEC_UNPACK_GZIP && wanted != SPEC_UNPACK_NOTHING) {

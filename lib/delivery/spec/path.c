@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "lib/record/path.h"
+#include "lib/record/times.h"
 
 enum { NAME_BYTES_MAX = 256, FORMAT_BYTES = 64, TEXT_BYTES = 256 };
 
@@ -91,19 +92,31 @@ static size_t write_time(const char *format, const struct tm *tm, char out[TEXT_
 }
 #pragma GCC diagnostic pop
 
+/* A number counts seconds, as in jq, unless that would be beyond the year 9999. */
+static bool read_unix_time(struct bytes value, time_t *out)
+{
+    char number[32] = "?", *end = NULL;
+    int64_t us = 0;
+    if (value.size < sizeof(number)) {
+        memcpy(number, value.data, value.size);
+    }
+    double seconds = strtod(number, &end);
+    if (*end == '\0' && seconds >= -62135596800.0 && seconds < 253402300800.0) {
+        *out = (time_t)seconds;
+        return true;
+    }
+    bool is_time = times_read_timestamp(value, true, &us) == NULL;
+    *out = (time_t)times_floor(us, SECOND_US);
+    return is_time;
+}
+
 static enum status format_time(const char *format, struct arena *arena, struct bytes *value)
 {
-    char number[32], text[TEXT_BYTES], *end = NULL;
-    if (value->size >= sizeof(number)) {
+    char text[TEXT_BYTES];
+    time_t at;
+    if (!read_unix_time(*value, &at)) {
         return STATUS_VALIDATION;
     }
-    memcpy(number, value->data, value->size);
-    number[value->size] = '\0';
-    double seconds = strtod(number, &end);
-    if (*end != '\0' || !(seconds >= -62135596800.0 && seconds < 253402300800.0)) {
-        return STATUS_VALIDATION;
-    }
-    time_t at = (time_t)seconds;
     struct tm tm;
     if (gmtime_r(&at, &tm) == NULL) {
         return STATUS_NOT_FOUND;

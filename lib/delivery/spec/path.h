@@ -1,5 +1,5 @@
 /* Partition keys that need no jq: a path of lib/record that begins with $ or means the same in jq, and
- * the parts of a Unix time in seconds, .ts|strftime("%Y/%m"). Pure. */
+ * the parts of a time in UTC, .ts|strftime("%Y/%m"). Pure. */
 #pragma once
 
 #include "base/arena.h"
@@ -13,7 +13,7 @@ NODISCARD enum status path_check(const char *path, struct error *error);
  *
  * INVALID    the record is no JSON
  * NOT_FOUND  there is no such value, or it is null, empty, an object or an array
- * VALIDATION strftime() is given what is no Unix time in seconds
+ * VALIDATION strftime() is given what is neither a Unix time nor a time of lib/record/times.h
  * NO_MEMORY */
 NODISCARD enum status path_find(const char *path, struct bytes record, struct arena *arena,
                                 struct bytes *out);

@@ -92,6 +92,7 @@ static const struct field fields[] = {
     CHOICE("backup_compression", backup_format, format_words),
     FLAG(backup_all),
     CHOICE("unpack", unpack, unpack_words),
+    CHOICE("input_format", input, input_format_names),
     FLAG(invokes),
     FLAG(from_queue),
     NUMBER(batch),
@@ -214,13 +215,26 @@ static enum status check_invoking(const struct spec *spec, struct error *error)
                          "the batch size, concurrency or retry delay is out of range");
     }
     if (spec->function[0] != '\0' || spec->key_count > 0 || spec->columns[0] != '\0' ||
-        spec->split != SPEC_SPLIT_NONE || spec->unpack != SPEC_UNPACK_NOTHING) {
+        spec->split != SPEC_SPLIT_NONE || spec->unpack != SPEC_UNPACK_NOTHING ||
+        spec->input != INPUT_RAW) {
         return error_set(error, STATUS_INVALID, "a function is invoked with unprocessed records");
     }
     return spec->retry_ms == 0 || spec->backup[0] != '\0'
                ? STATUS_OK
                : error_set(error, STATUS_INVALID,
                            "a retry limit needs a backup for the records that fail");
+}
+
+static enum status check_splitting(const struct spec *spec, struct error *error)
+{
+    const char *wrong = spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0'
+                            ? "splitting records requires a delimiter"
+                        : spec->input != INPUT_RAW && spec->split != SPEC_SPLIT_NONE
+                            ? "an input format splits records by itself: give --split none"
+                        : spec->input == INPUT_CSV && spec->columns[0] == '\0'
+                            ? "CSV without a header needs --columns, in the order of its fields"
+                            : NULL;
+    return wrong == NULL ? STATUS_OK : error_set(error, STATUS_INVALID, "%s", wrong);
 }
 
 enum status spec_check(const struct spec *spec, struct error *error)
@@ -242,8 +256,8 @@ enum status spec_check(const struct spec *spec, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "'%s' is not a time zone, such as Europe/Berlin or UTC", spec->time_zone);
     }
-    if (spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "splitting records requires a delimiter");
+    if (check_splitting(spec, error) != STATUS_OK) {
+        return STATUS_INVALID;
     }
     if (spec->backup_all && spec->backup[0] == '\0') {
         return error_set(error, STATUS_INVALID,

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "lib/delivery/name/prefix.h"
 #include "lib/delivery/spec/compression.h"
+#include "lib/record/file/objects.h"
 
 #define SPEC_KIND      "delivery"
 #define SPEC_TEST_KIND "delivery-test" /* of its name: workers try its target, and report */
@@ -156,6 +157,7 @@ struct spec {
     char function_name[SPEC_NAME_BYTES];
 
     enum spec_unpack unpack;
+    enum input_format input; /* unpacked records become JSON objects, instead of being split */
     char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */
     uint64_t function_tries;        /* 0: for ever */
     uint64_t function_bytes;        /* of a call; 0: 1 MiB */

@@ -46,8 +46,17 @@ static bool take_path(struct connector *c, const struct table_option *option)
 
 static bool take_format(struct connector *c, const struct table_option *option)
 {
-    c->table->format.kind = is_among(option->value, " json ") ? RECORD_JSON : RECORD_CSV;
-    return is_among(option->value, " json csv delimited ");
+    c->table->format.is_debezium = is_among(option->value, " debezium-json ");
+    c->table->format.kind = is_among(option->value, " json debezium-json ") ? RECORD_JSON
+                            : is_among(option->value, " raw ")              ? RECORD_RAW
+                                                                            : RECORD_CSV;
+    return is_among(option->value, " json debezium-json raw csv delimited ");
+}
+
+static bool take_compression(struct connector *c, const struct table_option *option)
+{
+    c->table->format.has_gzip = is_among(option->value, " gzip ");
+    return is_among(option->value, " gzip none ");
 }
 
 static bool take_delimiter(struct connector *c, const struct table_option *option)
@@ -140,7 +149,9 @@ static const struct {
      "write WITH ('stream' = 'name') for a stream of the cluster; weirctl delivery writes streams to files, databases and search"},
     {" stream stream.arn topic kafka_topic ", take_stream, "name a stream of the cluster"},
     {" path connector.path ", take_path, "name a local file"},
-    {" format format.type value.format value_format ", take_format, "use 'json' or 'csv'"},
+    {" format format.type value.format value_format ", take_format,
+     "use 'json', 'csv', 'raw' or 'debezium-json'"},
+    {" compression ", take_compression, "use 'gzip' or 'none'"},
     {" csv.field-delimiter value_delimiter ", take_delimiter, "write ';', for example"},
     {" csv.header ", take_header, "write 'true' or 'false'"},
     {" scan.stream.initpos source.init.position scan.startup.mode ", take_start,
@@ -180,9 +191,10 @@ static bool has_no_effect(struct bytes name)
         }
     }
     return is_among(
-        name, " partitions replicas "
-              "sink.fail-on-error sink.parallelism scan.stream.recordpublisher shard-assigner "
-              "scan.stream.initpos-timestamp-format source.init.timestamp.format ");
+        name,
+        " partitions replicas debezium-json.schema-include debezium-json.timestamp-format.standard "
+        "sink.fail-on-error sink.parallelism scan.stream.recordpublisher shard-assigner "
+        "scan.stream.initpos-timestamp-format source.init.timestamp.format ");
 }
 
 /* Once in a file, so that there is room for warnings that matter more. */
@@ -265,6 +277,25 @@ static void set_event_time(const struct connector *c)
     } else if (c->idle && !clause->time) {
         plan_error(c->planner, c->idle->place, "add a WATERMARK, or remove it",
                    "an idle timeout needs event time");
+    }
+}
+
+void check_format(struct planner *planner, const struct statement *s,
+                  const struct record_column *columns, size_t count)
+{
+    const struct record_format *format = &s->format;
+    if (s->kind != STATEMENT_INPUT &&
+        (format->has_gzip || format->is_debezium || format->kind == RECORD_RAW)) {
+        plan_error(planner, s->name_place, "use plain JSON or CSV",
+                   "gzip, 'raw' and 'debezium-json' are only for reading streams");
+    } else if (format->is_debezium && !s->has_primary_key) {
+        plan_error(planner, s->name_place,
+                   "declare the source table's PRIMARY KEY (k) NOT ENFORCED",
+                   "'debezium-json' needs a key, by which rows are updated and deleted");
+    } else if (format->kind == RECORD_RAW &&
+               (count != 1 || !type_has_bytes(columns[0].type) || type_is_json(columns[0].type))) {
+        plan_error(planner, s->name_place, "compute any other columns from it",
+                   "'raw' needs exactly one column, of type STRING or BYTES");
     }
 }
 
@@ -396,6 +427,7 @@ void resolve_connectors(struct planner *planner, struct statement *statements)
         struct connector c = {.planner = planner, .table = s};
         planner->is_standard = s->dialect == DIALECT_STANDARD;
         s->target = s->name;
+        s->format.has_options = true;
         s->target_place = s->name_place;
         for (const struct table_option *option = s->options; option; option = option->next) {
             take_option(&c, option);

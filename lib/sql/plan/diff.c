@@ -104,7 +104,7 @@ static void trace_sources(struct traced *t)
         const struct plan_input *input = &plan->inputs[i];
         const struct plan_stream *stream = &plan->streams[input->stream];
         const struct record_format *format = &input->format;
-        uint64_t hash = lineage_mix_text(2U * format->kind + format->has_header, input->source);
+        uint64_t hash = lineage_mix_text(record_format_number(format), input->source);
         hash = lineage_mix_text(lineage_mix_text(hash, format->row_path), format->delimiter);
         lineage_of(t, stream->op)->in[0] =
             source_rows(t, lineage_mix_text(hash, format->row_delimiter), format, stream->columns,

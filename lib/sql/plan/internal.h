@@ -369,6 +369,9 @@ bool plan_window_source(struct planner *planner, const struct source *source,
 
 /* Turns each CREATE TABLE into an input, a reference table, or a stream and its output. */
 void resolve_connectors(struct planner *planner, struct statement *statements);
+/* Reports a format that this input, table or output cannot have. */
+void check_format(struct planner *planner, const struct statement *s,
+                  const struct record_column *columns, size_t count);
 /* Plans all pumps, views and SELECTs. */
 void plan_queries(struct planner *planner);
 /* Plans it on trial, and notes in it what that shows. */

@@ -1,6 +1,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "lib/record/path.h"
 #include "lib/sql/plan/internal.h"
 
 /* An expression may be bound twice, and a view is planned at each use. False: the list is full. */
@@ -246,6 +247,29 @@ static void report_ambiguous(const struct binder *binder, const struct node *nod
                NAME_ARGUMENTS(node->name));
 }
 
+/* Discovery calls the field "Unit price" COL_Unitprice. The field's own name finds it, too. */
+static bool is_renamed_field(const struct plan *plan, const struct visible *column,
+                             const struct node *node)
+{
+    if (!column->any_case || column->name.size < 4 || memcmp(column->name.data, "COL_", 4) != 0 ||
+        node->record.size > 0 ||
+        (node->qualifier.size > 0 && !is_same_in_any_case(column->source, node->qualifier))) {
+        return false;
+    }
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
+        for (size_t k = 0; k < stream->count; k++) {
+            if (stream->columns[k].name.data == column->name.data &&
+                stream->columns[k].path.size > 0) {
+                struct path_steps steps = path_steps_of(stream->columns[k].path);
+                return is_same_in_any_case(path_next(&steps).name, node->name) &&
+                       steps.rest.size == 0;
+            }
+        }
+    }
+    return false;
+}
+
 const struct visible *name_resolve(const struct binder *binder, const struct node *node,
                                    bool is_quiet)
 {
@@ -274,6 +298,14 @@ const struct visible *name_resolve(const struct binder *binder, const struct nod
                 return NULL;
             }
             found = found ? found : column;
+        }
+    }
+    bool may_be_renamed = !found && planner->given && planner->given->describe;
+    for (size_t i = 0; may_be_renamed && i < relation->count; i++) {
+        const struct visible *column = &relation->columns[i];
+        if (is_renamed_field(planner->plan, column, node)) {
+            may_be_renamed = !found; /* of two, neither is meant */
+            found = found ? NULL : column;
         }
     }
     if (!found && !is_quiet) {

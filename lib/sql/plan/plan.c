@@ -221,6 +221,7 @@ static void leave_unread(struct plan_stream *stream)
 static struct record_reader *new_reader(struct planner *planner, const struct statement *s,
                                         const struct record_column *columns, size_t count)
 {
+    check_format(planner, s, columns, count);
     struct record_reader *reader = record_reader_new(&planner->plan->arena, &s->format, columns,
                                                      count, s->name_place, planner->errors);
     if (reader && planner->given && planner->given->is_lenient) {
@@ -398,8 +399,10 @@ static void add_output(struct planner *planner, const struct statement *s)
                    NAME_ARGUMENTS(s->name));
         return;
     }
+    check_format(planner, s, stream->columns, stream->count);
     if (s->format.has_header) {
-        plan_error(planner, s->name_place, "remove HEADER",
+        plan_error(planner, s->name_place,
+                   s->format.has_options ? "remove 'csv.header'" : "remove HEADER",
                    "an output has no header: each of its records is one row");
     }
     for (size_t i = 0; i < stream->count; i++) {

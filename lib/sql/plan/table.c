@@ -183,7 +183,9 @@ bool plan_check_table(struct plan *plan, size_t number, struct bytes file,
     }
     if (is_good && table->format.kind == RECORD_CSV && !table->format.has_header &&
         trial.errors == 0 && record_has_header(reader, text, &arena)) {
-        plan_warn(plan, table->place, "write HEADER after FORMAT CSV",
+        plan_warn(plan, table->place,
+                  table->format.has_options ? "add 'csv.header' = 'true'"
+                                            : "write HEADER after FORMAT CSV",
                   "the first line of %.*s has the names of the columns, but is read as a row",
                   NAME_ARGUMENTS(table->file));
     }

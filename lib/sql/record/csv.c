@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "lib/record/names.h"
 #include "lib/sql/record/internal.h"
 
 enum { HEADER_FIELDS_MAX = 16384 };
@@ -45,10 +46,10 @@ static void check_delimiter(const struct record_reader *reader, const struct csv
         if (count > fields && (fields == 1 || count >= reader->field_count) &&
             !memchr(csv->delimiter.data, *other, csv->delimiter.size)) {
             malformed(error,
-                      "the line has %zu of %zu fields, and another delimiter: write COLUMN "
-                      "DELIMITER '%.*s'",
-                      fields, reader->field_count, *other == '\t' ? 2 : 1,
-                      *other == '\t' ? "\\t" : other);
+                      "the line has %zu of %zu fields, and another delimiter: write %s '%.*s'",
+                      fields, reader->field_count,
+                      reader->format.has_options ? "'csv.field-delimiter' =" : "COLUMN DELIMITER",
+                      *other == '\t' ? 2 : 1, *other == '\t' ? "\\t" : other);
             return;
         }
     }
@@ -64,29 +65,11 @@ static bool is_blank(struct bytes text)
 
 /* ---- the header ---- */
 
-static bool is_part_of_name(uint8_t byte)
-{
-    uint8_t lower = byte | 0x20;
-    return (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte >= 0x80;
-}
+#define PUT_ROWS "put a file with weir put --rows, and read it as JSON"
 
-/* "Customer ID" names the column customer_id. */
-static bool names_column(struct bytes field, struct bytes name)
+static const char *header_option(const struct record_reader *reader)
 {
-    for (size_t a = 0, b = 0;; a++, b++) {
-        while (a < field.size && !is_part_of_name(field.data[a])) {
-            a++;
-        }
-        while (b < name.size && !is_part_of_name(name.data[b])) {
-            b++;
-        }
-        if (a == field.size || b == name.size) {
-            return a == field.size && b == name.size;
-        }
-        if (!is_same_in_any_case(bytes_of(field.data + a, 1), bytes_of(name.data + b, 1))) {
-            return false;
-        }
-    }
+    return reader->format.has_options ? "'csv.header'" : "HEADER";
 }
 
 bool record_has_header(const struct record_reader *reader, struct bytes text, struct arena *arena)
@@ -97,7 +80,7 @@ bool record_has_header(const struct record_reader *reader, struct bytes text, st
         struct bytes field;
         (void)csv_next(&csv, &field, &is_last);
         for (size_t i = 0; i < reader->count; i++) {
-            found += names_column(field, reader->columns[i].name);
+            found += names_match_loosely(field, reader->columns[i].name);
         }
     }
     return found >= reader->count;
@@ -128,7 +111,7 @@ static bool read_header(struct record_reader *reader, struct csv *csv, struct re
         has_values |= count < reader->count && is_value(&reader->columns[count], field, csv->arena);
         for (size_t i = 0; i < reader->count; i++) {
             bool is_first = reader->places[i] == SIZE_MAX || i == count;
-            if (is_first && names_column(field, reader->columns[i].name)) {
+            if (is_first && names_match_loosely(field, reader->columns[i].name)) {
                 reader->places[i] = count;
             }
         }
@@ -143,7 +126,8 @@ static bool read_header(struct record_reader *reader, struct csv *csv, struct re
         reader->places[i] = i;
     }
     if (missing != SIZE_MAX && has_values) {
-        malformed(error, "the first line has values, not column names: remove HEADER");
+        malformed(error, "the first line has values, not column names: remove %s",
+                  header_option(reader));
     } else if (found == 0 && filled < reader->count) {
         malformed(error, "the header has %zu of %zu names: remove any lines before it", filled,
                   reader->count);
@@ -174,8 +158,13 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
         malformed(error, "the text of column \"%.*s\" is %s", NAME_ARGUMENTS(column->name),
                   encoding);
     } else if (!cell_from_text(column, text, true, sink->arena, &to->cells[row], error) &&
-               names_column(text, column->name) && !reader->format.has_header) {
-        coercion_with(column, text, ": for a header line, write HEADER after FORMAT CSV", error);
+               names_match_loosely(text, column->name) && !reader->format.has_header) {
+        coercion_with(column, text,
+                      reader->has_one_line ? ": this is a header line; " PUT_ROWS
+                      : reader->format.has_options
+                          ? ": for a header line, add 'csv.header' = 'true'"
+                          : ": for a header line, write HEADER after FORMAT CSV",
+                      error);
     }
 }
 
@@ -232,16 +221,25 @@ void csv_record(struct record_reader *reader, struct bytes record, const struct 
     struct record_error error = {.skips_rest = true};
     const char *encoding = reader->is_lenient ? NULL : encoding_by_beginning(record);
     if (encoding) {
-        malformed(&error, "the record is %s", encoding);
+        malformed(&error, "the record is %s%s", encoding, gzip_advice(reader, record));
         sink->error(sink->context, &error);
         return;
     }
     csv_skip_separator_line(&csv);
+    reader->has_one_line = !reader->is_table && !memchr(record.data, '\n', record.size);
     bool has_header = reader->format.has_header && !(reader->is_table && reader->has_read_header);
     if (has_header && csv_next_line(&csv)) {
         reader->has_read_header = true;
         error.offset = (size_t)(csv.rest.data - record.data);
-        if (!read_header(reader, &csv, &error)) {
+        bool is_header = read_header(reader, &csv, &error);
+        if (!reader->is_table && !csv_next_line(&csv) &&
+            !record_has_header(reader, record, sink->arena)) {
+            malformed(&error,
+                      "the record's only line is taken for a header: remove %s, or " PUT_ROWS,
+                      header_option(reader));
+            is_header = false;
+        }
+        if (!is_header) {
             sink->error(sink->context, &error);
             return;
         }

@@ -1,6 +1,10 @@
 /* What columns a sample of records has. Later records will have longer texts and other numbers, so
  * each column gets the widest type of its kind. */
+#include "base/cleanup.h"
 #include "base/text.h"
+#include "lib/record/debezium.h"
+#include "lib/record/file/file.h"
+#include "lib/record/file/objects.h"
 #include "lib/record/infer.h"
 #include "lib/sql/record/internal.h"
 
@@ -12,6 +16,11 @@ struct sample {
     struct inferred fields[COLUMNS_MAX]; /* of CSV */
     size_t field_count;
     struct bytes delimiter;
+    struct bytes header;               /* the first line of a record that looks like one */
+    struct inferred rows[COLUMNS_MAX]; /* the fields of all other lines */
+    bool has_rows_below_header;        /* in the same record */
+    bool has_gzip, has_debezium;
+    bool is_declaration; /* the columns are proposed to a person, and need not be those of 1.0 */
     /* What sample_columns() has made of them: */
     struct record_column columns[COLUMNS_MAX];
     const struct inferred *values[COLUMNS_MAX];
@@ -41,17 +50,33 @@ static void see_json(struct sample *sample, struct json_reader *json)
     }
 }
 
+/* Whether the record begins with the sample's header, which the first such line becomes. */
+static bool see_header(struct sample *sample, struct csv csv)
+{
+    struct bytes line = csv.rest, ignored;
+    for (bool is_last = false; !is_last;) {
+        (void)csv_next(&csv, &ignored, &is_last);
+    }
+    line.size -= csv.rest.size;
+    if (sample->header.size == 0 && utf8_is_valid(line) && file_guess(line)) {
+        sample->header = arena_copy(sample->arena, line);
+        sample->has_rows_below_header = csv_next_line(&csv);
+    }
+    return bytes_equal(line, sample->header);
+}
+
 static void see_csv(struct sample *sample, struct bytes record)
 {
     struct csv csv = {.rest = record, .delimiter = sample->delimiter, .arena = sample->arena};
     for (int line = 0; line < LINES_MAX && csv_next_line(&csv); line++) {
-        bool is_last = false;
+        bool is_last = false, is_header = line == 0 && see_header(sample, csv);
         for (size_t i = 0; !is_last; i++) {
             struct bytes text;
             (void)csv_next(&csv, &text, &is_last);
             if (i < COLUMNS_MAX) {
                 sample->field_count += i == sample->field_count;
                 inferred_add_field(&sample->fields[i], text);
+                inferred_add_field(&sample->rows[i], is_header ? bytes_of("", 0) : text);
             }
         }
     }
@@ -82,10 +107,13 @@ static struct bytes delimiter_of(struct sample *sample, struct bytes record)
 
 void sample_add(struct sample *sample, struct bytes record)
 {
-    if (record.size == 0) {
+    AUTO(buf_release) struct buf room = {0};
+    if (record_unpack(&record, &room, NULL) != STATUS_OK || record.size == 0) {
         return;
     }
     record = utf8_unmarked(record);
+    sample->has_gzip |= room.size > 0;
+    sample->has_debezium |= debezium_is_event(record);
     struct json_reader json = {record.data, record.data + record.size, sample->arena, 0,
                                JSON_DEPTH_MAX};
     struct json_reader ahead = json;
@@ -109,6 +137,10 @@ static struct bytes good_name(struct sample *sample, struct bytes name)
 {
     char plain[101];
     size_t size = 0;
+    if (sample->is_declaration && name.size > 0 && name.size < sizeof(plain) &&
+        !json_has_controls(name)) {
+        return name;
+    }
     for (size_t i = 0; i < name.size && size < 96; i++) {
         uint8_t c = name.data[i], lower = c | 0x20;
         bool is_good = (lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') || c == '_';
@@ -183,16 +215,41 @@ static void add_members(struct sample *sample, const struct inferred *object, st
     }
 }
 
+/* A line of names is a header if one of them stands above numbers or times, and is no mere NA. */
+static bool has_header_line(struct sample *sample)
+{
+    struct csv csv = {
+        .rest = sample->header, .delimiter = sample->delimiter, .arena = sample->arena};
+    bool has_typed = false, is_last = sample->header.size == 0;
+    for (size_t i = 0; !is_last && i < sample->field_count; i++) {
+        struct bytes name;
+        (void)csv_next(&csv, &name, &is_last);
+        has_typed |= inferred_kind(&sample->rows[i]) != inferred_kind(&sample->fields[i]) &&
+                     !file_means_null(name);
+    }
+    return has_typed;
+}
+
 size_t sample_columns(struct sample *sample, struct record_format *out_format,
                       struct record_column **out)
 {
     *out_format = (struct record_format){.kind = sample->field_count > 0 ? RECORD_CSV : RECORD_JSON,
-                                         .delimiter = sample->delimiter};
+                                         .delimiter = sample->delimiter,
+                                         .has_gzip = sample->has_gzip};
     *out = sample->columns;
     sample->count = 0;
+    bool has_names = (sample->is_declaration || sample->has_gzip) && has_header_line(sample),
+         is_last = !has_names;
+    struct csv header = {
+        .rest = sample->header, .delimiter = sample->delimiter, .arena = sample->arena};
+    out_format->has_header = has_names && sample->has_rows_below_header;
     for (size_t i = 0; i < sample->field_count; i++) {
-        add_column(sample, arena_format(sample->arena, "COL_%zu", i + 1), bytes_of(NULL, 0),
-                   &sample->fields[i]);
+        struct bytes name = {0};
+        if (!is_last) {
+            (void)csv_next(&header, &name, &is_last);
+        }
+        add_column(sample, good_name(sample, name), bytes_of(NULL, 0),
+                   has_names ? &sample->rows[i] : &sample->fields[i]);
     }
     add_members(sample, infer_root(sample->json), bytes_of("", 0), bytes_of_string("$"), 0);
     if (sample->count == 0) { /* nothing fits: the record is a text */
@@ -256,7 +313,19 @@ void sample_print(struct sample *sample, struct bytes input, struct bytes stream
 {
     struct record_format format;
     struct record_column *columns;
+    sample->is_declaration = true;
     size_t count = sample_columns(sample, &format, &columns);
+    if (sample->has_debezium) {
+        print(
+            out,
+            bytes_of_string(
+                "-- These are Debezium's events. For the rows themselves, write CREATE TABLE with the\n-- columns of \"after\", a PRIMARY KEY, and WITH ('format' = 'debezium-json').\n"));
+    } else if (has_header_line(sample) && !format.has_header) {
+        print(
+            out,
+            bytes_of_string(
+                "-- The header line is a record, and will be an error. weir put --rows avoids that.\n"));
+    }
     print(out, arena_format(sample->arena, "CREATE OR REPLACE INPUT \"%.*s\" (\n",
                             NAME_ARGUMENTS(input)));
     for (size_t i = 0; i < count; i++) {
@@ -270,6 +339,8 @@ void sample_print(struct sample *sample, struct bytes input, struct bytes stream
     }
     print_quoted(out, ") FROM STREAM ", stream, '\'');
     print(out, bytes_of_string(format.kind == RECORD_CSV ? " FORMAT CSV" : " FORMAT JSON"));
+    print(out, bytes_of_string(format.has_gzip ? " GZIP" : ""));
+    print(out, bytes_of_string(format.has_header ? " HEADER" : ""));
     if (format.delimiter.size > 0 && format.delimiter.data[0] != ',') {
         print_quoted(out, " COLUMN DELIMITER ",
                      format.delimiter.data[0] == '\t' ? bytes_of("\\t", 2) : format.delimiter,

@@ -43,12 +43,23 @@ struct record_reader {
     bool is_strict;          /* READING_STRICT */
     struct layouts *layouts; /* of JSON */
     uint64_t objects;        /* read so far */
+    bool has_one_line;       /* the present record of CSV */
     /* Of CSV with a header: */
     bool has_read_header;
     size_t *places;     /* the field of each column */
     size_t field_count; /* that a line has at most */
 };
 
+/* A record that may be gzip or a Debezium event, and one that is neither. */
+void wrapped_record(struct record_reader *reader, struct bytes record,
+                    const struct record_sink *sink);
+void plain_record(struct record_reader *reader, struct bytes record,
+                  const struct record_sink *sink);
+/* The end of a message about the record's encoding; "" unless it is gzip. */
+const char *gzip_advice(const struct record_reader *reader, struct bytes record);
+
+void raw_record(const struct record_reader *reader, struct bytes record,
+                const struct record_sink *sink);
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 void csv_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "lib/gzip/gzip.h"
 #include "lib/record/names.h"
 #include "lib/record/path.h"
 #include "lib/sql/record/layout.h"
@@ -28,8 +29,15 @@ const char *record_encoding(struct bytes text, size_t *out_offset)
     return name || *out_offset == text.size ? name : "not UTF-8, but perhaps Windows-1252";
 }
 
+const char *gzip_advice(const struct record_reader *reader, struct bytes record)
+{
+    return !gzip_is_packed(record)      ? ""
+           : reader->format.has_options ? ": add 'compression' = 'gzip'"
+                                        : ": write GZIP after JSON or CSV";
+}
+
 /* What to write so that such a value is read; "": nothing is known. */
-static const char *remedy(struct type type, struct bytes value)
+static const char *remedy(struct type type, struct bytes value, bool is_standard)
 {
     static const char *const missing[] = {"", "NULL", "\\N", "NA", "N/A", "NaN", "None", "-"};
     union cell ignored;
@@ -38,10 +46,16 @@ static const char *remedy(struct type type, struct bytes value)
             return ": if that means no value, declare it VARCHAR and CAST(NULLIF(…) AS …)";
         }
     }
+    if (type_is_time(type) && number_read(value, type_of(TYPE_DOUBLE), &ignored) != CONVERT_OK) {
+        return is_standard ? ": declare it STRING, and use TO_TIMESTAMP(…, 'format')"
+                           : ": declare it VARCHAR, and use CHAR_TO_TIMESTAMP('format', …)";
+    }
+    if (type.kind == TYPE_DATE && value.size < strlen("20260201")) {
+        return ": if it counts days, declare it INTEGER, and use TIMESTAMPADD(DAY, …, DATE '1970-01-01')";
+    }
     if (type_is_time(type)) {
-        return number_read(value, type_of(TYPE_DOUBLE), &ignored) == CONVERT_OK
-                   ? ": declare it as a number, and use TO_TIMESTAMP(milliseconds)"
-                   : ": declare it VARCHAR, and use CHAR_TO_TIMESTAMP('format', …)";
+        return is_standard ? ": declare it as a number, and use TO_TIMESTAMP_LTZ(milliseconds, 3)"
+                           : ": declare it as a number, and use TO_TIMESTAMP(milliseconds)";
     }
     bool has_comma = type_is_number(type) && value.data[0] != '[' && value.data[0] != '{' &&
                      memchr(value.data, ',', value.size);
@@ -67,7 +81,8 @@ void coercion_with(const struct record_column *column, struct bytes value, const
 
 bool coercion(const struct record_column *column, struct bytes value, struct record_error *error)
 {
-    coercion_with(column, value, remedy(column->type, value), error);
+    coercion_with(column, value, remedy(column->type, value, column->reading == READING_STANDARD),
+                  error);
     return false;
 }
 
@@ -132,7 +147,21 @@ void record_reader_read_table(struct record_reader *reader)
 
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
-    record = record.data ? utf8_unmarked(record) : bytes_of("", 0);
+    record = record.data ? record : bytes_of("", 0);
+    if (reader->format.is_debezium || (reader->format.has_gzip && gzip_is_packed(record))) {
+        wrapped_record(reader, record, sink);
+    } else {
+        plain_record(reader, record, sink);
+    }
+}
+
+void plain_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+{
+    if (reader->format.kind == RECORD_RAW) {
+        raw_record(reader, record, sink);
+        return;
+    }
+    record = utf8_unmarked(record);
     if (reader->format.has_tombstones &&
         (record.size == 0 || bytes_equal(record, bytes_of_string("null")))) {
         record = bytes_of_string("{\"" DELETED_FIELD "\":true}");

@@ -89,5 +89,5 @@ size_t sample_columns(struct sample *sample, struct record_format *out_format,
                       struct record_column **out);
 /* The type that is proposed for declaring one of those columns. */
 struct bytes sample_declared_type(struct sample *sample, size_t column);
-/* `CREATE OR REPLACE INPUT …`, to paste. */
+/* `CREATE OR REPLACE INPUT …`, to paste. From then on, columns are named exactly as the fields of JSON or the header of CSV. */
 void sample_print(struct sample *sample, struct bytes input, struct bytes stream, struct buf *out);

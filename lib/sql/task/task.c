@@ -7,6 +7,7 @@
 #include "base/formats.h"
 #include "base/hash_key.h"
 #include "base/minmax.h"
+#include "lib/record/file/objects.h"
 #include "lib/sql/operator/archive.h"
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/store/pager.h"
@@ -334,6 +335,10 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
         record->read(record->read_context, record->data, &sink);
     } else {
         record_read(task->plan->inputs[input].reader, record->data, &sink);
+    }
+    if (feed->texts.taken > RECORD_UNPACKED_MAX) {
+        flush(feed); /* a round of small records can unpack to gigabytes */
+        arena_release(&feed->texts);
     }
     if (task->is_one_by_one) { /* their place among other rows must not depend on rounds */
         flush_errors(task);

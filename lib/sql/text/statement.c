@@ -29,11 +29,13 @@ static struct bytes delimiter(struct parser *parser)
     return text;
 }
 
-/* FORMAT JSON [ROW PATH '$'] | FORMAT CSV [COLUMN DELIMITER ','] [ROW DELIMITER '\n'] [HEADER] */
+/* FORMAT JSON [GZIP] [ROW PATH '$']
+ * FORMAT CSV [GZIP] [COLUMN DELIMITER ','] [ROW DELIMITER '\n'] [HEADER] */
 static void format(struct parser *parser, struct record_format *out)
 {
     parser_want(parser, "FORMAT");
     if (parser_take(parser, "JSON")) {
+        out->has_gzip = parser_take(parser, "GZIP");
         if (parser_take(parser, "ROW")) {
             parser_want(parser, "PATH");
             out->row_path = parser_text(parser, "a path such as '$.rows[0:]'");
@@ -45,6 +47,7 @@ static void format(struct parser *parser, struct record_format *out)
         return;
     }
     out->kind = RECORD_CSV;
+    out->has_gzip = parser_take(parser, "GZIP");
     for (;;) {
         out->has_header |= parser_take(parser, "HEADER");
         bool is_row = parser_is(parser, "ROW");

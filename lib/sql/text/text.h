@@ -240,7 +240,7 @@ struct table_option {
     struct bytes name, value;
 };
 
-enum record_kind { RECORD_JSON, RECORD_CSV };
+enum record_kind { RECORD_JSON, RECORD_CSV, RECORD_RAW };
 enum partitioner { PARTITIONER_ROW, PARTITIONER_RANDOM, PARTITIONER_FIXED };
 #define DELETED_FIELD "__deleted"
 struct record_format {
@@ -249,12 +249,22 @@ struct record_format {
     struct bytes delimiter, row_delimiter; /* ditto: "," and a line end */
     bool has_header;                       /* of CSV: the first line has the columns' names */
     bool has_tombstones; /* a record that is empty or null counts as one with DELETED_FIELD true */
+    bool has_gzip;       /* records may be compressed */
+    bool is_debezium;    /* of JSON: records are change events */
+    bool has_options;    /* it was declared by WITH (…), which hints then refer to */
     /* Of an output: */
     bool has_iso_times;
     bool has_raw_bytes; /* in CSV, as under SQL_RULES_1; no reader takes them */
     enum partitioner partitioner;
     struct bytes key_delimiter; /* {NULL, 0}: "|" */
 };
+
+/* For checksums. The formats of 1.0 keep their numbers. */
+static inline uint32_t record_format_number(const struct record_format *format)
+{
+    return format->has_header + 2U * format->kind + 8U * format->has_gzip +
+           16U * format->is_debezium;
+}
 
 enum statement_kind {
     STATEMENT_STREAM,

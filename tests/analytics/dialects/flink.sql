@@ -166,7 +166,7 @@ CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't');
 
 CREATE TABLE t (a INT) WITH ('format' = 'avro');
 --> error: 'format' = 'avro' is not supported
---> hint: use 'json' or 'csv'
+--> hint: use 'json', 'csv', 'raw' or 'debezium-json'
 
 CREATE TABLE t (a BIGINT, WATERMARK FOR a AS a);
 --> error: the column of a WATERMARK must be a TIMESTAMP

@@ -1,0 +1,18 @@
+/* Debezium's change events in JSON, with or without their schema, as changes of change.h. Pure, any
+ * thread. */
+#pragma once
+
+#include "base/json.h"
+
+/* Appends the change: the event's `after`, or for a deletion its `before` with CHANGE_DELETED. If the
+ * event has its schema, decimals, dates and times become ordinary numbers and ISO 8601.
+ *
+ * NOT_FOUND  it changes no row: a tombstone, a heartbeat, a message or a transaction's marker
+ * INVALID    with a message: it is no such event, or one that cannot be applied by key
+ * NO_MEMORY
+ *
+ * After a failure, part of a change may have been appended. */
+NODISCARD enum status debezium_read(struct bytes event, struct json *out, struct error *error);
+
+/* Whether the record begins with an event that changes a row. */
+bool debezium_is_event(struct bytes record);

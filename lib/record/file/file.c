@@ -1,0 +1,169 @@
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "lib/record/csv.h"
+#include "lib/record/file/internal.h"
+#include "lib/record/scan.h"
+
+struct file_reader *file_reader_new(const struct file_options *options)
+{
+    struct file_reader *reader = calloc(1, sizeof(*reader));
+    if (reader != NULL) {
+        reader->options = *options;
+        reader->row.compact = true;
+        reader->is_format_given = options->format != FILE_ANY;
+    }
+    return reader;
+}
+
+void file_reader_free(struct file_reader *reader)
+{
+    if (reader != NULL) {
+        file_text_release(&reader->text);
+        json_release(&reader->row);
+        arena_release(&reader->arena);
+        arena_release(&reader->scratch);
+        buf_release(&reader->recoded);
+        free(reader->fields);
+        free(reader);
+    }
+}
+
+void file_feed(struct file_reader *reader, struct bytes piece)
+{
+    reader->is_paused = false;
+    file_text_feed(&reader->text, piece);
+}
+
+void file_pause(struct file_reader *reader)
+{
+    reader->is_paused = true;
+}
+
+void file_abandon(struct file_reader *reader, const char *why)
+{
+    reader->abandoned = why;
+}
+
+void file_note(const struct file_reader *reader, const char *format, ...)
+{
+    char text[512];
+    va_list arguments;
+    if (reader->options.note != NULL) {
+        va_start(arguments, format);
+        (void)vsnprintf(text, sizeof(text), format, arguments);
+        va_end(arguments);
+        reader->options.note(reader->options.context, text);
+    }
+}
+
+enum file_event file_reject(struct file_row *row, enum file_event event, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(row->error.text, sizeof(row->error.text), format, arguments);
+    va_end(arguments);
+    row->error.status = STATUS_INVALID;
+    return event;
+}
+
+/* FILE_ANY: it is too early to tell. A title or a name of CSV may be in brackets. */
+static enum file_format format_of(struct bytes text, bool is_over)
+{
+    struct json_reader json = scan_of(scan_trimmed(text), NULL);
+    bool is_array = json_take(&json, '[');
+    uint8_t next = json_peek(&json);
+    if (json.at == json.end) {
+        return is_over ? FILE_JSON : FILE_ANY;
+    }
+    return next == '{' || (is_array && isalpha(next) == 0) ? FILE_JSON : FILE_CSV;
+}
+
+static enum file_event next_in_window(struct file_reader *reader, struct file_row *out)
+{
+    enum file_format *format = &reader->options.format;
+    if (*format == FILE_ANY) {
+        *format = format_of(reader->text.rest, reader->text.is_over);
+    }
+    out->line = reader->text.lines + 1;
+    if (reader->abandoned != NULL) {
+        return file_reject(out, FILE_FAILED, "%s", reader->abandoned);
+    }
+    return *format == FILE_JSON  ? json_rows_next(reader, out)
+           : *format == FILE_CSV ? csv_rows_next(reader, out)
+                                 : FILE_NEEDS_INPUT;
+}
+
+static enum file_event next_in_file(struct file_reader *reader, struct file_row *out)
+{
+    struct file_text *text = &reader->text;
+    enum file_event event;
+    while ((event = next_in_window(reader, out)) == FILE_NEEDS_INPUT) {
+        CHECK(!text->is_over);
+        if (text->rest.size > FILE_ROW_BYTES_MAX) {
+            return file_reject(out, FILE_FAILED, "the row is longer than 10 MiB%s",
+                               reader->options.format == FILE_JSON && reader->options.note != NULL
+                                   ? ": if an array in it has the rows, name that with --row-path"
+                                   : "");
+        }
+        if (!file_text_extend(text)) {
+            out->error = text->failure;
+            return text->failure.status == STATUS_OK ? FILE_NEEDS_INPUT : FILE_FAILED;
+        }
+    }
+    return event;
+}
+
+enum file_event file_next(struct file_reader *reader, struct file_row *out)
+{
+    reader->row.out.size = 0;
+    reader->row.needs_comma = false;
+    enum file_event event = next_in_file(reader, out);
+    if (reader->row.failed || reader->arena.failed || reader->scratch.failed) {
+        event = file_reject(out, FILE_FAILED, "out of memory");
+        out->error.status = STATUS_NO_MEMORY;
+    } else if (reader->is_surveying && event != FILE_NEEDS_INPUT) {
+        values_decide(reader); /* the second pass reports any failure, after the rows before it */
+        file_text_release(&reader->text);
+        reader->is_surveying = false;
+        reader->skip = reader->rows_offset;
+        event = FILE_REWIND;
+    }
+    if (event == FILE_FAILED) {
+        out->data = reader->text.rest;
+    }
+    out->header = reader->header;
+    reader->rows += event == FILE_ROW;
+    return event;
+}
+
+static bool is_list_of_names(struct bytes line, const char *delimiter)
+{
+    enum { NAME_BYTES_MAX = 64 };
+    struct csv csv = {.rest = line, .delimiter = bytes_of(delimiter, 1)};
+    size_t count = 0;
+    for (bool is_last = false; !is_last; count++) {
+        struct bytes name;
+        if (csv_next(&csv, &name, &is_last) != CSV_FIELD || name.size > NAME_BYTES_MAX ||
+            (name.size > 0 ? name.data[0] < 'A' : count > 0)) {
+            return false;
+        }
+    }
+    return count > 1;
+}
+
+const char *file_guess(struct bytes line)
+{
+    struct json_reader json = scan_of(line, NULL);
+    if (json_take(&json, '[')) {
+        return json_peek(&json) == '{' || json.at == json.end ? "a JSON array" : NULL;
+    }
+    for (const char *delimiter = ",;\t|"; *delimiter != '\0'; delimiter++) {
+        if (json_peek(&json) != '{' && is_list_of_names(line, delimiter)) {
+            return "CSV with a header";
+        }
+    }
+    return NULL;
+}

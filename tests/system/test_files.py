@@ -1,0 +1,169 @@
+"""Files through `weir put --rows`, and the record formats that SQL and deliveries share."""
+import base64
+import gzip
+import itertools
+import json
+import os
+import pathlib
+import pty
+import subprocess
+
+import pytest
+
+from delivery_trouble import Rig
+from harness import wait_for
+
+pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
+PYTHON = pathlib.Path(__file__).parents[2] / "build/venv/bin/python"
+READ_PARQUET = "import json, sys, pyarrow.parquet as p; print(json.dumps(p.read_table(sys.argv[1:]).to_pylist(), default=str))"
+NUMBERS = itertools.count()
+SALES = "Sales in March\n\nOrder ID;Größe;total;at\n1;S;3;13.03.2026 10:00\n2;L;1.234,50;14.03.2026 11:30\n".encode()
+
+
+@pytest.fixture(scope="module")
+def rig(cluster):
+    return Rig(cluster)
+
+
+class Stream:
+    def __init__(self, rig):
+        self.rig, self.cluster, self.name = rig, rig.cluster, f"s{next(NUMBERS)}"
+        self.cluster.create(self.name, shards=1)
+
+    def put(self, data, *options):
+        done = subprocess.run(["weir", "put", self.name, *options], input=data, capture_output=True, env=self.cluster.env, check=False)
+        return done.returncode, done.stderr.decode()
+
+    def put_records(self, *records):
+        client = self.rig.client("kinesis")
+        for record in records:
+            client.put_record(StreamName=self.name, PartitionKey="k", Data=record)
+
+    def get(self, *options):
+        return self.cluster.run("weir", "get", self.name, *options).stdout.splitlines()
+
+    def sql(self, text):
+        """The values of each row, and everything that was printed."""
+        done = self.cluster.run("weir", "sql", "--until-now", "--json", "-c", text.replace("$s", self.name), check=False)
+        rows = [json.loads(line).get("row") for line in done.stdout.splitlines()]
+        return [tuple(row.values()) for row in rows if row and "ERROR_NAME" not in row], done.stdout + done.stderr
+
+    def deliver(self, *options, folder=""):
+        return self.rig.ctl("create", self.name, "--stream", self.name, "--target", "lake", "--interval", "200ms", "--prefix", f"{self.name}/{folder}",
+                            "--error-prefix", f"{self.name}-errors/", *options)
+
+    def delivers(self, objects, errors=()):
+        self.rig.wait(self.name, lambda: ([json.loads(line) for line in self.rig.lines(self.name)], self.rig.errors(self.name)), (objects, list(errors)))
+
+    def parquet(self, count):
+        def rows():
+            files = list((self.rig.lake / self.name).rglob("*.parquet"))
+            found = json.loads(subprocess.check_output([PYTHON, "-c", READ_PARQUET, *files])) if files else []
+            return len(found) >= count and sorted(tuple(row.values()) for row in found)
+        return wait_for("the rows are delivered", 40, rows)
+
+
+@pytest.fixture
+def stream(rig):
+    return Stream(rig)
+
+
+def event(op, before=None, after=None):
+    return {"before": before, "after": after, "source": {"table": "t"}, "op": op}
+
+
+def test_a_spreadsheet_gives_named_and_typed_columns(stream):
+    assert stream.put(gzip.compress(SALES), "--rows", "--key-field", "Order ID")[0] == 0
+    assert stream.get("--format", "%k\\n")[0] == "1"
+    assert stream.sql('SELECT "Order ID" + 1, "Größe", total * 2, EXTRACT(DAY FROM "at") FROM $s')[0] == [(2, "S", 6, 13), (3, "L", 2469, 14)]
+    assert '"Order ID" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
+    assert "`Order ID` bigint, `Größe` string, total double, at timestamp" in stream.deliver("--columns", "auto").stderr
+    *values, at = stream.parquet(2)[1]
+    assert values == [2, "L", 1234.5] and at.startswith("2026-03-14 11:30:00")
+
+
+def test_a_bad_row_fails_alone(stream):
+    code, said = stream.put(b"k,n\na,1\nb,2,3\nc,4\n", "--rows")
+    assert code == 1 and "line 3: the row has 3 fields" in said
+    assert stream.get() == ['{"k":"a","n":1}', '{"k":"c","n":4}']
+
+
+def test_the_last_row_of_a_large_file_counts_for_the_types(stream, tmp_path):
+    (tmp_path / "file").write_bytes(gzip.compress(b"Title\nn,code,text\n" + (b'1,12,"' + b"x" * 2000 + b'\n"\n') * 3000 + b"1.5,007,y\nbad\n"))
+    with (tmp_path / "file").open() as file:
+        done = subprocess.run(["weir", "put", stream.name, "--rows", "--json"], stdin=file, capture_output=True, env=stream.cluster.env, check=False)
+    assert json.loads(done.stdout)["acknowledged"] == 3001 and b"line 6004: the row has 1 field" in done.stderr
+    assert stream.get("-n", "1")[0].startswith('{"n":1.0,"code":"12",')
+
+
+def test_an_open_pipe_is_put_with_progress(stream):
+    terminal, its_end = pty.openpty()
+    with subprocess.Popen(["weir", "put", stream.name, "--rows"], stdin=subprocess.PIPE, stderr=its_end, env=stream.cluster.env, bufsize=0) as put:
+        put.stdin.write(b"k,n\na,1\nb,")
+        wait_for("the progress shows the row", 30, lambda: b"1 acknowledged" in os.read(terminal, 65536))
+        put.stdin.write(b"x\n")
+    os.close(terminal)
+    os.close(its_end)
+    assert put.returncode == 0 and stream.get() == ['{"k":"a","n":1}', '{"k":"b","n":"x"}']
+
+
+def test_without_the_option_lines_stay_lines(stream):
+    code, said = stream.put(b"city,n\nLyon,1\n")
+    assert code == 0 and "--rows" in said and stream.get() == ["city,n", "Lyon,1"]
+    assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
+    assert stream.sql("SELECT COL_1 FROM $s")[0] == [("city",), ("Lyon",)]
+    for columns, options in (("n STRING", ", 'csv.header' = 'true'"), ("n INT", "")):
+        assert "weir put --rows" in stream.sql(f"CREATE TABLE $s (city STRING, {columns}) WITH ('format' = 'csv'{options}); SELECT * FROM $s")[1]
+
+
+@pytest.mark.parametrize("record, options, input_format", [
+    (b'[{"code": "1.50", "n": 1}, {"code": "2", "n": 2}]', "'json'", "json"),
+    (b"1.50,1\n2,2\n", "'csv'", "csv"),
+    (b"N;Code\n1;1.50\n2;2\n", "'csv', 'csv.header' = 'true', 'csv.field-delimiter' = ';'", "csv-with-header")])
+def test_sql_and_deliveries_read_the_same_records(stream, record, options, input_format):
+    stream.put_records(record, gzip.compress(record))
+    rows = [("1.50", 1), ("2", 2)] * 2
+    query = "CREATE TABLE $s (code STRING, n INT) WITH ('format' = %s); SELECT * FROM $s"
+    assert "add 'compression' = 'gzip'" in stream.sql(query % options)[1]
+    assert stream.sql(query % f"{options}, 'compression' = 'gzip'")[0] == rows
+    declaration = stream.cluster.run("weir", "sql", "discover", stream.name).stdout
+    assert len(stream.sql(f'{declaration} SELECT * FROM "$s"')[0]) == len(stream.sql("SELECT * FROM $s")[0]) == 4
+    stream.deliver("--input-format", input_format, "--columns", "code string, n int")
+    assert stream.parquet(4) == sorted(rows)
+
+
+def test_raw_records(stream):
+    stream.put_records(b"GET /a, 200", gzip.compress(b"{"), b"\xff", gzip.compress(b"x" * 100)[:-9])
+    rows, said = stream.sql("CREATE TABLE $s (line STRING) WITH ('format' = 'raw', 'compression' = 'gzip'); SELECT * FROM $s")
+    assert rows == [("GET /a, 200",), ("{",)] and "not UTF-8" in said and "cut off" in said
+    assert "exactly one column" in stream.sql("CREATE TABLE $s (n INT) WITH ('format' = 'raw'); SELECT * FROM $s")[1]
+
+
+def test_debezium_events_become_changes(stream):
+    fields = [{"field": "id"}, {"field": "price", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}},
+              {"field": "day", "name": "io.debezium.time.Date"}, {"field": "at", "name": "io.debezium.time.MicroTimestamp"}]
+    typed = {"id": 2, "price": base64.b64encode((-1999).to_bytes(2, signed=True)).decode(), "day": -1, "at": 1500}
+    bad = [json.dumps(one) for one in (event("t"), event("u", after={"id": 3, "x": "__debezium_unavailable_value"}))]
+    stream.put_records(*map(json.dumps, [event("c", after={"id": 1, "price": 5}), event("d", before={"id": 1}), None, {"ts_ms": 1},
+                                         {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": event("r", after=typed)}]), *bad)
+    query = "CREATE TABLE $s (id INT %s, price DECIMAL(6,2)) WITH ('format' = 'debezium-json'); SELECT SUM(price) FROM $s"
+    rows, said = stream.sql(query % "PRIMARY KEY NOT ENFORCED")
+    assert rows[-1] == (-19.99,) and "truncated" in said and "REPLICA IDENTITY" in said
+    assert "needs a key" in stream.sql(query % "")[1]
+    stream.deliver("--input-format", "debezium-json")
+    stream.delivers([{"id": 1, "__deleted": True}, {"id": 1, "price": 5}, {"id": 2, "price": -19.99, "day": "1969-12-31", "at": "1970-01-01T00:00:00.0015"}], bad)
+
+
+def test_a_redrive_does_not_convert_rows_twice(stream, rig):
+    stream.put_records(b"k,n\na,1\nb,2\nc,3,4\n")
+    stream.deliver("--input-format", "csv-with-header", "--partition", "p=.missing", folder="!{partitionKeyFromQuery:p}/")
+    stream.delivers([], ["k,n\nc,3,4\n", '{"k":"a","n":1}', '{"k":"b","n":2}'])
+    rig.ctl("update", stream.name, "--partition", "p=.k")
+    rig.ctl("redrive", stream.name)
+    stream.delivers([{"k": "a", "n": 1}, {"k": "b", "n": 2}], ["k,n\nc,3,4\n"])
+
+
+def test_the_hint_for_a_date_in_days_works(stream):
+    stream.put(b'{"d": 20454}\n')
+    assert "TIMESTAMPADD(DAY" in stream.sql("CREATE TABLE $s (d DATE); SELECT * FROM $s")[1]
+    assert stream.sql("CREATE TABLE $s (d INTEGER); SELECT TIMESTAMPADD(DAY, d, DATE '1970-01-01') FROM $s")[0] == [("2026-01-01",)]
