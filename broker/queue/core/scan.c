@@ -385,7 +385,7 @@ bool scan_next(struct scan *scan, struct source *out)
         return false;
     }
     while (goes_on(scan) && next_candidate(scan, out)) {
-        if (ref_born_ms(&out->ref) >= scan->horizon_ms) {
+        if (!part_has_expired(scan->part, &out->ref, scan->horizon_ms)) {
             return !has_failed(scan->part->ledger);
         }
         if (!spend_budget(scan)) {

@@ -102,3 +102,10 @@ uint64_t part_horizon_ms(const struct part *part)
     bool expires = part->ledger->conditions.clock_confirmed && part->retention_s != 0;
     return expires ? time_ago(part->ledger, (uint64_t)part->retention_s * 1000) : 0;
 }
+
+bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms)
+{
+    uint64_t born_ms = ref_born_ms(ref);
+    return born_ms < horizon_ms || (part->expired.is_pending && ref->id < part->expired.end &&
+                                    born_ms < part->expired.before_ms);
+}

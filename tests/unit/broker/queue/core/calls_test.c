@@ -281,6 +281,14 @@ RIG_TEST(a_raised_retention_brings_nothing_back_from_a_page_on_disk)
     raise_retention_after_expiry(true);
 }
 
+RIG_TEST(a_raised_retention_brings_nothing_back_while_removals_take_several_turns)
+{
+    rig.options.aside_refs = 1;
+    rig.options.page_refs = 7;
+    rig_fail_over(rig.end);
+    raise_retention_after_expiry(false);
+}
+
 RIG_TEST(a_part_without_a_row_stays_until_it_expires_or_is_dropped)
 {
     SEND(JOBS, "a b c d");
