@@ -166,7 +166,9 @@ static uint32_t max_receives_of(const struct message_batch *batch)
 
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
 {
-    uint32_t last = max_receives_of(batch);
+    /* Invocations do not wait for controllers that are known not to respond. */
+    uint32_t last =
+        batch->last_receives->is_cut_off ? batch->limit->max_receives : max_receives_of(batch);
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
         batch->last_count += batch->received->messages[i].receive_count == last;
     }
