@@ -247,7 +247,7 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     whole.position = idmap_mix(time_ms) + number_of(newest, "records", &arena);
     whole.has_work = add_inputs(all, flow, settings->inputs, time_ms);
     whole.error = text_of(newest, "trouble", &arena);
-    whole.is_failing = whole.error[0] != '\0';
+    whole.is_failing = whole.error[0] != '\0' && number_of(newest, "is_notice", &arena) == 0;
     whole.is_unattended = newest == NULL;
     if (flow != NULL) {
         /* Rules after the fence are only for the texts that need them. */

@@ -6,6 +6,7 @@ import os
 import random
 import re
 import subprocess
+import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
@@ -194,6 +195,10 @@ def test_a_further_update_repeats_no_drained_record(own_cluster, is_rollback):
     assert sums_of(c, "o") == Counter(range(130))
 
 
+def health(cluster):
+    return subprocess.run([f"{cluster.bin}/weirctl", "health"], env=cluster.env, capture_output=True, text=True, check=False).stdout
+
+
 def describe(cluster):
     return cluster.json("weirctl", "sql", "describe", "a")
 
@@ -222,6 +227,58 @@ def test_short_windows_of_several_tasks_are_drained(own_cluster):
     assert sums_of(c, "o") == Counter(keys * 2)
 
 
+def drain_to_other_time(cluster, sql):
+    """Drains after the keys 0 to 89, one for each second. Returns the new text, and a function that puts further keys."""
+    def feed(seconds):
+        cluster.run("weir", "put", "e", stdin=lines({"k": i, "v": 1, "w": 1, "ts": stamp(i), "us": stamp(i)} for i in seconds))
+
+    for name in "eo":
+        cluster.create(name, 1)
+    cluster.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1", stdin=sql)
+    feed(range(90))
+    wait_for("a closed window", 60, lambda: rows_of(cluster, "o"))
+    sql = sql.replace("ts TIMESTAMP(3),", "us TIMESTAMP(3), ts AS us,")
+    assert "drains" in cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql).stderr
+    wait_for("the drained rows", 60, lambda: 89 in sums_of(cluster, "o"))
+    return sql, feed
+
+
+def test_scaling_waits_in_good_health_for_the_watermark_to_pass_the_drained_rows(own_cluster):
+    c, seconds = own_cluster, itertools.count(90)
+    table = TABLES.splitlines()[0].replace("'5'", "'59'")
+    _, feed = drain_to_other_time(c, f"{table} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(2).replace('MINUTE', 'SECOND')};")
+    c.run("weirctl", "sql", "scale", "a", "1+2")
+    wait_for("the delay", 60, lambda: "compute tasks stays at 1" in describe(c)["trouble"])
+    for second in itertools.islice(seconds, 20):  # for longer than a flow may fail without a finding
+        feed([second])
+        time.sleep(1)
+    assert "compute tasks stays at 1" in describe(c)["trouble"]
+    assert "compute tasks" not in health(c)
+    wait_for("two compute tasks", 60, lambda: feed(itertools.islice(seconds, 10)) or len(describe(c)["tasks"]) == 3)
+    end = next(seconds)
+    feed([end + 900])
+    wait_for("the last window", 60, lambda: sums_of(c, "o").keys() >= set(range(end)))
+    assert sums_of(c, "o") == Counter(range(end))
+
+
+def test_updates_are_exact_again_once_the_drained_sessions_have_closed(own_cluster):
+    c, seconds = own_cluster, itertools.count(90)
+    sql, feed = drain_to_other_time(c, f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}")
+
+    def drains(*options):
+        return "drains" in c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql.replace("v > 0", "w > 0")).stderr
+
+    wait_for("the warning", 60, lambda: drains("--dry-run"))
+    wait_for("the end of the drain", 60, lambda: feed(itertools.islice(seconds, 10)) or not drains("--dry-run"))
+    assert not drains()
+    wait_for("both migrations", 60, lambda: c.log("analyst-1").count("the update keeps") >= 2)
+    end = next(seconds)
+    feed([end + 900])
+    wait_for("the last session", 60, lambda: end - 1 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(end))
+    assert c.log("analyst-1").count("draining the old version") == 1
+
+
 def test_a_failed_drain_is_reported(own_cluster):
     c = own_cluster
     sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
@@ -236,7 +293,7 @@ def test_a_failed_drain_is_reported(own_cluster):
     c.local("start", "analyst-1")
     wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
     assert describe(c)["state"] == "RUNNING"
-    wait_for("the finding", 120, lambda: "both versions" in subprocess.run([f"{c.bin}/weirctl", "health"], env=c.env, capture_output=True, text=True, check=False).stdout)
+    wait_for("the finding", 120, lambda: "both versions" in health(c))
 
 
 @pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])

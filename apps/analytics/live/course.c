@@ -99,7 +99,14 @@ bool course_init(struct course *course, const struct course_options *options)
     course->task = task_new(options->plan, &options->limits, on_rows, course);
     course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
     bool needs_trail = !options->sender && trail_is_needed(options->plan);
-    course->trail = needs_trail ? trail_new(options->plan) : NULL;
+    course->trail = needs_trail ? trail_new(options->plan, TRAIL_ALL_STATE) : NULL;
+    course->follows_drain = options->from_ms == FROM_MS_DRAINED;
+    if (needs_trail && course->follows_drain) {
+        course->drain_trail = trail_new(options->plan, TRAIL_AFTER_DRAIN);
+        if (!course->drain_trail) {
+            return false;
+        }
+    }
     return course->task && course->last_marks && (course->trail || !needs_trail);
 }
 
@@ -112,6 +119,7 @@ void course_release(struct course *course)
     merge_release(&course->merge);
     task_free(course->task);
     trail_free(course->trail);
+    trail_free(course->drain_trail);
     free(course->last_marks);
 }
 
@@ -170,6 +178,27 @@ int64_t course_from(struct course *course, int64_t position_ms)
     int64_t from_ms = course->trail ? trail_from(course->trail, position_ms) : position_ms;
     return course->snapshot_ms != 0 && from_ms < course->options.from_ms ? course->options.from_ms
                                                                          : from_ms;
+}
+
+bool course_follows_drain(struct course *course, int64_t position_ms)
+{
+    const struct plan *plan = course->options.plan;
+    if (!course->follows_drain) {
+        return false;
+    }
+    int64_t oldest_ms =
+        course->drain_trail ? trail_from(course->drain_trail, position_ms) : position_ms;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        bool is_traced = op->own_time || op->is_open_ended;
+        oldest_ms -= is_traced ? 0 : operator_reach(op, position_ms);
+    }
+    if (course->snapshot_ms == 0 || oldest_ms >= course->snapshot_ms) {
+        course->follows_drain = false;
+        trail_free(course->drain_trail);
+        course->drain_trail = NULL;
+    }
+    return course->follows_drain;
 }
 
 static struct encoder encode_marks(const struct course *course)
@@ -380,6 +409,9 @@ static void take_sample(struct course *course, int64_t now_ms)
 {
     task_settle(course->task, now_ms);
     trail_sample(course->trail, now_ms);
+    if (course->drain_trail) {
+        trail_sample(course->drain_trail, now_ms);
+    }
     course->has_news = false;
 }
 

@@ -82,9 +82,11 @@ struct course {
     bool is_short;
     bool is_before_epoch; /* the rows that it gives now were due at epoch_ms or earlier */
     bool is_halting;
-    bool is_in_order;    /* each shard waits for the others */
-    struct trail *trail; /* NULL: the lengths of its windows say all */
-    bool has_news;       /* for the trail: a record was put since its last sample */
+    bool is_in_order;          /* each shard waits for the others */
+    struct trail *trail;       /* NULL: the lengths of its windows say all */
+    struct trail *drain_trail; /* beside it, until course_follows_drain() is false */
+    bool follows_drain;
+    bool has_news; /* for the trail: a record was put since its last sample */
     struct origins origins;
     struct weir_mark *last_marks; /* of each stream */
     struct weir_mark marks[BATCH_ROWS];
@@ -163,6 +165,9 @@ int64_t mark_rank(struct weir_mark mark);
 /* Whether everything before *out was given; and nothing of then or later was read, if in order. */
 bool course_position(const struct course *course, int64_t *out);
 
+/* Of a course that was restored with FROM_MS_DRAINED: whether a rebuild at this position could still give a
+ * window records from before the snapshot. Positions rise. */
+bool course_follows_drain(struct course *course, int64_t position_ms);
 /* What is stored with a position, for course_options.from_ms; at least 1. */
 int64_t course_from(struct course *course, int64_t position_ms);
 

@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/shape.h"
 #include "base/array.h"
 #include "base/check.h"
+#include "lib/sql/operator/standard.h"
 #include "lib/sql/plan/partition.h"
 
 enum { SAMPLES_MAX = 256, SAMPLE_MS = 250 };
@@ -18,6 +20,9 @@ struct stage {
     size_t place;       /* of its entry in a sample */
     struct progress in; /* while a sample is taken */
     int64_t from;       /* while an answer is found: the arrival from which it needs its input */
+    /* Of TRAIL_AFTER_DRAIN, in the time of its rows; INT64_MIN: not known yet. */
+    int64_t drained_until;            /* of a clock: no drained row is later */
+    int64_t scanned_at, oldest_start; /* of sessions */
 };
 
 struct entry {
@@ -39,6 +44,7 @@ struct trail {
     struct sample samples[SAMPLES_MAX]; /* those behind the last one keep their room */
     size_t sample_count;
     int64_t from;
+    enum trail_scope scope;
     bool is_keyed; /* the plan can be divided by key, so `reach` rebuilds each window exactly */
 };
 
@@ -116,7 +122,7 @@ static size_t sort_stages(struct trail *trail)
     return traced;
 }
 
-struct trail *trail_new(struct plan *plan)
+struct trail *trail_new(struct plan *plan, enum trail_scope scope)
 {
     uint64_t keys[PLAN_INPUTS_MAX];
     struct trail *trail = calloc(1, sizeof(*trail));
@@ -125,6 +131,7 @@ struct trail *trail_new(struct plan *plan)
     }
     trail->count = plan->operator_count;
     trail->from = TRAIL_BEGINNING;
+    trail->scope = scope;
     trail->is_keyed = !plan_joins_table(plan) && plan_find_partition(plan, keys);
     trail->stages = arena_take(&trail->arena, trail->count * sizeof(struct stage));
     trail->order = arena_take(&trail->arena, trail->count * sizeof(struct stage *));
@@ -133,7 +140,10 @@ struct trail *trail_new(struct plan *plan)
         return NULL;
     }
     for (size_t i = 0; i < trail->count; i++) {
-        trail->stages[i].op = plan->operators[i];
+        trail->stages[i] = (struct stage){.op = plan->operators[i],
+                                          .drained_until = INT64_MIN,
+                                          .scanned_at = INT64_MIN,
+                                          .oldest_start = INT64_MIN};
         plan->operators[i]->number = i;
     }
     CHECK(plan->streams[0].kind == STREAM_ERRORS);
@@ -192,11 +202,55 @@ static void pass_progress(struct op *op, void *context)
 static int64_t since_of(const struct trail *trail, struct op *op, struct progress *progress)
 {
     int64_t since = operator_since(op, progress), low = progress->low;
-    if (!trail->is_keyed || !op->follows_watermark || low == INT64_MIN) {
+    bool is_bounded = trail->scope == TRAIL_AFTER_DRAIN ? !op->is_open_ended : trail->is_keyed;
+    if (!is_bounded || !op->follows_watermark || low == INT64_MIN) {
         return since;
     }
     int64_t closed = time_before(low, operator_reach(op, low) + 1);
     return closed > since ? closed : since;
+}
+
+/* A drain also emits the buffered rows, which are ahead of their clock. */
+static bool has_passed_drained_rows(struct stage *clock, int64_t time)
+{
+    struct op *op = clock->op;
+    if (clock->drained_until == INT64_MIN && watermark_side_at(op, 0)) {
+        clock->drained_until = watermark_latest(op);
+    } else if (clock->drained_until == INT64_MIN && time != INT64_MIN) {
+        clock->drained_until = time + operator_reach(op, time);
+    }
+    return time > clock->drained_until;
+}
+
+/* A row joins a session from one gap before its start, and a straggler may move that start by another.
+ * Each open session gets a row in every gap, so one scan for each gap costs no more than the rows do. */
+static int64_t sessions_since(struct stage *stage, int64_t time)
+{
+    int64_t gap_ms = operator_reach(stage->op, time);
+    if (time_before(time, gap_ms) > stage->scanned_at) {
+        stage->scanned_at = time;
+        int64_t start = session_oldest_start(stage->op);
+        stage->oldest_start = start < time ? start : time;
+    }
+    return time_before(stage->oldest_start, 2 * gap_ms);
+}
+
+/* Tables, running results and joins without a time bound need all input, but a drain leaves them whole. */
+static int64_t since_after_drain(const struct trail *trail, struct stage *stage,
+                                 struct progress *progress)
+{
+    struct op *op = stage->op;
+    int64_t since = since_of(trail, op, progress);
+    if (op->sets_time && !has_passed_drained_rows(stage, progress->low)) {
+        return INT64_MIN;
+    }
+    if (since != INT64_MIN || !op->is_open_ended) {
+        return since;
+    }
+    if (shape_is_session(op)) {
+        return sessions_since(stage, progress->low);
+    }
+    return !op->kind->finish || shape_is_join(op) || watermark_side_at(op, 0) ? TIME_NEVER : since;
 }
 
 void trail_sample(struct trail *trail, int64_t now_ms)
@@ -218,7 +272,9 @@ void trail_sample(struct trail *trail, int64_t now_ms)
         if (stage->is_traced) {
             struct entry *entry = &sample->entries[stage->place];
             entry->high = walk.out.high;
-            entry->since = since_of(trail, stage->op, &walk.out);
+            entry->since = trail->scope == TRAIL_AFTER_DRAIN
+                               ? since_after_drain(trail, stage, &walk.out)
+                               : since_of(trail, stage->op, &walk.out);
         }
         operator_each_reader(stage->op, pass_progress, &walk);
     }

@@ -19,8 +19,15 @@ struct trail;
 /* Whether the plan has such an operator. */
 bool trail_is_needed(const struct plan *plan);
 
+enum trail_scope {
+    TRAIL_ALL_STATE,
+    /* Only the windows, which a drain (drain.h) has emptied before the first sample. The answer is the
+     * arrival of the oldest record that a rebuild could put into a window that has yet to close. */
+    TRAIL_AFTER_DRAIN,
+};
+
 /* The plan is borrowed. NULL: out of memory. */
-struct trail *trail_new(struct plan *plan);
+struct trail *trail_new(struct plan *plan, enum trail_scope scope);
 void trail_free(struct trail *trail); /* NULL is fine */
 
 /* Whether a sample at this time of arrival would be of use. */

@@ -24,6 +24,12 @@ struct stage_load {
     bool is_unknown; /* a task does not run, or still rebuilds its state */
 };
 
+static bool prevents_scaling(const struct task_status *status)
+{
+    bool is_refusal = strncmp(status->trouble, TROUBLE_NOT_SCALED, strlen(TROUBLE_NOT_SCALED)) == 0;
+    return status->trouble[0] != '\0' && (!status->is_advice || is_refusal);
+}
+
 /* `available_ms`: up to which the stage has input. A task that lags although it is nearly idle
  * waits for something else, and would gain nothing from being split. */
 static struct stage_load stage_load(const struct scheduled_task *tasks, uint32_t count,
@@ -41,8 +47,7 @@ static struct stage_load stage_load(const struct scheduled_task *tasks, uint32_t
         load.time_ms = time_ms < load.time_ms ? time_ms : load.time_ms;
         load.is_overloaded |= lags || used >= scaling->split_millicores;
         load.is_unknown |= tasks[i].worker == 0 || status->time_ms <= 0 ||
-                           status->time_ms < status->checkpoint.time_ms ||
-                           status->trouble[0] != '\0';
+                           status->time_ms < status->checkpoint.time_ms || prevents_scaling(status);
     }
     return load;
 }
@@ -261,7 +266,7 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
         }
     }
     if (out->trouble[0] == '\0' && is_scaling_delayed(schedule, app, &load)) {
-        out->is_advice = true;
+        out->is_advice = out->is_notice = true;
         (void)snprintf(
             out->trouble, sizeof(out->trouble),
             "the number of compute tasks stays at %u until the windows that an update drained have closed",

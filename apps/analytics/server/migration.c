@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "apps/analytics/live/shape.h"
-#include "apps/analytics/live/trail.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
@@ -297,19 +296,15 @@ static void migration_finish(struct run *run)
     }
 }
 
-/* The run's snapshot is from the drain or later. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms)
 {
-    const struct plan *plan = run->text.plan;
-    int64_t oldest_ms = run->counts.from_ms;
-    if (run->runner->news.status.checkpoint.from_ms != FROM_MS_DRAINED) {
-        return oldest_ms == FROM_MS_DRAINING ? TRAIL_BEGINNING : oldest_ms;
+    int64_t from_ms = run->counts.from_ms;
+    if (course_follows_drain(run->course, position_ms)) {
+        return FROM_MS_DRAINED;
     }
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        struct op *op = plan->operators[i];
-        oldest_ms -= op->own_time || op->sets_time ? 0 : operator_reach(op, position_ms);
-    }
-    return oldest_ms < run->course->snapshot_ms ? FROM_MS_DRAINED : run->counts.from_ms;
+    /* Also before all records, but the minimum over all writers still shows another one's drain. */
+    return from_ms == FROM_MS_DRAINED || from_ms == FROM_MS_DRAINING ? FROM_MS_DRAINING + 1
+                                                                     : from_ms;
 }
 
 bool migration_start(struct run *run)

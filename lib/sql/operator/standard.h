@@ -42,6 +42,8 @@ void join_freeze(struct op *op);
 
 /* When the row arrived that has waited longest; TIME_NEVER: none waits. */
 int64_t watermark_oldest_arrival(struct op *op);
+/* The highest event time of any row so far, tables aside; INT64_MIN: there was none. */
+int64_t watermark_latest(const struct op *op);
 
 /* NULL: `op` is no watermark, or has fewer sides. */
 const struct watermark_side *watermark_side_at(const struct op *op, unsigned side);

@@ -477,6 +477,16 @@ int64_t watermark_oldest_arrival(struct op *op)
     return reorder_oldest(&CONTAINER_OF(op, struct watermark, op)->reorder);
 }
 
+int64_t watermark_latest(const struct op *op)
+{
+    const struct watermark *w = (const struct watermark *)op;
+    int64_t latest = INT64_MIN;
+    for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
+        latest = !s->side.is_table && s->latest > latest ? s->latest : latest;
+    }
+    return latest;
+}
+
 bool watermark_is_stalled(const struct op *op, char *out, size_t size)
 {
     if (op->kind != &kind || op->flow->rules < SQL_RULES_2) {

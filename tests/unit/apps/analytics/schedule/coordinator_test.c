@@ -19,7 +19,7 @@ static struct scene {
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms;
-    bool is_draining;
+    bool is_draining, has_advice;
     bool has_no_exchange, is_stuck, never_settles;
 } s;
 
@@ -70,6 +70,8 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .millicores = used < 1000 ? used : 1000,
         .is_stuck = s.is_stuck};
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
+    status.is_advice = s.has_advice;
+    status.trouble[0] = s.has_advice ? '!' : '\0';
     status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
     if (task.worker >= s.first_worker) {
         post(task.worker,
@@ -305,6 +307,16 @@ TEST(a_crash_is_saved_until_the_checkpoint_has_passed_it)
     pass(3);
     assert_int_equal(s.schedule.apps->crashed_ms, 0);
     buf_release(&saved.buf);
+}
+
+TEST(a_warning_does_not_stop_automatic_scaling)
+{
+    begin(1, 4, DIVISION_BY_KEY);
+    s.has_advice = true;
+    s.reading = 4000;
+    s.computing = 900;
+    pass(21 * AFTER_S);
+    ASSERT_TASKS(8, 2);
 }
 
 TEST(a_field_says_whether_a_trouble_blocks)
