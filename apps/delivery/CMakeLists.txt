@@ -22,7 +22,7 @@ weir_library(delivery_record SOURCES record/record.c record/bundle.c record/conv
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_sink SOURCES sink/sink.c sink/parcel.c
-    sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/connection.c sink/sql.c sink/rows.c sink/table.c
+    sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/connection.c sink/sql.c sink/rows.c sink/table.c sink/changes.c sink/upsert.c
     sink/copy.c sink/pg_type.c sink/invoke.c
     LINK objects function delivery_event delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
 weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/reports.c

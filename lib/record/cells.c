@@ -6,7 +6,9 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "base/text.h"
+#include "lib/record/change.h"
 #include "lib/record/duplicates.h"
+#include "lib/record/names.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 
@@ -30,6 +32,7 @@ struct reading {
     struct error *error;
     size_t cells;
     struct stray *strays, **last_stray;
+    bool is_deletion; /* only the key is read */
 };
 
 void row_reader_release(struct row_reader *reader)
@@ -326,6 +329,13 @@ static const struct column *find_field(struct reading *r, const struct column *p
                : NULL;
 }
 
+/* Whether a top-level member of a change is neither stored nor missed. `field` may be NULL. */
+static bool is_passed_over(const struct reading *r, const struct column *field, struct bytes name)
+{
+    return field == NULL ? r->is_deletion || names_match(name, bytes_of_string(CHANGE_DELETED))
+                         : r->is_deletion && !r->reader->is_key[field - r->reader->columns->column];
+}
+
 /* *next is the index of the field that probably comes now: members mostly come in one order. */
 static enum status read_member(struct reading *r, const struct column *parent, struct cell *cells,
                                size_t *next)
@@ -344,6 +354,9 @@ static enum status read_member(struct reading *r, const struct column *parent, s
     const struct column *field = status != STATUS_OK ? NULL
                                  : is_next           ? &parent->children[*next]
                                                      : find_field(r, parent, text);
+    if (r->reader->is_key != NULL && parent->number == 0 && is_passed_over(r, field, name.raw)) {
+        return scan_value(&r->json, NULL) ? STATUS_OK : STATUS_INVALID;
+    }
     if (field == NULL) {
         return r->json.arena->failed ? STATUS_NO_MEMORY : add_stray(r, parent, &name, &r->json);
     }
@@ -423,18 +436,30 @@ static enum status read_value(struct reading *r, const struct column *column, st
 
 /* ---- rows ---- */
 
+static enum status check_key(struct reading *r, const struct cell *cells)
+{
+    const struct columns *columns = r->reader->columns;
+    for (size_t i = 0; i < columns->count; i++) {
+        if (r->reader->is_key[i] && !cells[i].is_set) {
+            return mismatch(r, &columns->column[i], bytes_of_string("null"),
+                            "a unique key needs a value");
+        }
+    }
+    return STATUS_OK;
+}
+
 static enum status read_row(struct reading *r, struct cell *row)
 {
     const struct columns *columns = r->reader->columns;
     r->last_stray = &r->strays;
     enum status status =
         json_take(&r->json, '{') ? read_struct(r, columns->all[0], '}', row) : STATUS_INVALID;
+    if (status == STATUS_OK && r->reader->is_key != NULL) {
+        status = check_key(r, row->first);
+    }
     if (status == STATUS_OK && columns->rest != NULL) {
         struct cell *rest = &row->first[columns->rest - columns->column];
         status = rest->member == NULL ? fill_rest(r, rest) : STATUS_OK;
-    }
-    if (status == STATUS_OK && r->reader->unmatched != NULL) {
-        count_strays(r);
     }
     return status;
 }
@@ -479,12 +504,21 @@ enum status row_read(struct row_reader *reader, struct bytes *record, struct row
         status = reject(text, status, &size, error);
     }
     struct bytes object = bytes_of(text.data, size);
-    if (status == STATUS_VALIDATION && duplicates_erase(&object, &reader->arena)) {
-        r = (struct reading){
-            .reader = reader, .json = scan_of(object, &reader->arena), .error = error};
+    bool is_deletion = reader->is_key != NULL &&
+                       (status == STATUS_OK || status == STATUS_VALIDATION) &&
+                       change_is_deletion(object);
+    if ((status == STATUS_VALIDATION && duplicates_erase(&object, &reader->arena)) || is_deletion) {
+        r = (struct reading){.reader = reader,
+                             .json = scan_of(object, &reader->arena),
+                             .error = error,
+                             .is_deletion = is_deletion};
         status = read_row(&r, &row);
     }
-    *out = (struct row){.cells = row.first, .source = bytes_of(text.data, size)};
+    if (status == STATUS_OK && reader->unmatched != NULL) {
+        count_strays(&r);
+    }
+    *out = (struct row){
+        .cells = row.first, .source = bytes_of(text.data, size), .is_deletion = is_deletion};
     *record = bytes_of(text.data + size, text.size - size);
     return status;
 }

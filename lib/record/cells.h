@@ -34,6 +34,9 @@ struct row_reader {
     const struct columns *columns;
     struct unmatched *unmatched; /* counts the members that accepted rows leave out; may be NULL */
     bool keeps_nested; /* nested values are stored as JSON, so none of their members is lost */
+    /* If records are changes (change.h): for each top-level column, whether it is part of the key,
+     * which every row must then have. Else NULL. */
+    const bool *is_key;
     struct arena arena;
 };
 void row_reader_release(struct row_reader *reader);
@@ -41,6 +44,7 @@ void row_reader_release(struct row_reader *reader);
 struct row {
     const struct cell *cells; /* one for each top-level column; valid until the next call */
     struct bytes source;      /* the part of the record that was read or rejected */
+    bool is_deletion;         /* only with `is_key`; the other cells are then null */
 };
 
 /* Reads the first object of *record and cuts it off, also when it is rejected.

@@ -12,7 +12,7 @@ import os
 import pathlib
 
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules
-from delivery_targets import Postgres
+from harness.postgres import Postgres
 from harness.retries import sdk_client
 from tools import run_main
 

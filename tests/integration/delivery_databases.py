@@ -13,8 +13,8 @@ import secrets
 import subprocess
 
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until
-from delivery_targets import Postgres, as_somebody, free_port
 from delivery_trouble import Rig
+from harness.postgres import Postgres, as_somebody, free_port
 from tools import run_main
 
 

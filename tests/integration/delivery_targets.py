@@ -11,14 +11,11 @@ usage: delivery_targets.py --bin DIR [--elasticsearch DIR | --opensearch DIR] [-
 import base64
 import collections
 import contextlib
-import glob
 import http.server
 import json
 import os
 import random
 import shutil
-import signal
-import socket
 import ssl
 import subprocess
 import tempfile
@@ -29,67 +26,11 @@ import urllib.request
 import maven
 from cluster import Cluster, alone, arguments_of, expect, need_program, not_installed, run_all, wait_until, with_modules
 from harness.base import expect_throughout
+from harness.postgres import Home, Postgres, free_port
 from tools import run_main
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return server.getsockname()[1]
-
-
-def as_somebody():
-    """Servers that refuse to run as root run as nobody. The tree and TMPDIR may be in directories that only root can enter."""
-    access = ["--securebits=+no_setuid_fixup", "--inh-caps=+dac_override", "--ambient-caps=+dac_override"]
-    return ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", *access] if os.geteuid() == 0 else []
-
-
-class Home:
-    """A folder that such a server may write to."""
-
-    def __init__(self, name):
-        self.home, self.process = tempfile.mkdtemp(prefix=f"weir-{name}-"), None
-        if os.geteuid() == 0:
-            shutil.chown(self.home, "nobody", "nogroup")
-
-    def start(self, command, env):
-        with open(os.path.join(self.home, "log"), "wb") as log:
-            self.process = subprocess.Popen([*as_somebody(), *command], cwd=self.home, stdout=log, stderr=log,
-                                            env={**os.environ, "HOME": self.home, **env})
-
-    def close(self):
-        if self.process:
-            self.process.send_signal(signal.SIGINT)  # PostgreSQL would wait for its clients after a SIGTERM
-            try:
-                self.process.wait(20)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait()
-        shutil.rmtree(self.home, ignore_errors=True)
-
-
 # ---- PostgreSQL ----
-
-
-class Postgres(Home):
-    def __init__(self):
-        versions = glob.glob("/usr/lib/postgresql/*/bin/initdb")
-        expect(versions, not_installed("postgresql"))
-        programs = os.path.dirname(max(versions))
-        super().__init__("postgres")
-        self.programs, self.port = programs, free_port()
-        data = os.path.join(self.home, "data")
-        subprocess.run([*as_somebody(), os.path.join(programs, "initdb"), "-D", data, "-U", "weir", "-A", "trust", "-N"], check=True,
-                       capture_output=True, cwd=self.home)
-        self.start([os.path.join(programs, "postgres"), "-D", data, "-p", str(self.port), "-c", "listen_addresses=127.0.0.1", "-k",
-                    self.home, "-c", "fsync=off"], {})
-        wait_until(lambda: self.run("SELECT 1", check=False).returncode == 0, 30, "PostgreSQL does not come up")
-
-    def run(self, statement, check=True):
-        return subprocess.run(["psql", "-X", "-At", "-h", "127.0.0.1", "-p", str(self.port), "-U", "weir", "-d", "postgres", "-c",
-                               statement], check=check, capture_output=True, text=True)
-
-    def ask(self, statement):
-        return self.run(statement).stdout.strip()
 
 
 def into_postgres(cluster, database, lake):

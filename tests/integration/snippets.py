@@ -163,6 +163,7 @@ OTHERS = {
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
     ("docs/using/delivery.md", "AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
+    ("docs/using/delivery.md", "weirctl delivery create totals"): "needs a PostgreSQL server: tests/system/test_upserts.py",
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",

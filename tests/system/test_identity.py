@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from delivery_targets import Postgres
+from harness.postgres import Postgres
 from harness import wait_for, wait_until
 from harness.base import FAKETIME, LOCAL, TREE, expect_throughout, patient
 

@@ -341,6 +341,12 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
                              &error) != WEIR_OK) {
         return program_error(program, &error);
     }
+    if (is_new && spec->unique_keys[0] != '\0' && stream->shard_count > 1) {
+        (void)fprintf(
+            stderr,
+            "weirctl: %s has several shards, so a row's changes stay in order only if they have one partition key, as with weir put --key-field\n",
+            spec->source);
+    }
     weir_stream_free(stream);
     return EXIT_CODE_OK;
 }

@@ -9,6 +9,7 @@
 #include "base/sha256.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/change.h"
 #include "lib/record/columns.h"
 #include "lib/record/scan.h"
 
@@ -280,6 +281,24 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     return status;
 }
 
+/* It deletes the row whose key is its partition key, as in SQL. */
+static enum status add_tombstone(const struct arrival *a, struct bytes data)
+{
+    AUTO(json_release) struct json json = {.compact = true};
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
+    if (spec_unique_keys(a->spec, keys) > 1 || a->partition_key.size == 0) {
+        return fail(
+            a, data, "DataFormatConversion.MalformedData",
+            "An empty or null record can delete a row only if its partition key is the only unique key");
+    }
+    json_object_begin(&json, NULL);
+    json_key(&json, keys[0]);
+    json_text(&json, NULL, a->partition_key);
+    json_bool(&json, CHANGE_DELETED, true);
+    json_object_end(&json);
+    return json.failed ? STATUS_NO_MEMORY : add_one(a, buf_bytes(&json.out));
+}
+
 enum status record_add(const struct spec *spec, struct bytes data, struct bytes partition_key,
                        const struct item *item, struct bundle *bundle)
 {
@@ -292,6 +311,10 @@ enum status record_add(const struct spec *spec, struct bytes data, struct bytes 
             spec->unpack == SPEC_UNPACK_NOTHING ? delimiter_behind(spec, data) : bytes_of("", 0);
         struct group *source = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
         status = source == NULL ? STATUS_NO_MEMORY : bundle_add(bundle, source, data, behind, item);
+    }
+    if (status == STATUS_OK && spec->unique_keys[0] != '\0' && spec->input != INPUT_DEBEZIUM &&
+        change_is_tombstone(data)) {
+        return add_tombstone(&a, data);
     }
     if (status == STATUS_OK) {
         status = spec->unpack == SPEC_UNPACK_NOTHING ? split(&a, data) : unpack(&a, data);

@@ -292,11 +292,15 @@ static void *run(void *context)
     r->plan = plan_fetch(r->worker, r->name, 0, &number, &error);
     if (r->plan == NULL) {
         say(r, error.text, true);
+    } else if (r->plan->spec.unique_keys[0] != '\0') {
+        say(r,
+            "with unique keys, a redrive would overwrite rows with older changes: use weirctl delivery rewind, which repeats the later changes too",
+            true);
     } else {
         write_since(r, r->plan->zone);
         work(r);
-        plan_drop(r->plan);
     }
+    plan_drop(r->plan);
     return NULL;
 }
 

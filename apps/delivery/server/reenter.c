@@ -17,6 +17,7 @@ struct entering {
     const struct reentry *from;
     struct spec *spec; /* the transfer's, without the steps that the present record has behind it */
     bool takes_passed; /* those of STAGE_PASSED enter now; else all others */
+    bool keeps_errors; /* they stay errors */
 };
 
 static bool begins_with(const char *text, const char *beginning)
@@ -66,10 +67,20 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
     return record_add(e->spec, record, partition_key, item, e->transfer->bundle);
 }
 
+static enum status keep_error(struct bundle *bundle, struct bytes line, const struct item *item)
+{
+    struct group *group = bundle_group(bundle, FAILED_PROCESSING, NULL, 0, item->arrival_ms);
+    return group == NULL ? STATUS_NO_MEMORY
+                         : bundle_add(bundle, group, line, (struct bytes){0}, item);
+}
+
 static enum status enter_error(const struct entering *e, struct bytes line, const struct item *item)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct failure failure;
+    if (e->keeps_errors) {
+        return e->takes_passed ? STATUS_OK : keep_error(e->transfer->bundle, line, item);
+    }
     if (!failure_read(line, &arena, &failure)) {
         return STATUS_NO_MEMORY; /* it is a line of our own, or has been read before */
     }
@@ -150,11 +161,25 @@ static bool enter_all(struct entering *e)
     return is_done;
 }
 
+/* A change that has failed must not follow later changes of its key: those of an earlier part of the
+ * window, or those that enter as another group. */
+static bool would_reorder_changes(const struct transfer *t, const struct reentry *from)
+{
+    bool has_others = t->parcel.origin.part > 0;
+    for (size_t i = 0; i < from->count; i++) {
+        const struct group *group = &from->bundle->groups[i];
+        has_others = has_others || (from->records[i] > 0 && !group_is_in(group, WINDOW_ERRORS) &&
+                                    !group_is_in(group, WINDOW_SOURCE));
+    }
+    return has_others && t->plan->spec.unique_keys[0] != '\0';
+}
+
 bool transfer_reenter(struct transfer *t, const struct reentry *from)
 {
     CHECK(t->bundle->count == 0 && from->count <= from->bundle->count);
     AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
-    struct entering e = {.transfer = t, .from = from, .spec = spec};
+    struct entering e = {
+        .transfer = t, .from = from, .spec = spec, .keeps_errors = would_reorder_changes(t, from)};
     if (spec == NULL) {
         (void)snprintf(t->trouble, sizeof(t->trouble), "out of memory");
         return false;

@@ -271,13 +271,14 @@ static PGresult *wait_for_result(struct sql *sql)
     }
 }
 
-/* Its context is then: COPY orders, line 3, column total: "abc". That of a trigger begins with the
- * trigger's function. */
+/* Its context is then: COPY orders, line 3, column total: "abc", or it names a parameter. That of a
+ * trigger begins with the trigger's function. */
 static bool is_in_value(const PGresult *result)
 {
     const char *context = PQresultErrorField(result, PG_DIAG_CONTEXT);
-    return context != NULL && strncmp(context, "COPY ", 5) == 0 &&
-           strstr(context, ", column ") != NULL;
+    return context != NULL &&
+           ((strncmp(context, "COPY ", 5) == 0 && strstr(context, ", column ") != NULL) ||
+            strstr(context, "unnamed portal parameter") == context);
 }
 
 static enum status check_result(struct sql *sql, const struct target *target, PGresult *result,
@@ -310,6 +311,17 @@ enum status sql_query(struct sql *sql, const struct target *target, const char *
 {
     sql->code[0] = '\0';
     *out = PQsendQuery(sql->conn, statement) == 1 ? wait_for_result(sql) : NULL;
+    return check_result(sql, target, *out, error);
+}
+
+enum status sql_query_with(struct sql *sql, const struct target *target, const char *statement,
+                           const char *const *parameters, size_t count, PGresult **out,
+                           struct error *error)
+{
+    sql->code[0] = '\0';
+    int is_sent =
+        PQsendQueryParams(sql->conn, statement, (int)count, NULL, parameters, NULL, NULL, 0);
+    *out = is_sent == 1 ? wait_for_result(sql) : NULL;
     return check_result(sql, target, *out, error);
 }
 

@@ -18,7 +18,7 @@ struct sql {
     const char *log_query; /* reads the log of load errors that Redshift has named; or NULL */
     /* Of the last failure. */
     char code[SQL_CODE_BYTES]; /* SQLSTATE; "": the connection was lost */
-    bool is_in_value;          /* it was raised while COPY read the value of a column */
+    bool is_in_value;          /* it was raised while the server read the value of a column */
 };
 
 /* Keeps the connection that it has when the target is the same. Tries all addresses of all hosts in
@@ -32,12 +32,16 @@ void sql_disconnect(struct sql *sql); /* rolls back what is open */
  * message and without the statement, which may have secrets in it. */
 NODISCARD enum status sql_query(struct sql *sql, const struct target *target, const char *statement,
                                 PGresult **out, struct error *error);
-/* The same without the result. */
+/* The same for one statement with `count` parameters, as text. */
+NODISCARD enum status sql_query_with(struct sql *sql, const struct target *target,
+                                     const char *statement, const char *const *parameters,
+                                     size_t count, PGresult **out, struct error *error);
+/* As sql_query(), without the result. */
 NODISCARD enum status sql_run(struct sql *sql, const struct target *target, const char *statement,
                               struct error *error);
 /* Runs a COPY ... FROM STDIN with these rows. As sql_query(). */
 NODISCARD enum status sql_copy(struct sql *sql, const struct target *target, const char *statement,
                                struct bytes rows, struct error *error);
 
-/* Whether a single row can be the cause of this failure of a COPY. Pure. */
+/* Whether a single row can be the cause of this failure of a COPY or an upsert. Pure. */
 bool sql_may_be_row_error(const char *code, bool is_in_value);

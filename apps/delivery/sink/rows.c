@@ -338,17 +338,21 @@ static bool make_room(struct rows *rows)
     rows->records = records != NULL ? records : rows->records;
     const struct item **items = realloc((void *)rows->items, more * sizeof(*items));
     rows->items = items != NULL ? items : rows->items;
-    bool good = ends != NULL && records != NULL && items != NULL;
+    bool *is_deletion = realloc(rows->is_deletion, more * sizeof(*is_deletion));
+    rows->is_deletion = is_deletion != NULL ? is_deletion : rows->is_deletion;
+    bool good = ends != NULL && records != NULL && items != NULL && is_deletion != NULL;
     rows->capacity = good ? more : rows->capacity;
     return good;
 }
 
-static enum status end_row(struct rows *rows, struct bytes record, const struct item *item)
+static enum status end_row(struct rows *rows, const struct row *row, const struct item *item)
 {
     if (!make_room(rows) || buf_append(&rows->text, "\n", 1) != STATUS_OK) {
         return STATUS_NO_MEMORY;
     }
-    rows->records[rows->count] = record;
+    rows->records[rows->count] = row->source;
+    rows->is_deletion[rows->count] = row->is_deletion;
+    rows->deletion_count += row->is_deletion;
     rows->items[rows->count] = item;
     rows->ends[rows->count++] = rows->text.size;
     return STATUS_OK;
@@ -365,9 +369,10 @@ static enum status add_null(struct rows *rows, size_t column, bool is_gap)
     return add_text(&rows->text, null_text);
 }
 
-static enum status add_cells(const struct columns *columns, const struct cell *cells,
+static enum status add_cells(const struct columns *columns, const struct row *row,
                              struct buf *scratch, struct rows *rows)
 {
+    const struct cell *cells = row->cells;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < columns->count && status == STATUS_OK; i++) {
         struct rows_column in_table =
@@ -377,7 +382,8 @@ static enum status add_cells(const struct columns *columns, const struct cell *c
             rows->rounded += pg_type_rounds(in_table.type, &columns->column[i], &cells[i]);
             status = add_cell(&columns->column[i], in_table, &cells[i], scratch, &rows->text);
         } else if (status == STATUS_OK) {
-            status = add_null(rows, i, in_table.has_default && cells[i].member == NULL);
+            status = add_null(rows, i,
+                              in_table.has_default && cells[i].member == NULL && !row->is_deletion);
         }
     }
     return status;
@@ -396,8 +402,8 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
         status = status == STATUS_OK ? check_values(reader->columns, rows->table, row.cells, &error)
                                      : status;
         if (status == STATUS_OK) {
-            status = add_cells(reader->columns, row.cells, scratch, rows);
-            status = status == STATUS_OK ? end_row(rows, row.source, item) : status;
+            status = add_cells(reader->columns, &row, scratch, rows);
+            status = status == STATUS_OK ? end_row(rows, &row, item) : status;
         } else if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
             receipt->refused++;
             status =
@@ -410,8 +416,10 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
 enum status rows_make(const struct parcel *parcel, struct rows *out, struct receipt *receipt)
 {
     AUTO(row_reader_release)
-    struct row_reader reader = {
-        .columns = parcel->columns, .unmatched = out->unmatched, .keeps_nested = true};
+    struct row_reader reader = {.columns = parcel->columns,
+                                .unmatched = out->unmatched,
+                                .keeps_nested = true,
+                                .is_key = out->is_key};
     AUTO(buf_release) struct buf scratch = {0};
     struct group_reader in = group_reader_at(parcel->group, 0);
     struct bytes record;
@@ -422,7 +430,8 @@ enum status rows_make(const struct parcel *parcel, struct rows *out, struct rece
             status = add_objects(&reader, record, item, &scratch, out, receipt);
         } else {
             status = add_escaped(record, &out->text);
-            status = status == STATUS_OK ? end_row(out, record, item) : status;
+            status =
+                status == STATUS_OK ? end_row(out, &(struct row){.source = record}, item) : status;
         }
     }
     return status;
@@ -463,6 +472,7 @@ void rows_release(struct rows *rows)
     buf_release(&rows->text);
     free(rows->ends);
     free(rows->gaps);
+    free(rows->is_deletion);
     free(rows->records);
     free((void *)rows->items);
     *rows = (struct rows){0};

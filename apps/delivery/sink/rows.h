@@ -27,12 +27,14 @@ struct rows {
     /* May be set before rows_make(); borrowed. */
     const struct rows_column *table; /* one for each column of the definition */
     struct unmatched *unmatched;     /* counts the members without a column */
+    const bool *is_key;              /* as in struct row_reader */
 
     struct buf text;
     size_t *ends; /* of each row in `text` */
     struct bytes *records;
     const struct item **items;
-    size_t count, capacity;
+    bool *is_deletion; /* such a row has values only for its key */
+    size_t count, capacity, deletion_count;
     size_t rounded;        /* values that the table stores with fewer digits */
     struct rows_gap *gaps; /* in the order of `text` */
     size_t gap_count, gap_capacity;

@@ -7,12 +7,14 @@
 #include "apps/delivery/sink/connection.h"
 #include "apps/delivery/sink/copy.h"
 #include "apps/delivery/sink/table.h"
+#include "apps/delivery/sink/upsert.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 
 enum {
     MARK_BYTES = 160,
+    UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
     REDSHIFT_TRY_WAIT_MS = 30 * 1000,
 };
@@ -112,6 +114,13 @@ static enum status delete_old_marks(struct sql *sql, const struct target *target
     return sql_run(sql, target, text, error);
 }
 
+static enum status check_lease(const struct parcel *parcel, struct error *error)
+{
+    return parcel->is_leased == NULL || parcel->is_leased(parcel->lease)
+               ? STATUS_OK
+               : error_set(error, STATUS_UNAVAILABLE, "the shard's lease was not renewed in time");
+}
+
 /* The mark was missing. Unless the lease still holds after these statements, a successor may have
  * delivered the window and deleted its mark, and the deleted marks may be the successor's. */
 static enum status replace_old_marks(struct sql *sql, const struct target *target,
@@ -119,10 +128,7 @@ static enum status replace_old_marks(struct sql *sql, const struct target *targe
                                      struct error *error)
 {
     enum status status = parcel->is_repeated ? STATUS_OK : delete_old_marks(sql, target, id, error);
-    if (status == STATUS_OK && !parcel->is_leased(parcel->lease)) {
-        return error_set(error, STATUS_UNAVAILABLE, "the shard's lease was not renewed in time");
-    }
-    return status;
+    return status == STATUS_OK ? check_lease(parcel, error) : status;
 }
 
 /* Whether the window is still to be written; then the mark says that it is, once it is committed. */
@@ -217,6 +223,7 @@ struct load {
     struct receipt *receipt;
     struct buf table, columns, statement; /* each with a zero behind it */
     struct rows rows;
+    struct upsert upsert; /* of a keyed delivery, which does not use `statement` */
     bool is_table_checked, is_catalog_checked;
     size_t *orphans; /* rows that a foreign key has refused */
     size_t orphan_count, orphan_capacity;
@@ -229,6 +236,7 @@ static void load_release(struct load *load)
     buf_release(&load->columns);
     buf_release(&load->statement);
     rows_release(&load->rows);
+    upsert_release(&load->upsert);
     free(load->orphans);
 }
 
@@ -244,6 +252,24 @@ static enum status write_statement(struct load *load)
     }
     status = status == STATUS_OK ? buf_append(&load->table, "", 1) : status;
     return status == STATUS_OK ? buf_append(&load->columns, "", 1) : status;
+}
+
+static bool is_keyed(const struct load *load)
+{
+    return load->parcel->spec->unique_keys[0] != '\0';
+}
+
+static enum status load_open(struct load *load, struct error *error)
+{
+    if (write_statement(load) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    enum status status = is_keyed(load)
+                             ? upsert_open(load->sql, load->target, load->parcel,
+                                           (const char *)load->table.data, &load->upsert, error)
+                             : STATUS_OK;
+    load->rows.is_key = load->upsert.is_key;
+    return status;
 }
 
 /* A column that must have a value and gets none, by the delivery, a default or a trigger. */
@@ -291,8 +317,11 @@ static enum status check_table(struct load *load, bool with_catalog, struct erro
     enum status status = STATUS_OK;
     if (!load->is_table_checked) {
         load->is_table_checked = true;
-        status = sql_copy(load->sql, load->target, (const char *)load->statement.data,
-                          (struct bytes){0}, error);
+        bool may_delete = load->rows.deletion_count > 0 || load->rows.count == 0;
+        status = is_keyed(load)
+                     ? upsert_check(&load->upsert, may_delete, error)
+                     : sql_copy(load->sql, load->target, (const char *)load->statement.data,
+                                (struct bytes){0}, error);
     }
     if (status == STATUS_OK && with_catalog && !load->is_catalog_checked) {
         load->is_catalog_checked = true;
@@ -337,8 +366,9 @@ static enum status copy_range(struct load *load, size_t first, size_t count, str
     if (status != STATUS_OK) {
         return status;
     }
-    status = sql_copy(sql, target, (const char *)load->statement.data,
-                      rows_text(&load->rows, first, count), error);
+    status = is_keyed(load) ? upsert_apply(&load->upsert, &load->rows, first, count, error)
+                            : sql_copy(sql, target, (const char *)load->statement.data,
+                                       rows_text(&load->rows, first, count), error);
     if (status == STATUS_OK) {
         return sql_run(sql, target, "RELEASE SAVEPOINT weir", error);
     }
@@ -363,16 +393,35 @@ static enum status copy_range(struct load *load, size_t first, size_t count, str
                                : status;
 }
 
+static enum status apply_changes(struct load *load, struct error *error)
+{
+    enum status status = STATUS_OK;
+    load->is_last_try = true; /* a second try would come after later changes of its key */
+    for (size_t first = 0, count = 1; first < load->rows.count && status == STATUS_OK; count++) {
+        if (first + count == load->rows.count ||
+            rows_text(&load->rows, first, count).size >= UPSERT_BYTES) {
+            status = copy_range(load, first, count, error);
+            first += count;
+            count = 0;
+        }
+    }
+    /* After a rewind, no mark keeps a frozen worker from overwriting newer rows. */
+    return status == STATUS_OK ? check_lease(load->parcel, error) : status;
+}
+
 static enum status insert(struct sql *sql, const struct target *target, const struct parcel *parcel,
                           struct receipt *receipt, struct error *error)
 {
     AUTO(load_release)
     struct load load = {.sql = sql, .target = target, .parcel = parcel, .receipt = receipt};
-    enum status status = write_statement(&load) == STATUS_OK
-                             ? table_make_rows(sql, target, parcel, &load.rows, receipt, error)
-                             : error_set(error, STATUS_NO_MEMORY, "out of memory");
+    enum status status = load_open(&load, error);
+    status = status == STATUS_OK ? table_make_rows(sql, target, parcel, &load.rows, receipt, error)
+                                 : status;
     if (status != STATUS_OK) {
         return status;
+    }
+    if (is_keyed(&load)) {
+        return apply_changes(&load, error);
     }
     status = load.rows.count == 0 ? STATUS_OK : copy_range(&load, 0, load.rows.count, error);
     /* Halving may have parted a row from a later one that it refers to. */
@@ -451,9 +500,8 @@ enum status sql_try(struct sql *sql, const struct target *target, const struct s
     if (status == STATUS_OK && target->type == TARGET_REDSHIFT) {
         status = check_redshift_table(sql, target, spec, error);
     } else if (status == STATUS_OK) {
-        status = write_statement(&load) == STATUS_OK
-                     ? check_table(&load, true, error)
-                     : error_set(error, STATUS_NO_MEMORY, "out of memory");
+        status = load_open(&load, error);
+        status = status == STATUS_OK ? check_table(&load, true, error) : status;
         status = status == STATUS_OK ? table_check_types(sql, target, &parcel, error) : status;
     }
     sql_disconnect(sql);

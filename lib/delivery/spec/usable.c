@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/expression.h"
+#include "lib/record/columns.h"
 
 enum { FILE_NAME_MAX = 255, INDEX_NAME_MAX = 255 };
 
@@ -195,6 +196,32 @@ static enum status check_iceberg(const struct spec *spec, struct error *error)
                : STATUS_OK;
 }
 
+enum status spec_find_key_columns(const struct spec *spec, const struct columns *columns,
+                                  bool *is_key, struct error *error)
+{
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
+    size_t count = spec_unique_keys(spec, keys);
+    for (size_t i = 0; i < count; i++) {
+        const struct column *column =
+            columns->count > 0 ? column_find(columns->all[0], keys[i]) : NULL;
+        if (column == NULL) {
+            return error_set(error, STATUS_INVALID,
+                             "the unique key %.*s is not among the --columns", (int)keys[i].size,
+                             (const char *)keys[i].data);
+        }
+        is_key[column - columns->column] = true;
+    }
+    return STATUS_OK;
+}
+
+static enum status check_postgres_keys(const struct spec *spec, struct error *error)
+{
+    AUTO(columns_release) struct columns columns = {0};
+    bool is_key[COLUMNS_MAX];
+    enum status status = spec->columns[0] != '\0' ? spec_columns(spec, &columns, error) : STATUS_OK;
+    return status == STATUS_OK ? spec_find_key_columns(spec, &columns, is_key, error) : status;
+}
+
 enum status spec_check_target(const struct spec *spec, enum target_type type, struct error *error)
 {
     if (type == TARGET_ICEBERG) {
@@ -207,6 +234,9 @@ enum status spec_check_target(const struct spec *spec, enum target_type type, st
     if (spec->unique_keys[0] != '\0' && type != TARGET_POSTGRES) {
         return error_set(error, STATUS_INVALID,
                          "--unique-keys applies only to PostgreSQL and Iceberg tables");
+    }
+    if (spec->unique_keys[0] != '\0') {
+        return check_postgres_keys(spec, error);
     }
     if (type == TARGET_FOLDER && spec->storage_class[0] != '\0') {
         return error_set(error, STATUS_INVALID,

@@ -20,6 +20,10 @@ NODISCARD enum status spec_check_target(const struct spec *spec, enum target_typ
 NODISCARD enum status spec_check_backup(const struct spec *spec, enum target_type type,
                                         struct error *error);
 
+/* Sets the entry of each top-level column that is among the unique keys. INVALID with a message. */
+NODISCARD enum status spec_find_key_columns(const struct spec *spec, const struct columns *columns,
+                                            bool *is_key, struct error *error);
+
 /* Credentials fit into HTTP headers, and a database's URL has only parameters that workers follow.
  * INVALID with a message that has no secret in it. */
 NODISCARD enum status target_check_usable(const struct target *target, struct error *error);

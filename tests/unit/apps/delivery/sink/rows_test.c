@@ -1,6 +1,7 @@
 /* What PostgreSQL reads in a COPY. */
 #include "apps/delivery/sink/rows.h"
 
+#include "apps/delivery/sink/changes.h"
 #include "base/cleanup.h"
 #include "tests/support/test.h"
 
@@ -141,4 +142,32 @@ TEST(the_database_does_not_guess_at_a_string)
     assert_buf(&rows.text, "\"123\"\t2026-01-31 23:00:00.000+00\n{\"a\": 1} \tinfinity\n"
                            "\"[1] failed\"\t2026-02-01 10:00\n\"\"\t\\N\n5\t\\N\n");
     assert_int_equal(receipt.refused, 1);
+}
+
+TEST(a_key_keeps_its_last_change_and_its_last_deletion)
+{
+    struct unmatched unmatched = {0};
+    AUTO(rows_release)
+    struct rows rows = {.is_key = (const bool[]){true, false}, .unmatched = &unmatched};
+    AUTO(receipt_release) struct receipt receipt = {0};
+    AUTO(changes_release) struct changes changes = {0};
+    static const char *const records[] = {
+        "{\"k\": \"a\", \"n\": 1}",
+        "{\"k\": \"a\", \"__deleted\": true}",
+        "{\"k\": \"b\", \"n\": 2}",
+        "{\"k\": \"a\", \"n\": \"unread\", \"__deleted\": \"true\"}",
+        "{\"k\": \"a\", \"n\": 3, \"__deleted\": false}",
+        "{\"k\": \"b\", \"__deleted\": true}",
+        "{\"k\": \"\\\\N\\t\\\"\"}",
+        "{\"n\": 4}",
+        "{\"k\": null, \"__deleted\": true}",
+        NULL};
+    make("k string, n int", records, &rows, &receipt);
+    assert_int_equal(receipt.refused, 2);
+    assert_int_equal(unmatched.count, 0);
+    assert_int_equal(changes_make(&rows, 2, 0, rows.count, &changes), STATUS_OK);
+    assert_string_equal((const char *)changes.values[0].data, "{\"a\",\"\\\\N\t\\\"\"}");
+    assert_string_equal((const char *)changes.values[1].data, "{\"3\",NULL}");
+    assert_string_equal((const char *)changes.keys[0].data, "{\"a\",\"a\",\"b\",\"\\\\N\t\\\"\"}");
+    assert_string_equal((const char *)changes.order.data, "{\"7\",\"8\",\"11\",\"12\"}");
 }

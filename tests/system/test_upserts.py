@@ -1,0 +1,208 @@
+"""Deliveries with unique keys into a real PostgreSQL."""
+import base64
+import contextlib
+import itertools
+import json
+import random
+
+import pytest
+
+from delivery_trouble import Rig
+from harness import wait_for
+from harness.base import expect_throughout
+from harness.postgres import Postgres
+
+pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
+GONE = {"__deleted": True}
+NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="module")
+def database():
+    with contextlib.closing(Postgres()) as server:
+        server.run("""CREATE EXTENSION citext; CREATE DOMAIN code AS varchar(3); CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE pair AS (a int, b text);
+            CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)""")
+        yield server
+
+
+@pytest.fixture(scope="module")
+def rig(cluster, database):
+    made = Rig(cluster)
+    made.ctl("target", "create", "db", "--postgres", database.url)
+    return made
+
+
+class Table:
+    """A stream, a delivery and a table of one name."""
+
+    def __init__(self, rig, database):
+        self.rig, self.database, self.name = rig, database, f"t{next(NUMBERS)}"
+
+    def sql(self, statements):
+        return self.database.ask(statements.replace("$t", self.name))
+
+    def deliver(self, columns, records, keys="id", options=("--backup", "lake"), **more):
+        options += ("--unique-keys", keys) if keys else ()
+        self.rig.deliver(self.name, records, "--target", "db", "--table", self.name, "--columns", columns, *options, **more)
+
+    def put(self, *records):
+        self.rig.put(self.name, records)
+
+    def ctl(self, verb, *words, check=True):
+        return self.rig.ctl(verb, self.name, *words, check=check)
+
+    def rows(self):
+        return [tuple(row.values()) for row in self.database.rows(f"TABLE {self.name} ORDER BY 1")]
+
+    def counted(self, total):
+        def counts():
+            found = json.loads(self.ctl("describe", "--json").stdout)["counts"]
+            return found["delivered"] + found["rejected"] >= total and (found["delivered"], found["rejected"])
+        return wait_for(f"{total} records are counted", 40, counts)
+
+    def becomes(self, rows, rejected=()):
+        self.rig.wait(self.name, lambda: (self.rows(), self.rig.errors(self.name)), (rows, sorted(map(json.dumps, rejected))))
+
+
+@pytest.fixture
+def table(rig, database):
+    return Table(rig, database)
+
+
+def test_replace_and_delete(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text DEFAULT 'none', note text); INSERT INTO $t SELECT generate_series(1, 5), 'old', 'kept'")
+    table.deliver("id int, v string", [{"id": 1, "v": "a"}, {"id": 1, "v": "b", "__deleted": "false"}, {"id": 2, **GONE}, {"id": 2, "v": None}, {"id": 3},
+                                       {"id": 4, "v": "a"}, {"id": 4, **GONE}, {"id": 9, **GONE}, {"v": "no key"}])
+    table.rig.cluster.run("weir", "put", table.name, "--key", "5", stdin="null\n")
+    table.becomes([(1, "b", "kept"), (2, None, None), (3, "none", "kept")], [{"v": "no key"}])
+    assert table.counted(10) == (9, 1)
+    assert "__deleted" not in table.ctl("describe").stdout
+
+
+def test_only_keys_with_odd_names_in_partitions(table):
+    table.sql('CREATE TABLE $t (n int, "Order $1" text, PRIMARY KEY (n, "Order $1")) PARTITION BY LIST (n); CREATE TABLE $t_1 PARTITION OF $t DEFAULT')
+    one, other = ({"n": 1, "Order $1": text} for text in "ab")
+    table.deliver("n int, `Order $1` string", [one, other, one, other | GONE, None], "Order $1,N")
+    table.becomes([(1, "a")], [None])
+
+
+def test_values_are_those_of_inserts(rig, database):
+    cases = {"text": ["", "NULL", "\\N", ' a,"b"\t{\\}\r\né ', "a\0b"], "varchar(3)": ["abc", "abcd"], "char(3)": ["ab", "abcd"], "code": ["abc", "abcd"],
+             "numeric(4,2)": [1.005, 100], "bit(3)": ["101", "1"], "jsonb": [{"a": ['"\\']}, "text"], "json": [[1]], "int[]": [[[1], [None]], [], ["x"]],
+             "varchar(2)[]": [['"\\'], ["abc"]], "code[]": [["abcd"]], "box": ["(1,1),(0,0)"], "mood": ["ok", "no"], "pair": ["(1,a)"], "bytea": ["\\x00ff"],
+             "tsquery": ["a & b", "a & &"], "timestamp(0)": ["2026-01-01T01:00:00.6+02:00"], "interval day": ["3"], "interval": ["3"], "bool": [True, "?"]}
+    values = [(f"c{i}", value) for i, some in enumerate(cases.values()) for value in some]
+    records, results = [{"id": n, column: value} for n, (column, value) in enumerate(values)], []
+    for keys in ("id", None):
+        table = Table(rig, database)
+        table.sql(f"CREATE TABLE $t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, {', '.join(f'c{i} {kind}' for i, kind in enumerate(cases))})")
+        table.deliver("id int, " + ", ".join(f"c{i} string" for i in range(len(cases))), records, keys)
+        results.append((table.counted(len(records)), table.rows(), rig.errors(table.name)))
+    assert results[0] == results[1]
+    assert results[0][0][1] == 12
+
+
+@pytest.mark.parametrize("kind, spellings", [("citext", ("a{}", "A{}")), ("text COLLATE caseless", ("a{}", "A{}")), ("numeric(4,1)", ("{}", "{}.01")),
+                                             ("char(5)", ("{}", "{} "))])
+def test_the_server_decides_which_keys_are_equal(table, kind, spellings):
+    table.sql(f"CREATE TABLE $t (v int, id {kind} PRIMARY KEY)")
+    first, second = ([{"id": spelling.format(n)} for n in range(3)] for spelling in spellings)
+    table.deliver("id string, v int", [first[0] | GONE, second[0] | {"v": 1}, first[1] | {"v": 2}, second[1] | GONE])
+    assert table.counted(4) == (4, 0)
+    table.put(first[2] | {"v": 3}, second[2] | {"v": 4})
+    assert table.counted(6) == (6, 0)
+    assert [row[0] for row in table.rows()] == [1, 4]
+
+
+def test_a_long_key_deletes_no_other_row(table):
+    table.sql("CREATE TABLE $t (id varchar(2) PRIMARY KEY)")
+    table.deliver("id string", [{"id": "ab"}, {"id": "abc", **GONE}])
+    table.becomes([("ab",)])
+
+
+def test_constraints_between_rows(table):
+    table.sql("""CREATE TABLE $t (id int PRIMARY KEY, parent int REFERENCES $t ON DELETE CASCADE, mail text UNIQUE);
+        INSERT INTO $t VALUES (1, NULL, NULL), (2, 1, NULL), (3, 2, 'c')""")
+    table.deliver("id int, parent int, mail string", [{"id": 2}, {"id": 1, **GONE}])
+    table.becomes([(2, None, None), (3, 2, "c")])
+    table.put({"id": 3, **GONE}, {"id": 4, "mail": "c"}, orphan := {"id": 4, "parent": 9})
+    table.becomes([(2, None, None), (4, None, "c")], [orphan])
+
+
+def test_rejected_changes_return_only_in_order(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v int CONSTRAINT positive CHECK (v > 0))")
+    bad = [{"id": 1, "v": -1}, {"id": 2, "v": -2}]
+    table.deliver("id int, v int", [{"id": 1, "v": 1}, *bad])
+    table.becomes([(1, 1)], bad)
+    table.put({"id": 2, "v": 2})
+    table.sql("ALTER TABLE $t DROP CONSTRAINT positive")
+    refused = table.ctl("redrive", check=False)
+    assert refused.returncode != 0 and "rewind" in refused.stderr
+    table.ctl("rewind", "--from", "trim-horizon")
+    table.becomes([(1, -1), (2, 2)], bad)
+
+
+def test_a_correction_brings_no_old_change_back(table, subscribers):
+    def respond(request):
+        return 200, {"records": [record | {"result": "ProcessingFailed" if b"old" in base64.b64decode(record["data"]) and is_picky else "Ok"}
+                                 for record in request.json()["records"]]}
+    is_picky = True
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
+    table.rig.ctl("target", "create", "picky", "--function", subscribers(respond).url)
+    table.deliver("id int, v string", [old := {"id": 1, "v": "old"}, {"id": 1, "v": "new"}], options=("--through", "picky"))
+    table.rig.waits(table.name, "backup")
+    is_picky = False
+    table.ctl("update", "--backup", "lake")
+    table.becomes([(1, "new")], [old])
+
+
+def test_faults_of_the_table_reject_nothing(table):
+    table.deliver("id int, v int", [{"id": 1, "v": 1}, {"id": 2, **GONE}])
+    for message, repair in (("does not exist", "CREATE TABLE $t (id int, more int NOT NULL)"), ('"v"', "ALTER TABLE $t ADD v int"),
+                            ("unique index on exactly (id)", "CREATE UNIQUE INDEX ON $t (id)"), ('"more"', "ALTER TABLE $t DROP more")):
+        table.rig.waits(table.name, message)
+        assert message in table.ctl("test", check=False).stdout
+        table.sql(repair)
+    table.becomes([(1, 1)])
+    table.ctl("test")
+    assert "di is not among the --columns" in table.ctl("update", "--unique-keys", "di", check=False).stderr
+
+
+def test_a_window_of_several_statements(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v int, pad text)")
+    records = [{"id": n // 7, "v": n, "pad": "x" * 2000, "__deleted": n % 5 == 0} for n in range(5000)]
+    table.deliver("id int, v int, pad string", records, interval="5s")
+    assert table.counted(5000) == (5000, 0)
+    assert [row[1] for row in table.rows()] == [last["v"] for last in {record["id"]: record for record in records}.values() if not last["__deleted"]]
+
+
+def test_order_through_reshards_and_kills(table, cluster):
+    """A trigger holds up the first shard while its descendants fill, and rejects any change that is repeated or late."""
+    def put_round():
+        for key in range(12):
+            last[key] = {"id": key, "v": next(versions), "__deleted": rng.random() < 0.2}
+        cluster.run("weir", "put", table.name, "--key-field", "id", stdin="".join(json.dumps(change) + "\n" for change in last.values()))
+    rng, versions, last = random.Random(1), itertools.count(1), {}
+    table.sql("""CREATE TABLE $t (id int PRIMARY KEY, v int); CREATE TABLE history (LIKE $t); CREATE TABLE gate ();
+        CREATE FUNCTION in_order() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF new.v = 0 AND NOT EXISTS (TABLE gate) THEN RAISE lock_not_available; END IF;
+            IF EXISTS (SELECT FROM history WHERE id = new.id AND v >= new.v) THEN RAISE 'repeated or late'; END IF;
+            INSERT INTO history VALUES (new.*); RETURN new; END $$;
+        CREATE TRIGGER t AFTER INSERT OR UPDATE ON $t FOR EACH ROW EXECUTE FUNCTION in_order()""")
+    table.deliver("id int, v int", [{"id": 0, "v": 0}])
+    table.rig.waits(table.name, "lock_not_available")
+    for shards in "23":
+        cluster.run("weirctl", "stream", "reshard", table.name, shards)
+        put_round()
+    expect_throughout(3, lambda: not table.rows(), "a shard has overtaken its parent")
+    table.sql("INSERT INTO gate DEFAULT VALUES")
+    for shards in "212":
+        applied = table.sql("SELECT count(*) FROM history")
+        put_round()
+        cluster.run("weirctl", "stream", "reshard", table.name, shards)
+        put_round()
+        wait_for("a commit", 60, lambda applied=applied: table.sql("SELECT count(*) FROM history") != applied)
+        table.rig.kill_worker()
+    total = next(versions)
+    assert table.counted(total) == (total, 0)
+    table.becomes([(key, change["v"]) for key, change in last.items() if not change["__deleted"]])
