@@ -5,30 +5,12 @@
 
 #include "apps/analytics/live/course.h"
 #include "tests/support/test.h"
+#include "tests/unit/apps/analytics/live/handover_texts.h"
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
 #include "tests/unit/apps/analytics/live/queries.h"
 
 enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6 };
 enum { WITHOUT_STARTS = 1000000 }; /* seeds from here on set handover_update.lacks_starts */
-
-/* Two SELECTs, one behind the other. Each record has a row of its own. Or, if `first` is a
- * WATERMARK, one standard SELECT, whose rows list their records. */
-struct text {
-    const char *first, *second;
-};
-
-#define SECONDS(n) "INTERVAL '" #n "' SECOND"
-#define ARRIVAL    "SELECT id FROM e"
-#define SET(t)     "SELECT TO_TIMESTAMP(" t ") AS ROWTIME, id FROM e"
-#define WITHIN(n)  "SELECT id FROM e ORDER BY TO_TIMESTAMP(t) WITHIN " SECONDS(n)
-#define JOINED(t)  "SELECT id FROM e LEFT JOIN r ON MOD(id, 2) = k ORDER BY " t " WITHIN " SECONDS(2)
-#define INNER(t)   "SELECT id FROM (SELECT id, " t " AS u FROM e) ORDER BY u WITHIN " SECONDS(2)
-#define SOME       " WHERE MOD(id, 50) < 10"
-#define PLAIN      "SELECT id FROM s"
-#define STEP(n)    "STEP(s.ROWTIME BY " SECONDS(n) ")"
-#define WINDOW(n)  "SELECT id FROM s GROUP BY id, " STEP(n)
-#define STARTS(n)  "SELECT " STEP(n) " AS ROWTIME, id FROM s GROUP BY id, " STEP(n)
-#define STAGGER(n) "SELECT id FROM s WINDOWED BY STAGGER (PARTITION BY id RANGE " SECONDS(n) ")"
 
 struct world {
     struct query_record records[RECORDS];
