@@ -157,7 +157,8 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/totals.h", "apps/worker/counts.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
-          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h")
+          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
+          "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/delivery/iceberg/", "apps/worker/probes", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",

@@ -21,13 +21,16 @@ weir_library(delivery_record SOURCES record/record.c record/bundle.c record/conv
     LINK aws weir_headers delivery_spec delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
+weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c
+    catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c LINK delivery_iceberg objects PkgConfig::CURL)
 weir_library(delivery_sink SOURCES sink/sink.c sink/parcel.c
     sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/connection.c sink/sql.c sink/rows.c sink/table.c sink/changes.c sink/upsert.c
     sink/copy.c sink/pg_type.c sink/invoke.c
-    LINK objects function delivery_event delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
+    LINK delivery_catalog objects function delivery_event delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
 weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/reports.c
     server/counts.c server/delivery.c server/lane.c server/object.c server/send.c server/pass.c
     server/retry.c server/members.c server/memory.c server/redrive.c server/requests.c server/redshift.c server/reenter.c
     server/correct.c server/trial.c server/poller.c server/give_up.c server/invoking.c server/messages.c
+    server/iceberg.c server/committer.c
     LINK topics delivery_window delivery_record delivery_evaluate delivery_sink worker)
 weir_program(weir-delivery SOURCES server/main.c LINK delivery_server topics_server PkgConfig::UV)

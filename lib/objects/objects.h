@@ -15,6 +15,7 @@ struct object {
     const char *range;         /* whose records these are, for people; NULL: not told */
     const char *kms_key;       /* the store is to encrypt it with this (SSE-KMS); NULL or "": no */
     const char *storage_class; /* NULL or "": the store's default */
+    bool must_be_new; /* only in a directory: objects_put() replaces none, and says EXISTS */
 };
 
 struct objects_range {

@@ -60,6 +60,18 @@ struct infer_counts infer_counts(const struct infer *infer)
     return infer->counts;
 }
 
+void infer_leave_out(struct infer *infer, const char *name)
+{
+    for (struct inferred **at = &infer->root.fields; *at != NULL; at = &(*at)->next) {
+        if ((*at)->name.size == strlen(name) &&
+            strncasecmp((const char *)(*at)->name.data, name, strlen(name)) == 0) {
+            *at = (*at)->next;
+            infer->root.field_count--;
+            return;
+        }
+    }
+}
+
 /* ---- values ---- */
 
 static void see_number(struct inferred *shape, struct bytes text)

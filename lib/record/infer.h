@@ -50,6 +50,8 @@ struct infer *infer_paths(struct arena *arena);
 
 /* A record with any number of objects. NO_MEMORY. */
 NODISCARD enum status infer_add(struct infer *infer, struct bytes record);
+/* Forgets the top-level member of this name, in any case. */
+void infer_leave_out(struct infer *infer, const char *name);
 struct infer_counts infer_counts(const struct infer *infer);
 const struct inferred *infer_root(const struct infer *infer);
 

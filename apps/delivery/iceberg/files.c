@@ -118,7 +118,7 @@ static enum status claim_key(struct filing *f, const struct cell *cells)
             return error_set(&f->why, STATUS_VALIDATION,
                              "The record has no value for the unique key %s.", column->name);
         }
-        if (value_append(column, &cells[i], &f->key) != STATUS_OK) {
+        if (value_add_to_tuple(column, &cells[i], &f->key) != STATUS_OK) {
             return STATUS_NO_MEMORY;
         }
     }

@@ -209,7 +209,7 @@ enum status partition_of_row(const struct partition_spec *spec, const struct cel
                              "The value of the partition field %.100s is out of range.",
                              field->result.name);
         }
-        status = value_append(&field->result, &cell, out);
+        status = value_add_to_tuple(&field->result, &cell, out);
     }
     return status;
 }

@@ -94,7 +94,8 @@ void value_widen(const struct column *column, struct bytes value, struct iceberg
 }
 
 /* In a tuple each value follows its size + 1; 0 is null. */
-enum status value_append(const struct column *column, const struct cell *cell, struct buf *tuple)
+enum status value_add_to_tuple(const struct column *column, const struct cell *cell,
+                               struct buf *tuple)
 {
     uint8_t room[ICEBERG_VALUE_BYTES];
     if (!cell->is_set) {

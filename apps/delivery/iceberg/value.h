@@ -26,6 +26,6 @@ int128 value_to_integer(const struct column *column, struct bytes value);
 void value_widen(const struct column *column, struct bytes value, struct iceberg_range *range);
 
 /* NO_MEMORY. */
-NODISCARD enum status value_append(const struct column *column, const struct cell *cell,
-                                   struct buf *tuple);
+NODISCARD enum status value_add_to_tuple(const struct column *column, const struct cell *cell,
+                                         struct buf *tuple);
 struct bytes value_take(struct reader *tuple);

@@ -11,6 +11,7 @@
 #define FAILED_ENDPOINT   "http-endpoint-failed"
 #define FAILED_DATABASE   "database-failed"
 #define FAILED_FUNCTION   "function-failed"
+#define FAILED_ICEBERG    "iceberg-failed"
 
 #define INPUT_FORMAT_ERROR "InputFormat.ParseError" /* a code of FAILED_PROCESSING */
 

@@ -241,6 +241,8 @@ struct delivery *delivery_new(struct worker *worker, const char *name, uint64_t 
         delivery->id = id;
         (void)snprintf(delivery->name, sizeof(delivery->name), "%s", name);
         (void)pthread_mutex_init(&delivery->lock, NULL);
+        (void)pthread_cond_init(&delivery->committer.changed, NULL);
+        list_init(&delivery->committer.waiting);
         list_init(&delivery->lanes);
         list_init(&delivery->node);
         atomic_fetch_add(&worker->deliveries, 1);
@@ -318,6 +320,7 @@ static void *end(void *context)
     poller_close(delivery->poller);
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
+    (void)pthread_cond_destroy(&delivery->committer.changed);
     (void)pthread_mutex_destroy(&delivery->lock);
     free(delivery);
     return NULL;

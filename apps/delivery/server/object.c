@@ -127,7 +127,8 @@ enum status object_make(const char *delivery, const struct plan *plan,
 static const char *error_type_in(const char *key)
 {
     static const char *const types[] = {FAILED_CONVERSION, FAILED_SEARCH,   FAILED_SPLUNK,
-                                        FAILED_ENDPOINT,   FAILED_DATABASE, FAILED_FUNCTION};
+                                        FAILED_ENDPOINT,   FAILED_DATABASE, FAILED_FUNCTION,
+                                        FAILED_ICEBERG};
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {
         if (strstr(key, types[i]) != NULL) {
             return types[i];

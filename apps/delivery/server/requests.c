@@ -12,8 +12,15 @@ static const char *failure_of(enum target_type type)
     return type == TARGET_SEARCH      ? FAILED_SEARCH
            : type == TARGET_SPLUNK    ? FAILED_SPLUNK
            : type == TARGET_FUNCTION  ? FAILED_FUNCTION
+           : type == TARGET_ICEBERG   ? FAILED_ICEBERG
            : target_is_database(type) ? FAILED_DATABASE
                                       : FAILED_ENDPOINT;
+}
+
+/* It stores a group whole or not at all, with a mark. */
+static bool has_transactions(enum target_type type)
+{
+    return target_is_database(type) || type == TARGET_ICEBERG;
 }
 
 /* ---- how far it is ---- */
@@ -49,7 +56,7 @@ void transfer_carry(struct transfer *t)
 {
     for (size_t i = 0; i < t->group_count; i++) {
         struct progress *p = t->progress[i];
-        if (p != NULL && !t->is_sent[i] && !target_is_database(p->type)) {
+        if (p != NULL && !t->is_sent[i] && !has_transactions(p->type)) {
             take_back(p, false);
             digest_of(p->group, t->carried.digest);
             free(t->carried.states);
@@ -82,6 +89,7 @@ void progress_free(struct progress *p)
         free(p->receipt.states);
         receipt_release(&p->receipt);
         redshift_files_free(p->files);
+        iceberg_staged_free(p->staged);
         free(p);
     }
 }
@@ -135,15 +143,16 @@ static void note_success(const struct sending *s, struct progress *p)
     p->retry = (struct retry){0};
     if (lane != NULL) {
         lane_tell(lane, "");
-        atomic_fetch_add(&lane->delivery->objects, 1);
+        atomic_fetch_add(&lane->delivery->objects, p->type == TARGET_ICEBERG ? 0 : 1);
     }
 }
 
-static enum status send_pending(const struct sending *s, const struct target *target,
+static enum status send_pending(const struct sending *s, const struct place *place,
                                 struct progress *p, struct error *error)
 {
     struct transfer *t = s->transfer;
-    bool is_database = target_is_database(target->type);
+    const struct target *target = &place->target;
+    bool is_database = has_transactions(target->type);
     if (is_database) {
         take_back(p, true);
     }
@@ -152,8 +161,9 @@ static enum status send_pending(const struct sending *s, const struct target *ta
     p->receipt.settled = p->receipt.tried = 0;
     p->receipt.is_absent = false;
     p->receipt.invocation = INVOCATION_NOT_STARTED;
-    enum status status = target->type == TARGET_REDSHIFT
-                             ? redshift_send(s, target, p, error)
+    enum status status = target->type == TARGET_REDSHIFT ? redshift_send(s, target, p, error)
+                         : target->type == TARGET_ICEBERG
+                             ? iceberg_stage(s, place, p, error)
                              : sink_send(s->sink, target, &parcel, &p->receipt, error);
     if (!is_database && t->lane != NULL) {
         trial_note_response(t->lane->delivery, s->sink, false);
@@ -175,11 +185,12 @@ static enum status send_pending(const struct sending *s, const struct target *ta
 }
 
 /* A redrive does not have a mapping's limits: its records are past them. */
-static enum status advance(const struct sending *s, const struct target *target, struct progress *p,
+static enum status advance(const struct sending *s, const struct place *place, struct progress *p,
                            struct error *error)
 {
+    const struct target *target = &place->target;
     if (!s->plan->spec.invokes || s->transfer->lane == NULL) {
-        return send_pending(s, target, p, error);
+        return send_pending(s, place, p, error);
     }
     p->type = target->type;
     enum status status = mapping_give_up(s, p, error);
@@ -194,7 +205,7 @@ static enum status advance(const struct sending *s, const struct target *target,
         return error_set(error, STATUS_UNAVAILABLE, "it is being paused");
     }
     attempt_begin(&attempt, s->sink, target, &s->plan->spec);
-    status = send_pending(s, target, p, error);
+    status = send_pending(s, place, p, error);
     bool counts = attempt_end(&attempt, p->receipt.invocation);
     /* The other half of a bisected batch is still suspect. */
     bool is_cleared = p->receipt.settled > 0 && !s->plan->spec.bisects;
@@ -221,7 +232,7 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
 
 /* What was refused is kept before a database makes the rest visible: a repetition of the window finds
  * the mark, and refuses nothing. CANCELLED: stopped. */
-static enum status finish(const struct sending *s, const struct target *target, struct progress *p,
+static enum status finish(const struct sending *s, const struct place *place, struct progress *p,
                           struct error *error)
 {
     bool is_open = p->receipt.is_open;
@@ -243,11 +254,14 @@ static enum status finish(const struct sending *s, const struct target *target, 
     uint64_t rejected = p->receipt.is_absent && s->transfer->lane != NULL
                             ? group_records_with_errors(p->group, buf_bytes(&p->receipt.failed))
                             : 0;
-    enum status status = sink_commit(s->sink, target, &parcel, rejected, error);
+    enum status status = p->type == TARGET_ICEBERG
+                             ? iceberg_commit(s, place, p, error)
+                             : sink_commit(s->sink, &place->target, &parcel, rejected, error);
     if (status == STATUS_OK) {
         note_success(s, p);
     } else {
-        atomic_store(&s->transfer->is_uncertain, true);
+        atomic_store(&s->transfer->is_uncertain,
+                     p->type != TARGET_ICEBERG || p->may_be_committed || !p->receipt.is_absent);
         take_back(p, true);
     }
     return status;
@@ -279,6 +293,9 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     bool is_too_large = status == STATUS_TOO_LARGE;
     bool is_too_late = spec->retry_ms != 0 && p->retry.attempts > 0 &&
                        clock_steady_ms() - p->retry.since_ms >= spec->retry_ms;
+    if (p->type == TARGET_ICEBERG && atomic_load(&s->transfer->is_uncertain)) {
+        return false; /* they would be in the backup and perhaps in the table */
+    }
     if (is_too_large && p->receipt.tried > 1) {
         p->most = p->receipt.tried / 2;
         return true;
@@ -328,9 +345,9 @@ enum sent send_records(const struct sending *s, size_t number)
         }
         enum status status = STATUS_OK;
         while (status == STATUS_OK && has_pending(p)) {
-            status = advance(s, &place->target, p, &error);
+            status = advance(s, place, p, &error);
         }
-        status = status == STATUS_OK ? finish(s, &place->target, p, &error) : status;
+        status = status == STATUS_OK ? finish(s, place, p, &error) : status;
         place_drop(place);
         if (status == STATUS_OK) {
             count_sent(t, p);

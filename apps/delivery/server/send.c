@@ -61,12 +61,12 @@ static void note_failure(struct transfer *t, enum objects_failure failure)
     }
 }
 
-static void count_object(struct transfer *t, size_t bytes)
+void transfer_count_objects(struct transfer *t, uint64_t count, uint64_t bytes)
 {
-    atomic_fetch_add(&t->worker->objects, 1);
+    atomic_fetch_add(&t->worker->objects, count);
     atomic_fetch_add(&t->worker->object_bytes, bytes);
     if (t->lane != NULL) {
-        atomic_fetch_add(&t->lane->delivery->objects, 1);
+        atomic_fetch_add(&t->lane->delivery->objects, count);
         atomic_fetch_add(&t->lane->delivery->object_bytes, bytes);
     }
 }
@@ -127,7 +127,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         if (status == STATUS_OK) {
             transfer_retry_done(s, &retry);
             transfer_count_unmatched(t, &made->unmatched);
-            count_object(t, object.body.size);
+            transfer_count_objects(t, 1, object.body.size);
             atomic_store(&t->has_written, is_own || atomic_load(&t->has_written));
             return SENT;
         }

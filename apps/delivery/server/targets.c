@@ -214,8 +214,9 @@ static bool refresh_kind(struct worker *worker, bool is_own)
         return false;
     }
     bool are_known = true;
-    for (size_t i = 0; i < list->count && are_known; i++) {
-        are_known = refresh_target(worker, is_own, &list->definitions[i]);
+    /* Twice, since a catalog may be listed before the store that signs for it. */
+    for (size_t i = 0; i < 2 * list->count && are_known; i++) {
+        are_known = refresh_target(worker, is_own, &list->definitions[i % list->count]);
     }
     LIST_FOR_EACH_SAFE (node, &worker->places) { /* which nobody else changes */
         struct place *place = CONTAINER_OF(node, struct place, node);

@@ -5,6 +5,7 @@
  *     requests.c  targets that take records
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
+ *     iceberg.c   its files and its commit, with committer.c
  *     reenter.c   records of one version are processed under another
  *     correct.c   a window that waits moves to a corrected definition
  *     counts.c    what became of the records
@@ -100,6 +101,8 @@ void transfer_release(struct transfer *transfer);
  * is late will change that. May ask them. */
 bool transfer_is_untouched(struct transfer *transfer);
 
+/* Of objects or files that were stored. */
+void transfer_count_objects(struct transfer *transfer, uint64_t count, uint64_t bytes);
 /* Of rows that were delivered: their members without a column go into the report. */
 void transfer_count_unmatched(struct transfer *transfer, const struct unmatched *unmatched);
 
@@ -139,7 +142,9 @@ struct progress {
     struct receipt receipt;
     struct retry retry;
     enum target_type type;
-    struct redshift_files *files; /* NULL: none are written */
+    struct redshift_files *files;  /* NULL: none are written */
+    struct iceberg_staged *staged; /* the same */
+    bool may_be_committed;         /* a commit to an Iceberg table has an unknown outcome */
 };
 
 enum sent send_records(const struct sending *s, size_t number);
@@ -170,6 +175,16 @@ NODISCARD enum status progress_refuse_invoked(const struct sending *s, struct pr
 NODISCARD enum status redshift_send(const struct sending *s, const struct target *target,
                                     struct progress *progress, struct error *error);
 void redshift_files_free(struct redshift_files *files); /* NULL is fine */
+
+/* ---- iceberg.c ---- */
+
+/* As sink_send() and sink_commit(). A missing table is created. */
+NODISCARD enum status iceberg_stage(const struct sending *s, const struct place *place,
+                                    struct progress *progress, struct error *error);
+NODISCARD enum status iceberg_commit(const struct sending *s, const struct place *place,
+                                     struct progress *progress, struct error *error);
+/* Deletes the files that no commit can have, and so may block. NULL is fine. */
+void iceberg_staged_free(struct iceberg_staged *staged);
 
 /* ---- pass.c ---- */
 

@@ -124,6 +124,8 @@ static enum status try_plan(const struct trying *t, struct error *error)
         status = try_prefix(t, place, false, SPEC_PREFIX_DATA, error);
         status =
             status == STATUS_OK ? try_prefix(t, place, false, SPEC_PREFIX_ERRORS, error) : status;
+    } else if (status == STATUS_OK && type == TARGET_ICEBERG) {
+        status = iceberg_try(t->worker, t->sink, t->plan, place, t->depth == TRIAL_WRITE, error);
     } else if (status == STATUS_OK) {
         status = try_sink(t, place, error);
     }

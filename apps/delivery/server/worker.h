@@ -106,6 +106,14 @@ void targets_release(struct worker *worker);
 
 enum { TROUBLE_BYTES = REPORT_TROUBLE_BYTES };
 
+/* Of a delivery to an Iceberg table: committer.h. Times are steady. */
+struct committer {
+    struct list waiting; /* windows whose files are written */
+    pthread_cond_t changed;
+    bool is_busy; /* a lane commits */
+    uint64_t cut_ms, gather_until_ms;
+};
+
 struct delivery {
     struct list node; /* worker.all */
     struct worker *worker;
@@ -135,6 +143,7 @@ struct delivery {
     uint32_t refused;  /* a version that cannot be run here, as it was when we tried last */
     uint64_t refused_ms;
     struct list lanes;
+    struct committer committer;
     atomic_ullong gathered; /* its part of worker.gathered */
     atomic_ullong records, bytes, objects, object_bytes, gaps;
     atomic_ullong skipped, skipped_at_ms;  /* as in struct report; steady */
@@ -264,6 +273,12 @@ void trial_note_response(const struct delivery *delivery, const struct sink *sin
                          bool is_transformation);
 /* Runs one of them. Blocks. */
 NODISCARD enum status trial_probe(struct worker *worker, const char *resource, struct error *error);
+
+/* iceberg.c */
+
+/* As sink_try(). It creates no table; with `may_write` it writes and deletes a file. */
+NODISCARD enum status iceberg_try(struct worker *worker, struct sink *sink, const struct plan *plan,
+                                  const struct place *place, bool may_write, struct error *error);
 
 /* retry.c: how what fails is tried again. */
 

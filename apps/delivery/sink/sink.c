@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "apps/delivery/catalog/catalog.h"
 #include "apps/delivery/sink/records.h"
 #include "apps/delivery/sink/sql.h"
 #include "base/cleanup.h"
@@ -14,6 +15,7 @@ struct sink {
     struct connector *http; /* that of `objects` */
     struct sql *sql;        /* made when it is needed */
     struct splunk_channel channel;
+    struct catalog_session catalog;
 };
 
 struct sink *sink_new(const struct guard *guard, const atomic_bool *stop)
@@ -32,6 +34,7 @@ void sink_free(struct sink *sink)
     if (sink != NULL) {
         objects_free(sink->objects);
         sql_free(sink->sql);
+        catalog_session_release(&sink->catalog);
         free(sink);
     }
 }
@@ -39,6 +42,11 @@ void sink_free(struct sink *sink)
 struct objects *sink_objects(const struct sink *sink)
 {
     return sink->objects;
+}
+
+struct catalog_session *sink_catalog_session(struct sink *sink)
+{
+    return &sink->catalog;
 }
 
 uint64_t sink_retry_after_ms(const struct sink *sink)

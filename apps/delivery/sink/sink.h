@@ -18,6 +18,8 @@ void sink_free(struct sink *sink);
 
 /* Its client of object stores, which it owns. */
 struct objects *sink_objects(const struct sink *sink);
+/* What it knows of an Iceberg catalog, which it owns too. */
+struct catalog_session *sink_catalog_session(struct sink *sink);
 
 /* Sends pending records from parcel->first on, as many as the target takes at a time; the receipt
  * says which need not be sent again, whatever the status. OK: there is at least one such record.

@@ -1,0 +1,210 @@
+/* Snapshots expire from the old end of main's history, whoever wrote them. Sparing those of other writers
+ * would cut them off from the history, and other engines take such snapshots for rolled back ones,
+ * whose data files they may delete. */
+#include "apps/delivery/catalog/expire.h"
+
+#include <strings.h>
+
+#include "apps/delivery/iceberg/list.h"
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+
+/* Searches backwards from `near`, as a parent is usually just before its child. NULL: there is none. */
+static const struct iceberg_snapshot *find_snapshot(const struct iceberg_metadata *table,
+                                                    int64_t id, const struct iceberg_snapshot *near)
+{
+    size_t count = table->snapshot_count,
+           from = near == NULL ? 0 : (size_t)(near - table->snapshots);
+    for (size_t i = 1; i <= count; i++) {
+        const struct iceberg_snapshot *one = &table->snapshots[(from + count - i) % count];
+        if (one->id == id) {
+            return one;
+        }
+    }
+    return NULL;
+}
+
+static const struct iceberg_snapshot *find_parent(const struct iceberg_metadata *table,
+                                                  const struct iceberg_snapshot *child)
+{
+    const struct iceberg_snapshot *parent = find_snapshot(table, child->parent_id, child);
+    return parent != NULL && parent->sequence_number < child->sequence_number ? parent : NULL;
+}
+
+static bool has_property(const struct iceberg_metadata *table, const char *name, const char *value)
+{
+    struct bytes text = iceberg_text(table->properties, name);
+    return text.size == strlen(value) &&
+           strncasecmp((const char *)text.data, value, text.size) == 0;
+}
+
+/* A tag keeps its snapshot, and a branch other than main also its history since it left main. */
+static void keep_referenced(const struct iceberg_metadata *table, const bool *is_in_main,
+                            bool *is_kept)
+{
+    const struct node *refs = node_get(table->root, "refs");
+    NODE_FOR_EACH(ref, refs)
+    {
+        bool is_tag = bytes_equal(iceberg_text(ref, "type"), bytes_of_string("tag"));
+        const struct iceberg_snapshot *at =
+            find_snapshot(table, iceberg_integer(ref, "snapshot-id", ICEBERG_NONE), NULL);
+        while (at != NULL) {
+            is_kept[at - table->snapshots] = true;
+            at = is_tag || is_in_main[at - table->snapshots] ? NULL : find_parent(table, at);
+        }
+    }
+}
+
+static int by_sequence_number(const void *a, const void *b)
+{
+    const struct iceberg_snapshot *x = a, *y = b;
+    return (x->sequence_number > y->sequence_number) - (x->sequence_number < y->sequence_number);
+}
+
+size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
+                     int64_t out[EXPIRE_BATCH_MAX])
+{
+    if (table->current == NULL || !has_property(table, CATALOG_EXPIRE_PROPERTY, "true") ||
+        has_property(table, "gc.enabled", "false")) {
+        return 0;
+    }
+    AUTO(free_pointer) bool *is_in_main = calloc(table->snapshot_count, sizeof(bool));
+    AUTO(free_pointer) bool *is_kept = calloc(table->snapshot_count, sizeof(bool));
+    AUTO(free_pointer) struct iceberg_snapshot *old = calloc(table->snapshot_count, sizeof(*old));
+    if (is_in_main == NULL || is_kept == NULL || old == NULL) {
+        return 0;
+    }
+    const struct node *branch = node_get(node_get(table->root, "refs"), "main");
+    int64_t kept = iceberg_integer(table->properties, "history.expire.min-snapshots-to-keep",
+                                   EXPIRE_KEPT_DEFAULT);
+    int64_t age_ms = iceberg_integer(table->properties, "history.expire.max-snapshot-age-ms",
+                                     EXPIRE_AGE_DEFAULT_MS);
+    kept = iceberg_integer(branch, "min-snapshots-to-keep", kept);
+    age_ms = iceberg_integer(branch, "max-snapshot-age-ms", age_ms);
+    int64_t first_kept = table->current->sequence_number, depth = 0;
+    for (const struct iceberg_snapshot *at = table->current; at != NULL;
+         at = find_parent(table, at)) {
+        is_in_main[at - table->snapshots] = true;
+        if (depth++ < kept || age_ms < 0 || at->timestamp_ms > now_ms - age_ms) {
+            first_kept = at->sequence_number;
+        }
+    }
+    keep_referenced(table, is_in_main, is_kept);
+    size_t count = 0;
+    for (size_t i = 0; i < table->snapshot_count; i++) {
+        const struct iceberg_snapshot *one = &table->snapshots[i];
+        bool is_staged =
+            !is_in_main[i] && node_get(node_get(one->node, "summary"), "wap.id") != NULL;
+        if (one->sequence_number < first_kept && !is_kept[i] && !is_staged) {
+            old[count++] = *one;
+        }
+    }
+    array_sort(old, count, sizeof(*old), by_sequence_number);
+    count = count < EXPIRE_BATCH_MIN ? 0 : count < EXPIRE_BATCH_MAX ? count : EXPIRE_BATCH_MAX;
+    for (size_t i = 0; i < count; i++) {
+        out[i] = old[i].id;
+    }
+    return count;
+}
+
+/* ---- files ---- */
+
+struct file_uses {
+    struct file_use {
+        const char *uri;
+        bool is_needed;
+    } * items;
+    size_t count, capacity;
+    struct arena arena;
+};
+
+static void file_uses_release(struct file_uses *uses)
+{
+    free(uses->items);
+    arena_release(&uses->arena);
+}
+
+/* Writers differ in how they spell a URI's beginning, and the last part is unique by itself. */
+static int compare_file_names(const struct file_use *x, const struct file_use *y)
+{
+    const char *a = strrchr(x->uri, '/'), *b = strrchr(y->uri, '/');
+    return strcmp(a == NULL ? x->uri : a + 1, b == NULL ? y->uri : b + 1);
+}
+
+static int by_name_needed_first(const void *a, const void *b)
+{
+    const struct file_use *x = a, *y = b;
+    int order = compare_file_names(x, y);
+    return order != 0 ? order : y->is_needed - x->is_needed;
+}
+
+static enum status add_uses(const struct catalog *catalog, const struct iceberg_snapshot *snapshot,
+                            bool is_needed, struct file_uses *uses, struct error *error)
+{
+    AUTO(iceberg_list_release) struct iceberg_list list = {0};
+    struct storage storage = catalog->storage;
+    const struct iceberg_io io = storage_io(&storage);
+    enum status status = iceberg_list_read(&list, snapshot->manifest_list, &io, error);
+    for (size_t i = 0; i <= list.count && status == STATUS_OK; i++) {
+        struct bytes uri =
+            arena_copy(&uses->arena, bytes_of_string(i < list.count ? list.manifests[i].uri
+                                                                    : snapshot->manifest_list));
+        if (uri.data == NULL || !ARRAY_ROOM(uses->items, uses->count, uses->capacity)) {
+            return error_set(error, STATUS_NO_MEMORY, "out of memory");
+        }
+        uses->items[uses->count++] = (struct file_use){(const char *)uri.data, is_needed};
+    }
+    return status;
+}
+
+static bool is_own_avro_file(const struct iceberg_metadata *table, const char *uri)
+{
+    size_t length = strlen(table->location);
+    const char *extension = strrchr(uri, '.');
+    return strncmp(uri, table->location, length) == 0 &&
+           strncmp(uri + length, "/metadata/", strlen("/metadata/")) == 0 && extension != NULL &&
+           strcmp(extension, ".avro") == 0;
+}
+
+enum status expire_snapshots(const struct catalog *catalog, const struct iceberg_metadata *table,
+                             struct error *error)
+{
+    AUTO(iceberg_metadata_release) struct iceberg_metadata after = {0};
+    AUTO(file_uses_release) struct file_uses uses = {0};
+    AUTO(buf_release) struct buf unused = {0};
+    int64_t ids[EXPIRE_BATCH_MAX];
+    const struct table_change change = {
+        .expired = ids, .expired_count = expire_choose(table, (int64_t)clock_unix_ms(), ids)};
+    if (change.expired_count == 0) {
+        return STATUS_OK;
+    }
+    enum status status = catalog_commit(catalog, table, &change, &after, error);
+    if (status != STATUS_OK || after.current == NULL) {
+        return status;
+    }
+    /* A snapshot's manifests are new or its parent's, so a later one with a parent needs no look. */
+    int64_t last = find_snapshot(table, ids[change.expired_count - 1], NULL)->sequence_number;
+    for (size_t i = 0; i < after.snapshot_count && status == STATUS_OK; i++) {
+        if (after.snapshots[i].sequence_number <= last ||
+            find_parent(&after, &after.snapshots[i]) == NULL) {
+            status = add_uses(catalog, &after.snapshots[i], true, &uses, error);
+        }
+    }
+    for (size_t i = 0; i < change.expired_count && status == STATUS_OK; i++) {
+        const struct iceberg_snapshot *expired = find_snapshot(table, ids[i], NULL);
+        status =
+            add_uses(catalog, expired, find_snapshot(&after, ids[i], NULL) != NULL, &uses, error);
+    }
+    array_sort(uses.items, uses.count, sizeof(*uses.items), by_name_needed_first);
+    for (size_t i = 0; i < uses.count && status == STATUS_OK; i++) {
+        const struct file_use *use = &uses.items[i];
+        if (!use->is_needed && (i == 0 || compare_file_names(use - 1, use) != 0) &&
+            is_own_avro_file(table, use->uri)) {
+            status_ignore(buf_append(&unused, use->uri, strlen(use->uri) + 1),
+                          "at worst an orphan");
+        }
+    }
+    storage_discard(&catalog->storage, &unused);
+    return status;
+}

@@ -1,0 +1,20 @@
+/* Expires the old snapshots of a table with CATALOG_EXPIRE_PROPERTY, since every commit carries all of
+ * them. It deletes their manifest lists and the manifests that only they had, and never a data file. */
+#pragma once
+
+#include "apps/delivery/catalog/catalog.h"
+
+enum {
+    EXPIRE_KEPT_DEFAULT = 100,         /* history.expire.min-snapshots-to-keep */
+    EXPIRE_AGE_DEFAULT_MS = 60 * 1000, /* history.expire.max-snapshot-age-ms */
+    EXPIRE_BATCH_MIN = 10,
+    EXPIRE_BATCH_MAX = 100,
+};
+
+/* The IDs of the snapshots to expire now, oldest first. Returns their count. Pure. */
+size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
+                     int64_t out[EXPIRE_BATCH_MAX]);
+
+/* `table` has all snapshots. Blocks. Fails as catalog_commit() and iceberg_list_read(). */
+NODISCARD enum status expire_snapshots(const struct catalog *catalog,
+                                       const struct iceberg_metadata *table, struct error *error);

@@ -1,0 +1,394 @@
+/* A group on its way into an Iceberg table, in the two steps of a transaction: iceberg_stage() writes
+ * files that no reader sees, and iceberg_commit() adds them once the rejected records are in the backup.
+ * The files serve all attempts, so an outage does not fill the store. */
+#include <inttypes.h>
+
+#include "apps/delivery/server/committer.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/random.h"
+#include "lib/delivery/spec/usable.h"
+#include "lib/record/change.h"
+#include "lib/record/infer.h"
+
+enum {
+    STAGED_MS_MAX = 60 * 60 * 1000, /* older files may have been removed as orphans */
+    SETUP_STEPS_MAX = 5,
+};
+
+/* ---- the table ---- */
+
+struct open_table {
+    const struct plan *plan;
+    struct place *store;
+    struct catalog catalog;
+    struct iceberg_metadata metadata;
+};
+
+static void open_table_release(struct open_table *table)
+{
+    place_drop(table->store);
+    iceberg_metadata_release(&table->metadata);
+}
+
+/* A directory is its own store. NULL: there is none. */
+static struct place *store_of(struct worker *worker, const struct target *target)
+{
+    if (target->url[0] != '\0') {
+        return place_find(worker, false, target->store);
+    }
+    struct place *folder = calloc(1, sizeof(*folder));
+    CHECK(folder != NULL); /* as in transfer_send() */
+    atomic_init(&folder->references, 1);
+    folder->target.type = TARGET_FOLDER;
+    memcpy(folder->target.path, target->path, sizeof(target->path));
+    return folder;
+}
+
+/* table->plan is set. Sends no request. */
+static enum status find_catalog(struct worker *worker, struct sink *sink, const struct place *place,
+                                struct open_table *table, struct error *error)
+{
+    const struct spec *spec = &table->plan->spec;
+    if (!place->target.is_given) { /* or it could name any store and any directory */
+        return error_set(error, STATUS_DENIED,
+                         "only an administrator's target can be an Iceberg catalog");
+    }
+    table->store = store_of(worker, &place->target);
+    if (table->store == NULL || !target_has_objects(table->store->target.type)) {
+        return error_set(
+            error, STATUS_INVALID,
+            "the catalog's --store %s does not exist, or is not an S3 or directory target",
+            place->target.store);
+    }
+    struct catalog_session *session = sink_catalog_session(sink);
+    if (session->target_id != place->definition ||
+        session->target_changed_ms != place->changed_ms) {
+        catalog_session_release(session);
+        session->target_id = place->definition;
+        session->target_changed_ms = place->changed_ms;
+    }
+    table->catalog = (struct catalog){.target = &place->target,
+                                      .table = spec->table,
+                                      .storage = {.objects = sink_objects(sink),
+                                                  .store = &table->store->target,
+                                                  .kms_key = spec->kms_key,
+                                                  .storage_class = spec->storage_class},
+                                      .session = session};
+    return spec_check_target(spec, TARGET_ICEBERG, error);
+}
+
+static enum status make_writer(const struct open_table *table, struct iceberg_writer **out,
+                               struct error *error)
+{
+    static const enum parquet_codec codecs[FORMAT_COUNT] = {[FORMAT_GZIP] = PARQUET_GZIP,
+                                                            [FORMAT_ZSTD] = PARQUET_ZSTD,
+                                                            [FORMAT_SNAPPY] = PARQUET_SNAPPY};
+    const struct spec *spec = &table->plan->spec;
+    const struct iceberg_options options = {.unique_keys = spec->unique_keys,
+                                            .columns = {.members = spec->members,
+                                                        .time_formats = spec->time_formats,
+                                                        .is_case_sensitive = spec->case_sensitive,
+                                                        .converts_dots = spec->convert_dots},
+                                            .codec = codecs[spec->format]};
+    return iceberg_writer_new(&table->metadata, &options, out, error);
+}
+
+/* Also adds the partition spec that deletions need. */
+static enum status prepare_writer(struct open_table *table, struct iceberg_writer **out,
+                                  struct error *error)
+{
+    enum status status = make_writer(table, out, error);
+    for (int step = 0; status == STATUS_NOT_FOUND && step < SETUP_STEPS_MAX; step++) {
+        AUTO(iceberg_metadata_release) struct iceberg_metadata changed = {0};
+        const struct table_change change = {.adds_unpartitioned_spec = true};
+        status = catalog_commit(&table->catalog, &table->metadata, &change, &changed, error);
+        if (status == STATUS_OK || status == STATUS_STALE) {
+            status = catalog_load(&table->catalog, &table->metadata, error);
+        }
+        if (status != STATUS_OK) {
+            break;
+        }
+        status = make_writer(table, out, error);
+    }
+    return status;
+}
+
+/* ---- a new table ---- */
+
+static bool adds_no_row(const struct spec *spec, struct bytes record)
+{
+    return record_is_blank(record) || (spec->unique_keys[0] != '\0' && change_is_deletion(record));
+}
+
+/* *out stays empty if no record has a member that can be a column. */
+static enum status infer_columns(const struct spec *spec, const struct group *group,
+                                 struct columns *out, struct error *error)
+{
+    AUTO(buf_release) struct buf text = {0};
+    struct infer *infer = infer_new();
+    struct group_reader in = group_reader_at(group, 0);
+    struct bytes record;
+    enum status status = infer == NULL ? STATUS_NO_MEMORY : STATUS_OK;
+    while (status == STATUS_OK && group_next(&in, &record) != NULL) {
+        status = adds_no_row(spec, record) ? STATUS_OK : infer_add(infer, record);
+    }
+    if (status == STATUS_OK && spec->unique_keys[0] != '\0') {
+        infer_leave_out(infer, CHANGE_DELETED);
+    }
+    status = status == STATUS_OK ? infer_write(infer, &text) : status;
+    infer_free(infer);
+    if (status != STATUS_OK || buf_append(&text, "", 1) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    return text.size == 1 ? STATUS_OK : columns_parse((const char *)text.data, out, error);
+}
+
+/* Loads it, too. MORE: the records give no columns. */
+static enum status create_table(struct open_table *table, const struct group *group,
+                                struct error *error)
+{
+    AUTO(columns_release) struct columns inferred = {0};
+    AUTO(iceberg_creation_release) struct iceberg_creation creation = {0};
+    const struct spec *spec = &table->plan->spec;
+    const struct columns *columns = spec->columns[0] != '\0' ? &table->plan->columns : &inferred;
+    enum status status =
+        columns == &inferred ? infer_columns(spec, group, &inferred, error) : STATUS_OK;
+    if (status == STATUS_OK && columns->count == 0) {
+        return STATUS_MORE;
+    }
+    status = status == STATUS_OK ? iceberg_creation_make(columns, spec->unique_keys,
+                                                         spec->partition_by, &creation, error)
+                                 : status;
+    status = status == STATUS_OK ? catalog_create(&table->catalog, &creation, error) : status;
+    struct error why = {0}; /* catalogs tell the loser of a race in different ways */
+    enum status loaded =
+        catalog_load(&table->catalog, &table->metadata, status == STATUS_OK ? error : &why);
+    return status == STATUS_OK || loaded == STATUS_OK ? loaded : status;
+}
+
+/* There is no table, and so nothing to delete either. */
+static enum status refuse_without_columns(const struct spec *spec, struct progress *p,
+                                          struct error *error)
+{
+    struct group_reader in = group_reader_at(p->group, 0);
+    struct bytes record;
+    for (size_t i = 0; group_next(&in, &record) != NULL; i++) {
+        receipt_settle(&p->receipt, i, adds_no_row(spec, record) ? 1 : 0, RECORD_DELIVERED);
+    }
+    return progress_refuse(
+               p, 0, p->group->records,
+               "the record is not a JSON object with members, so it gives no columns for the new table") ==
+                   STATUS_OK
+               ? STATUS_OK
+               : error_set(error, STATUS_NO_MEMORY, "out of memory");
+}
+
+/* ---- the files of a group ---- */
+
+struct iceberg_staged {
+    struct iceberg_writer *writer; /* NULL: there are no files */
+    struct iceberg_files files;
+    struct place *store;
+    const struct worker *worker;
+    uint64_t written_ms; /* Unix */
+    struct buf unused;   /* their URIs, while it is certain that no commit has them */
+};
+
+static void unstage(struct iceberg_staged *staged)
+{
+    if (staged->unused.size > 0) {
+        const struct worker *worker = staged->worker;
+        const struct storage storage = {
+            .objects = objects_new(&worker->guard, &worker->process->is_stopping),
+            .store = &staged->store->target};
+        if (storage.objects != NULL) {
+            storage_discard(&storage, &staged->unused);
+        }
+        objects_free(storage.objects);
+    }
+    iceberg_writer_free(staged->writer);
+    iceberg_files_release(&staged->files);
+    place_drop(staged->store);
+    buf_release(&staged->unused);
+    *staged = (struct iceberg_staged){0};
+}
+
+void iceberg_staged_free(struct iceberg_staged *staged)
+{
+    if (staged != NULL) {
+        unstage(staged);
+        free(staged);
+    }
+}
+
+static bool is_usable(const struct iceberg_staged *staged, const struct open_table *table)
+{
+    return staged->writer != NULL && staged->store->changed_ms == table->store->changed_ms &&
+           clock_unix_ms() - staged->written_ms < STAGED_MS_MAX;
+}
+
+static enum status stage_files(const struct sending *s, struct open_table *table,
+                               struct progress *p, struct error *error)
+{
+    struct iceberg_staged *staged = p->staged =
+        p->staged != NULL ? p->staged : calloc(1, sizeof(*staged));
+    CHECK(staged != NULL); /* as in transfer_send() */
+    if (is_usable(staged, table) && iceberg_writer_fits(staged->writer, &table->metadata)) {
+        return STATUS_OK;
+    }
+    unstage(staged);
+    staged->store = place_keep(table->store);
+    staged->worker = s->transfer->worker;
+    staged->written_ms = clock_unix_ms();
+    struct storage storage = table->catalog.storage;
+    storage.written = &staged->unused;
+    const struct iceberg_io io = storage_io(&storage);
+    enum status status = prepare_writer(table, &staged->writer, error);
+    status = status == STATUS_OK
+                 ? iceberg_files_write(staged->writer, &p->group, 1, &io, &staged->files, error)
+                 : status;
+    if (status != STATUS_OK) {
+        unstage(staged);
+    }
+    return status == STATUS_TOO_LARGE ? STATUS_INVALID : status; /* no single record is at fault */
+}
+
+static enum status fill_receipt(struct progress *p, struct error *error)
+{
+    const struct iceberg_files *files = &p->staged->files;
+    if (buf_append(&p->receipt.failed, files->failed.data, files->failed.size) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    p->receipt.refused = files->rejected;
+    p->receipt.unmatched = files->unmatched;
+    p->receipt.is_open = files->of[ICEBERG_DATA].files + files->of[ICEBERG_DELETES].files > 0;
+    receipt_settle(&p->receipt, 0, p->group->records, RECORD_DELIVERED);
+    return STATUS_OK;
+}
+
+enum status iceberg_stage(const struct sending *s, const struct place *place, struct progress *p,
+                          struct error *error)
+{
+    AUTO(open_table_release) struct open_table table = {.plan = s->plan};
+    const struct parcel parcel = progress_parcel(s, p);
+    struct table_mark mark = committer_mark(s->transfer, &parcel);
+    committer_announce(s->transfer);
+    enum status status = find_catalog(s->transfer->worker, s->sink, place, &table, error);
+    status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
+    p->receipt.is_absent = status == STATUS_NOT_FOUND && !p->may_be_committed;
+    if (status == STATUS_NOT_FOUND && !s->plan->spec.no_create) {
+        status = create_table(&table, p->group, error);
+    }
+    if (status != STATUS_OK) {
+        return status == STATUS_MORE ? refuse_without_columns(&s->plan->spec, p, error) : status;
+    }
+    enum mark_state state = mark_look_up(&table.metadata, &mark);
+    p->receipt.is_absent = (state == MARK_MISSING || state == MARK_BEHIND) && !p->may_be_committed;
+    if (state == MARK_REACHED) {
+        p->receipt.rejected_earlier = mark.rejected;
+        receipt_settle(&p->receipt, 0, p->group->records, RECORD_DELIVERED);
+    } else {
+        status = stage_files(s, &table, p, error);
+        status = status == STATUS_OK ? fill_receipt(p, error) : status;
+    }
+    if (status == STATUS_OK && !p->receipt.is_open &&
+        (p->receipt.refused == 0 || s->plan->spec.backup[0] != '\0')) {
+        transfer_retry_done(s, &p->retry); /* no commit follows, which would do that */
+    }
+    return status;
+}
+
+enum status iceberg_commit(const struct sending *s, const struct place *place, struct progress *p,
+                           struct error *error)
+{
+    AUTO(open_table_release) struct open_table table = {.plan = s->plan};
+    struct transfer *t = s->transfer;
+    struct iceberg_staged *staged = p->staged;
+    const struct parcel parcel = progress_parcel(s, p);
+    enum status status = find_catalog(t->worker, s->sink, place, &table, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (!is_usable(staged, &table)) {
+        return error_set(
+            error, STATUS_STALE,
+            "its files are written again, since they have waited too long or the store has changed");
+    }
+    struct commit_window window = {.writer = staged->writer,
+                                   .files = &staged->files,
+                                   .mark = committer_mark(t, &parcel),
+                                   .is_leased = parcel.is_leased,
+                                   .lease = parcel.lease};
+    window.mark.rejected = group_records_with_errors(p->group, buf_bytes(&p->receipt.failed));
+    committer_submit(s, &table.catalog, &window);
+    p->may_be_committed |= window.is_uncertain;
+    if (window.status == STATUS_OK || window.is_uncertain) {
+        staged->unused.size = 0;
+    }
+    for (size_t i = 0; i < ICEBERG_CONTENTS && window.status == STATUS_OK; i++) {
+        transfer_count_objects(t, staged->files.of[i].files, staged->files.of[i].bytes);
+    }
+    *error = window.error;
+    return window.status == STATUS_TOO_LARGE ? STATUS_INVALID : window.status;
+}
+
+/* ---- trials ---- */
+
+static enum status try_storage(const struct open_table *table, bool may_write, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(buf_release) struct buf body = {0};
+    struct storage storage = table->catalog.storage;
+    const struct iceberg_snapshot *head = table->metadata.current;
+    enum status status =
+        head == NULL ? STATUS_OK
+                     : storage_io(&storage).get(&storage, head->manifest_list, &body, error);
+    if (status != STATUS_OK || !may_write) {
+        return status;
+    }
+    struct bytes uri = arena_format(&arena, "%s/data/weir-test-%016" PRIx64 ".parquet",
+                                    table->metadata.location, random_u64());
+    char bucket[SPEC_BUCKET_BYTES];
+    struct object object = {0};
+    status = uri.data == NULL
+                 ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                 : storage_locate(storage.store, (const char *)uri.data, bucket, &object, error);
+    object.kms_key = storage.kms_key;
+    return status == STATUS_OK ? objects_try(storage.objects, storage.store, &object, error)
+                               : status;
+}
+
+static enum status try_creation(const struct open_table *table, bool may_write, struct error *error)
+{
+    AUTO(iceberg_creation_release) struct iceberg_creation creation = {0};
+    const struct spec *spec = &table->plan->spec;
+    const struct storage *storage = &table->catalog.storage;
+    const struct object object = {
+        .bucket = "", .key = bytes_of_string(".weir-test"), .kms_key = spec->kms_key};
+    enum status status = spec->columns[0] == '\0'
+                             ? STATUS_OK
+                             : iceberg_creation_make(&table->plan->columns, spec->unique_keys,
+                                                     spec->partition_by, &creation, error);
+    return status == STATUS_OK && may_write && table->catalog.target->url[0] == '\0'
+               ? objects_try(storage->objects, storage->store, &object, error)
+               : status;
+}
+
+enum status iceberg_try(struct worker *worker, struct sink *sink, const struct plan *plan,
+                        const struct place *place, bool may_write, struct error *error)
+{
+    AUTO(open_table_release) struct open_table table = {.plan = plan};
+    enum status status = find_catalog(worker, sink, place, &table, error);
+    status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
+    if (status != STATUS_OK) {
+        return status == STATUS_NOT_FOUND && !plan->spec.no_create
+                   ? try_creation(&table, may_write, error)
+                   : status;
+    }
+    struct iceberg_writer *writer = NULL;
+    status = make_writer(&table, &writer, error);
+    iceberg_writer_free(writer);
+    return status == STATUS_OK || status == STATUS_NOT_FOUND ? try_storage(&table, may_write, error)
+                                                             : status;
+}
