@@ -16,6 +16,12 @@ void call_token_make(const uint8_t *call, const struct call_attempt *attempt,
     memcpy(out + AT_SIGNATURE, attempt->signature, CALL_SIGNATURE_BYTES);
 }
 
+struct call_attempt call_token_attempt(const uint8_t *token)
+{
+    return (struct call_attempt){token[AT_ATTEMPT], get_u16(token + AT_SIGNED),
+                                 token + AT_SIGNATURE};
+}
+
 bool call_token_is_alike(const uint8_t *a, const uint8_t *b)
 {
     return memcmp(a, b, CALL_TOKEN_CALL_BYTES) == 0;

@@ -32,6 +32,9 @@ struct call_attempt {
 void call_token_make(const uint8_t *call, const struct call_attempt *attempt,
                      uint8_t out[CALL_TOKEN_BYTES]);
 
+/* What call_token_make() has kept of the attempt. Its signature points into the token. */
+struct call_attempt call_token_attempt(const uint8_t *token);
+
 /* Whether two tokens have the same call hash. */
 bool call_token_is_alike(const uint8_t *a, const uint8_t *b);
 

@@ -298,7 +298,7 @@ static void send_install(struct peer *peer, struct shard_peer *to,
 {
     AUTO(buf_release) struct buf table = {0};
     enum status status = shard_producers_at(to->shard, append->prev.end, &table);
-    if (status != STATUS_OK || table.size > PEER_PRODUCERS_BYTES_MAX) {
+    if (status != STATUS_OK) {
         table.size = 0; /* whoever wrote last before it begins anew */
     }
     struct append_frame *frame = &peer->peers->install;

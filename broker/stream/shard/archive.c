@@ -44,11 +44,13 @@ uint64_t shard_first(const struct shard *shard)
 }
 
 /* A segment's base, because the producer table is kept there. A copy has a committed batch at
- * least, and the SEAL. */
+ * least, the SEAL, and the calls that may be retried and do not fit into that table. */
 static uint64_t find_copy_start(const struct shard *shard)
 {
     uint64_t end = shard->seal_end != 0 ? min_u64(shard->seal_end, shard->commit) : shard->commit;
     uint64_t limit = min_u64(shard_archive_limit(shard), end - 1);
+    uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
+    limit = min_u64(limit, producer_table_copy_limit(shard->producers, wall_ms));
     struct log_segment segment;
     return limit > 0 && shard_log_segment_near(shard->log, limit, &segment) &&
                    segment.base <= limit && segment.base > shard->log_start

@@ -1,6 +1,7 @@
 /* The bytes of a producer table: for the file beside a segment, and for replicas that are installed. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/minmax.h"
 #include "broker/stream/shard/producer_rows.h"
 
@@ -9,6 +10,7 @@ enum {
     PRODUCER_ENCODED_BYTES = 8 + 8 + 4,
     ENTRY_ENCODED_BYTES = 8 + 8 + 4 + 2 + 2,
     STAMPS_ENCODED_MAX = 16384, /* at least one for each producer */
+    TOKENS_ENCODED_MIN = TOKENS_ENCODED_MAX - STAMPS_ENCODED_MAX, /* fit into every snapshot */
 };
 static_assert((int)STAMPS_ENCODED_MAX >= (int)PRODUCERS_MAX, "each has its newest stamp");
 
@@ -232,8 +234,24 @@ enum status producer_snapshot_shorten(struct buf *snapshot)
         snapshot->size = 0;
         status = producer_table_encode(table, UINT64_MAX, snapshot);
     }
+    if (status == STATUS_OK && snapshot->size > PRODUCER_SNAPSHOT_SENT_MAX) {
+        struct producer_table only_tokens = {.tokens = table->tokens};
+        list_init(&only_tokens.lru);
+        snapshot->size = 0;
+        status = producer_table_encode(&only_tokens, UINT64_MAX, snapshot);
+    }
     producer_table_free(table);
     return status;
+}
+
+uint64_t producer_table_copy_limit(const struct producer_table *table, uint64_t now_ms)
+{
+    const struct token_table *tokens = &table->tokens;
+    ARRAY_SEARCH(uint32_t, expired, tokens->count,
+                 token_table_at(tokens, expired).append_ms + TOKEN_EXPIRY_MS < now_ms);
+    return tokens->count - expired > TOKENS_ENCODED_MIN
+               ? token_table_at(tokens, expired + TOKENS_ENCODED_MIN).base
+               : UINT64_MAX;
 }
 
 /* ---- the tokens of earlier snapshots ---- */
@@ -243,8 +261,8 @@ enum { CHAIN_MAX = 32 };
 /* Whether its snapshot may have left out tokens that are still valid at `now_ms`. */
 static bool may_lack_tokens(const struct token_table *tokens, uint64_t now_ms)
 {
-    return tokens->ring.count >= TOKENS_ENCODED_MAX - STAMPS_ENCODED_MAX &&
-           token_table_oldest(tokens).append_ms + TOKEN_EXPIRY_MS >= now_ms;
+    return tokens->count >= TOKENS_ENCODED_MIN &&
+           token_table_at(tokens, 0).append_ms + TOKEN_EXPIRY_MS >= now_ms;
 }
 
 void producer_table_add_older(struct producer_table *table, uint64_t now_ms,
@@ -252,11 +270,11 @@ void producer_table_add_older(struct producer_table *table, uint64_t now_ms,
 {
     struct producer_table *chain[CHAIN_MAX] = {table}; /* newest first */
     uint64_t end[CHAIN_MAX] = {UINT64_MAX};            /* where the newer ones begin */
-    uint32_t count = 1, tokens = table->tokens.ring.count;
+    uint32_t count = 1, tokens = table->tokens.count;
     struct buf snapshot = {0};
     while (count < CHAIN_MAX && tokens < TOKENS_MAX &&
            may_lack_tokens(&chain[count - 1]->tokens, now_ms)) {
-        end[count] = min_u64(end[count - 1], token_table_oldest(&chain[count - 1]->tokens).base);
+        end[count] = min_u64(end[count - 1], token_table_at(&chain[count - 1]->tokens, 0).base);
         struct producer_table *older = producer_table_new();
         if (older == NULL || !read(context, end[count], &snapshot) ||
             producer_table_decode(older, buf_bytes(&snapshot)) != STATUS_OK) {

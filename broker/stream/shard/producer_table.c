@@ -183,12 +183,15 @@ static uint32_t uncommitted(const struct producer *p, uint64_t commit)
     return n;
 }
 
-enum status producer_table_check(const struct producer_table *table, const struct batch_header *h,
+enum status producer_table_check(struct producer_table *table, const struct batch_header *h,
                                  uint64_t commit, uint64_t *out_original)
 {
     if (h->producer_id == 0) {
-        const struct token_batch known =
-            token_is_set(h) ? token_table_find(&table->tokens, h) : (struct token_batch){0};
+        if (!token_is_set(h)) {
+            return STATUS_OK;
+        }
+        token_table_index(&table->tokens);
+        const struct token_batch known = token_table_find(&table->tokens, h);
         if (known.count == 0) {
             return STATUS_OK;
         }

@@ -22,6 +22,7 @@ enum {
     PRODUCER_UNCOMMITTED_MAX = 64, /* of one producer in one shard; the next one gets BUSY */
     PRODUCER_BATCHES = 128,        /* remembered of one producer: twice the above */
     PRODUCERS_MAX = 10000,         /* of one shard; the one silent for longest goes first */
+    PRODUCER_SNAPSHOT_SENT_MAX = 8 * 1024 * 1024, /* bytes, to a replica that is installed */
 };
 /* Of log time (log_time.h): a producer that has been silent for longer is forgotten. */
 static const uint64_t PRODUCER_EXPIRY_MS = UINT64_C(24) * 3600 * 1000;
@@ -45,7 +46,7 @@ void producer_table_free(struct producer_table *table);
  * PRODUCER_FENCED   a newer epoch of this producer has written
  * UNKNOWN_PRODUCER  we remember nothing of it, and it does not begin at sequence 0
  * BUSY              PRODUCER_UNCOMMITTED_MAX of its batches lie at or above `commit` */
-NODISCARD enum status producer_table_check(const struct producer_table *table,
+NODISCARD enum status producer_table_check(struct producer_table *table,
                                            const struct batch_header *h, uint64_t commit,
                                            uint64_t *out_original);
 
@@ -88,8 +89,12 @@ NODISCARD enum status producer_table_encode(const struct producer_table *table, 
  * then leave no gap. Not so if the table has a named producer. */
 NODISCARD enum status producer_table_encode_segment(const struct producer_table *table,
                                                     uint64_t base, uint64_t end, struct buf *out);
-/* Makes of such a snapshot what producer_table_encode() gives, which every release can read. */
+/* Makes of such a snapshot what producer_table_encode() gives, which every release can read. If
+ * that exceeds PRODUCER_SNAPSHOT_SENT_MAX, only its tokens stay. */
 NODISCARD enum status producer_snapshot_shorten(struct buf *snapshot);
+/* The highest offset whose shortened snapshot has all earlier tokens that are valid at the append
+ * time `now_ms`. A replica that begins there learns the others from the log. UINT64_MAX: any. */
+uint64_t producer_table_copy_limit(const struct producer_table *table, uint64_t now_ms);
 
 /* Replaces what is there. CORRUPT: not such bytes; the table is empty then. */
 NODISCARD enum status producer_table_decode(struct producer_table *table, struct bytes in);

@@ -90,7 +90,6 @@ void producers_installed(struct shard *shard, uint64_t start, struct bytes table
               "shard %s: the producer table of the installed copy cannot be decoded",
               SHARD_NAME(shard->id));
     }
-    shard->resumed_end = 0;
     producers_begin_at(shard, start);
 }
 

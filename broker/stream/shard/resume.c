@@ -35,7 +35,6 @@ void resume_installed(struct shard *shard, const struct shard_resume *resume)
     producer_table_truncate(shard->producers, resume->producers.size > 0 ? 0 : shard->commit);
     add_producers(shard, resume);
     producers_begin_at(shard, resume->point.end);
-    shard->resumed_end = resume->point.end;
     shard->lineage_base = 0;
     shard->log_generation = shard->producers_generation = resume->generation;
     shard->generation =
@@ -62,21 +61,18 @@ void resume_prepare(struct shard *shard, const struct shard_resume *resume)
             add_producers(shard, resume);
         }
         producers_begin_at(shard, shard->end);
-        shard->resumed_end = shard->end;
         shard->producers_generation = resume->generation;
     }
 }
 
-/* The first followers of a resumed log are installed before its snapshot has reached the disk. */
+/* The snapshot may be missing: it is not synced, and the first followers of a resumed log are
+ * installed before it is written. */
 enum status shard_producers_at(struct shard *shard, uint64_t base, struct buf *out)
 {
     enum status status = shard_log_producers_at(shard->log, base, out);
-    if (status == STATUS_OK) {
-        return producer_snapshot_shorten(out);
+    if (status != STATUS_OK && shard->producers_built) {
+        out->size = 0;
+        status = producer_table_encode(shard->producers, base, out);
     }
-    if (base != shard->resumed_end) {
-        return status;
-    }
-    out->size = 0;
-    return producer_table_encode(shard->producers, base, out);
+    return status == STATUS_OK ? producer_snapshot_shorten(out) : status;
 }

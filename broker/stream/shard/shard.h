@@ -165,7 +165,6 @@ struct shard {
     uint32_t generation_before;    /* of what lies below lineage_base, where the newest … */
     uint64_t lineage_base;         /* … LINEAGE in it begins; 0: none is known */
     uint64_t truncations;          /* so far: what a read brought may be gone */
-    uint64_t resumed_end;          /* where a grant made the log begin; 0: none did */
     struct shard_grant *waiting_grant;
     struct shard_archive *archive; /* what workers have told this leader; NULL: nothing */
 

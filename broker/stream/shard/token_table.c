@@ -4,33 +4,42 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/varint.h"
 
 enum {
-    RING_MIN = 16,
-    RING_KEPT = 4096, /* a larger ring shrinks when it is mostly empty */
-    OFFSET_MAX = (1 << 17) - 1,
-    AFTER_MS_MAX = (1 << 13) - 1,
-    COUNT_MAX = (1 << 15) - 1,
+    BLOCK_TOKENS = 64,
+    DIFFERENCES = 6,
+    DIFFERENCES_BYTES_MAX = 1 + DIFFERENCES * VARINT_BYTES_MAX,
+    UNSEARCHED_MAX = 1024, /* after so many new entries, the replica no longer leads */
     BACK_MAX = (1 << 19) - 1,
+    TAG_MAX = (1 << 13) - 1,
     /* How many calls of one id are looked at: a client that has one id for everything costs no
      * more. What is sent again as it was comes back within seconds. */
     ALIKE_MAX = 64,
 };
 
-static_assert((int)BATCH_RECORDS_MAX <= (int)COUNT_MAX && TOKENS_MAX - 1 <= BACK_MAX,
-              "they fit their bits");
+static_assert(BATCH_RECORDS_MAX <= UINT16_MAX && TOKENS_MAX - 1 <= BACK_MAX, "they fit their bits");
 
-/* The offset and the times of an entry, from which those of the following ones count. */
-struct token_anchor {
-    uint64_t base, append_ms, passed_ms;
-    uint32_t number;
+struct token_hashes {
+    uint8_t call[CALL_TOKEN_CALL_BYTES], signature[CALL_SIGNATURE_BYTES];
 };
 
-struct token_entry {
-    uint8_t token[CALL_TOKEN_BYTES];
-    uint32_t count : 15;
-    uint32_t offset : 17, after_ms : 13; /* from its anchor */
-    uint32_t back : 19; /* the distance to the previous entry of its bucket; 0 or too far: none */
+/* The entries from a number that BLOCK_TOKENS divides. For each, `differences` has a byte whose bits
+ * say which are not zero, and then those as varints. The first entry follows a zeroed cursor. */
+struct token_block {
+    struct token_hashes hashes[BLOCK_TOKENS];
+    uint8_t differences[];
+};
+
+/* A hash table with chains, newest first. */
+struct token_index {
+    uint32_t capacity; /* a power of two */
+    uint32_t unsearched;
+    uint32_t *buckets; /* the number of the newest entry; one for two links, and behind them */
+    struct token_link {
+        uint32_t back : 19; /* the distance to the previous entry; 0 or too far: none */
+        uint32_t tag : 13;  /* of the hash, so that a search rarely reads a block */
+    } links[];              /* by number, modulo the capacity */
 };
 
 bool token_is_set(const struct batch_header *h)
@@ -39,175 +48,348 @@ bool token_is_set(const struct batch_header *h)
     return h->producer_id == 0 && memcmp(h->dedup_token, none, sizeof(none)) != 0;
 }
 
-static struct token_entry *entry_at(const struct token_table *table, uint32_t index)
+/* ---- entries ---- */
+
+static uint32_t place_in_block(const struct token_table *table, uint32_t index)
 {
-    return &table->entries[ring_at(&table->ring, index)];
+    return (table->first + index) % BLOCK_TOKENS;
 }
 
-static const struct token_anchor *anchor_at(const struct token_table *table, uint32_t index)
+static struct token_block **block_of(const struct token_table *table, uint32_t index)
 {
-    return &table->anchors[ring_at(&table->anchor_ring, index)];
+    uint32_t block = (place_in_block(table, 0) + index) / BLOCK_TOKENS;
+    return &table->blocks[ring_at(&table->block_ring, block)];
 }
 
-static struct token_batch batch_at(const struct token_table *table, uint32_t index)
+static struct token_hashes *hashes_at(const struct token_table *table, uint32_t index)
 {
-    /* Only the first anchor may be older than the first entry. */
-    ARRAY_SEARCH(uint32_t, at, table->anchor_ring.count - 1,
-                 anchor_at(table, at + 1)->number - table->first <= index);
-    const struct token_anchor *anchor = anchor_at(table, at);
-    const struct token_entry *e = entry_at(table, index);
-    return (struct token_batch){anchor->base + e->offset, anchor->append_ms + e->after_ms,
-                                e->count};
+    return &(*block_of(table, index))->hashes[place_in_block(table, index)];
 }
 
-struct token_batch token_table_oldest(const struct token_table *table)
+/* Sets to->next. */
+static void write_differences(struct token_block *block, const struct token_cursor *from,
+                              struct token_cursor *to)
 {
-    return batch_at(table, 0);
+    uint64_t after_ms = to->append_ms - from->append_ms;
+    const int64_t difference[DIFFERENCES] = {
+        (int64_t)after_ms,
+        to->count - from->count,
+        to->signed_s - from->signed_s,
+        to->attempt - from->attempt,
+        (int64_t)(to->base - from->base - from->count),
+        (int64_t)(to->passed_ms - from->passed_ms - after_ms),
+    };
+    uint8_t *at = block->differences + from->next + 1;
+    unsigned present = 0;
+    for (unsigned i = 0; i < DIFFERENCES; i++) {
+        if (difference[i] != 0) {
+            present |= 1U << i;
+            at = put_varint(at, zigzag(difference[i]));
+        }
+    }
+    block->differences[from->next] = (uint8_t)present;
+    to->next = (uint16_t)(at - block->differences);
+}
+
+static void read_differences(const struct token_block *block, struct token_cursor *cursor)
+{
+    const uint8_t *present = block->differences + cursor->next;
+    struct reader reader = reader_of(bytes_of(present + 1, DIFFERENCES_BYTES_MAX));
+    uint64_t difference[DIFFERENCES] = {0};
+    for (unsigned left = *present; left != 0; left &= left - 1) {
+        difference[__builtin_ctz(left)] = (uint64_t)unzigzag(reader_varint(&reader));
+    }
+    *cursor = (struct token_cursor){
+        .append_ms = cursor->append_ms + difference[0],
+        .count = (uint16_t)(cursor->count + difference[1]),
+        .signed_s = (uint16_t)(cursor->signed_s + difference[2]),
+        .attempt = (uint8_t)(cursor->attempt + difference[3]),
+        .base = cursor->base + cursor->count + difference[4],
+        .passed_ms = cursor->passed_ms + difference[0] + difference[5],
+        .next = (uint16_t)(reader.rest.data - block->differences),
+    };
+}
+
+/* Moves the cursor to `index` from the entry before it. */
+static void cursor_advance(const struct token_table *table, uint32_t index,
+                           struct token_cursor *cursor)
+{
+    if (place_in_block(table, index) == 0) {
+        *cursor = (struct token_cursor){0};
+    }
+    read_differences(*block_of(table, index), cursor);
+}
+
+static struct token_cursor cursor_before(const struct token_table *table, uint32_t index)
+{
+    struct token_cursor cursor = {0};
+    for (uint32_t i = 0; i < place_in_block(table, index); i++) {
+        read_differences(*block_of(table, index), &cursor);
+    }
+    return cursor;
+}
+
+static struct token_cursor cursor_at(const struct token_table *table, uint32_t index)
+{
+    struct token_cursor cursor = cursor_before(table, index);
+    cursor_advance(table, index, &cursor);
+    return cursor;
+}
+
+static void restore_token(const struct token_hashes *hashes, const struct token_cursor *cursor,
+                          uint8_t out[CALL_TOKEN_BYTES])
+{
+    const struct call_attempt attempt = {cursor->attempt, cursor->signed_s, hashes->signature};
+    call_token_make(hashes->call, &attempt, out);
+}
+
+struct token_batch token_table_at(const struct token_table *table, uint32_t index)
+{
+    CHECK(index < table->count);
+    const struct token_cursor cursor = cursor_at(table, index);
+    return (struct token_batch){cursor.base, cursor.append_ms, cursor.count};
+}
+
+static uint64_t token_batch_end(struct token_batch batch)
+{
+    return batch.base + batch.count;
 }
 
 uint32_t token_table_count_below(const struct token_table *table, uint64_t end)
 {
-    ARRAY_SEARCH(uint32_t, at, table->ring.count,
-                 batch_at(table, at).base + entry_at(table, at)->count <= end);
+    ARRAY_SEARCH(uint32_t, at, table->count, token_batch_end(token_table_at(table, at)) <= end);
     return at;
 }
 
+/* ---- searching ---- */
+
 /* Tokens are made by an HMAC: any part of one is a hash. An empty bucket is never cleared, and may
  * name an entry that is gone, or one of another bucket, which matches nothing. */
-static uint32_t *bucket_of(const struct token_table *table, const uint8_t *token)
+static uint32_t *bucket_of(const struct token_table *table, const uint8_t *call)
 {
-    return &table->buckets[get_u32(token) & (table->ring.capacity / 2 - 1)];
+    return &table->index->buckets[get_u32(call) & (table->index->capacity / 2 - 1)];
 }
 
-/* The index of the previous entry of its bucket; beyond the ring: none. */
+static uint32_t tag_of(const uint8_t *call)
+{
+    return get_u32(call + 4) & TAG_MAX;
+}
+
+static struct token_link *link_at(const struct token_table *table, uint32_t index)
+{
+    return &table->index->links[(table->first + index) & (table->index->capacity - 1)];
+}
+
+static void index_entry(struct token_table *table, uint32_t index, const uint8_t *call)
+{
+    uint32_t *bucket = bucket_of(table, call), previous = *bucket - table->first;
+    *link_at(table, index) =
+        (struct token_link){.back = (previous < index ? index - previous : 0) & BACK_MAX,
+                            .tag = tag_of(call) & TAG_MAX};
+    *bucket = table->first + index;
+}
+
+static void free_index(struct token_table *table)
+{
+    free(table->index);
+    table->index = NULL;
+}
+
+static void build_index(struct token_table *table)
+{
+    uint32_t capacity = BLOCK_TOKENS;
+    while (capacity <= table->count && capacity < TOKENS_MAX) {
+        capacity *= 2;
+    }
+    table->index = calloc(1, sizeof(struct token_index) + capacity * sizeof(struct token_link) +
+                                 capacity / 2 * sizeof(uint32_t));
+    if (table->index == NULL) {
+        return; /* searches are slow, but right */
+    }
+    table->index->capacity = capacity;
+    table->index->buckets = (void *)(table->index->links + capacity);
+    for (uint32_t i = 0; i < table->count; i++) {
+        index_entry(table, i, hashes_at(table, i)->call);
+    }
+}
+
+void token_table_index(struct token_table *table)
+{
+    if (table->index != NULL) {
+        table->index->unsearched = 0;
+    } else if (table->count >= BLOCK_TOKENS / 2) {
+        build_index(table);
+    }
+}
+
+/* The next older entry that may be of the same call. Beyond the table: none. */
 static uint32_t index_before(const struct token_table *table, uint32_t index)
 {
-    uint32_t back = entry_at(table, index)->back;
+    uint32_t back = table->index == NULL ? 1 : link_at(table, index)->back;
     return back == 0 ? UINT32_MAX : index - back;
+}
+
+static void token_at(const struct token_table *table, uint32_t index, uint8_t out[CALL_TOKEN_BYTES])
+{
+    const struct token_cursor cursor = cursor_at(table, index);
+    restore_token(hashes_at(table, index), &cursor, out);
 }
 
 /* UINT32_MAX: none. */
 static uint32_t find_original(const struct token_table *table, const uint8_t *token)
 {
-    uint32_t alike = 0, found = UINT32_MAX;
-    for (uint32_t i = *bucket_of(table, token) - table->first;
-         i < table->ring.count && alike < ALIKE_MAX; i = index_before(table, i)) {
-        const uint8_t *stored = entry_at(table, i)->token;
-        if (memcmp(stored, token, CALL_TOKEN_BYTES) == 0) {
-            return i;
+    const uint8_t *signature = call_token_attempt(token).signature;
+    uint8_t stored[CALL_TOKEN_BYTES];
+    uint32_t alike = 0, found = 0;
+    uint32_t i = table->index == NULL ? table->count - 1 : *bucket_of(table, token) - table->first;
+    for (; i < table->count && alike < ALIKE_MAX; i = index_before(table, i)) {
+        if ((table->index != NULL && link_at(table, i)->tag != tag_of(token)) ||
+            !call_token_is_alike(hashes_at(table, i)->call, token)) {
+            continue;
         }
-        if (call_token_is_alike(stored, token)) {
-            alike++;
-            found = alike == 1 && call_token_is_retry(stored, token) ? i : UINT32_MAX;
+        alike++;
+        found = i;
+        if (memcmp(hashes_at(table, i)->signature, signature, CALL_SIGNATURE_BYTES) == 0) {
+            token_at(table, i, stored);
+            if (memcmp(stored, token, CALL_TOKEN_BYTES) == 0) {
+                return i;
+            }
         }
     }
-    return found;
+    if (alike != 1) {
+        return UINT32_MAX;
+    }
+    token_at(table, found, stored);
+    return call_token_is_retry(stored, token) ? found : UINT32_MAX;
 }
 
 struct token_batch token_table_find(const struct token_table *table, const struct batch_header *h)
 {
-    uint32_t index = table->ring.count == 0 ? UINT32_MAX : find_original(table, h->dedup_token);
-    return index != UINT32_MAX && (uint32_t)entry_at(table, index)->count <= h->count
-               ? batch_at(table, index)
-               : (struct token_batch){0};
+    const struct token_batch none = {0};
+    uint32_t index = find_original(table, h->dedup_token);
+    const struct token_batch original = index == UINT32_MAX ? none : token_table_at(table, index);
+    return original.count <= h->count ? original : none;
 }
 
-static void index_entry(struct token_table *table, uint32_t index)
+/* ---- changes ---- */
+
+static void keep_blocks(struct token_table *table, uint32_t count)
 {
-    struct token_entry *e = entry_at(table, index);
-    uint32_t *bucket = bucket_of(table, e->token), previous = *bucket - table->first;
-    e->back = (previous < index ? index - previous : 0) & BACK_MAX;
-    *bucket = table->first + index;
+    while (table->block_ring.count > count) {
+        free(table->blocks[ring_at(&table->block_ring, --table->block_ring.count)]);
+    }
+}
+
+static void drop_all(struct token_table *table)
+{
+    keep_blocks(table, 0);
+    free(table->blocks);
+    free(table->index);
+    *table = (struct token_table){.time = table->time};
 }
 
 static void drop_first(struct token_table *table)
 {
-    ring_pop(&table->ring);
-    table->first++;
-    if (table->ring.count == 0 ||
-        (table->anchor_ring.count > 1 && anchor_at(table, 1)->number == table->first)) {
-        ring_pop(&table->anchor_ring);
-    }
-}
-
-NODISCARD static enum status grow(struct token_table *table)
-{
-    uint32_t bucket_count = table->ring.capacity == 0 ? RING_MIN / 2 : table->ring.capacity;
-    uint32_t *buckets = calloc(bucket_count, sizeof(*buckets));
-    if (buckets == NULL || !RING_ROOM(&table->ring, table->entries, 1, RING_MIN)) {
-        free(buckets);
-        return STATUS_NO_MEMORY;
-    }
-    free(table->buckets);
-    table->buckets = buckets;
-    for (uint32_t i = 0; i < table->ring.count; i++) {
-        index_entry(table, i);
-    }
-    return STATUS_OK;
-}
-
-/* For the next entry: the last one if that is near enough, or else a new one. NULL: out of memory. */
-static const struct token_anchor *anchor_for(struct token_table *table,
-                                             const struct batch_header *h)
-{
-    if (table->anchor_ring.count > 0) {
-        const struct token_anchor *last = anchor_at(table, table->anchor_ring.count - 1);
-        uint64_t after_ms = h->append_ms - last->append_ms;
-        if (h->base_offset - last->base <= OFFSET_MAX && after_ms <= AFTER_MS_MAX &&
-            last->passed_ms + after_ms == table->time.passed_ms) {
-            return last;
-        }
-    }
-    if (!RING_ROOM(&table->anchor_ring, table->anchors, 1, 2)) {
-        return NULL;
-    }
-    struct token_anchor *anchor = &table->anchors[ring_push(&table->anchor_ring)];
-    *anchor = (struct token_anchor){h->base_offset, h->append_ms, table->time.passed_ms,
-                                    table->first + table->ring.count};
-    return anchor;
-}
-
-static void shrink_tokens(struct token_table *table)
-{
-    struct token_table smaller = {0};
-    if (token_table_append(&smaller, table, UINT64_MAX) != STATUS_OK) {
-        token_table_clear(&smaller);
+    if (table->count == 1) {
+        drop_all(table);
         return;
     }
-    log_time_pass(&smaller.time, table->time.append_ms);
-    token_table_clear(table);
-    *table = smaller;
+    if (place_in_block(table, 1) == 0) {
+        free(*block_of(table, 0));
+        ring_pop(&table->block_ring);
+    }
+    table->first++;
+    table->count--;
+    cursor_advance(table, 0, &table->oldest);
+}
+
+/* A full block moves to memory of its exact size, and the next one takes over its room. */
+NODISCARD static bool begin_block(struct token_table *table)
+{
+    size_t size = sizeof(struct token_block) + table->newest.next;
+    struct token_block *block =
+        RING_ROOM(&table->block_ring, table->blocks, 1, 1) ? malloc(size) : NULL;
+    if (block == NULL) {
+        return false;
+    }
+    if (table->count > 0) {
+        struct token_block **full = block_of(table, table->count - 1), *roomy = *full;
+        *full = memcpy(block, roomy, size);
+        block = roomy;
+    }
+    table->blocks[ring_push(&table->block_ring)] = block;
+    return true;
+}
+
+/* For the next entry, whose differences begin at `used`. */
+NODISCARD static bool make_token_room(struct token_table *table, uint32_t used)
+{
+    bool is_full =
+        place_in_block(table, 0) + table->count == table->block_ring.count * BLOCK_TOKENS;
+    if (is_full && !begin_block(table)) {
+        return false;
+    }
+    if (used + DIFFERENCES_BYTES_MAX > table->room) {
+        uint32_t room = used + 2 * DIFFERENCES_BYTES_MAX;
+        struct token_block **last = block_of(table, table->count);
+        struct token_block *larger = realloc(*last, sizeof(*larger) + room);
+        if (larger == NULL) {
+            return false;
+        }
+        *last = larger;
+        table->room = room;
+    }
+    return true;
+}
+
+NODISCARD static enum status push_token(struct token_table *table, const struct batch_header *h)
+{
+    uint32_t index = table->count;
+    const struct token_cursor before =
+        place_in_block(table, index) == 0 ? (struct token_cursor){0} : table->newest;
+    if (!make_token_room(table, before.next)) {
+        return STATUS_NO_MEMORY;
+    }
+    const struct call_attempt attempt = call_token_attempt(h->dedup_token);
+    struct token_hashes *hashes = hashes_at(table, index);
+    memcpy(hashes->call, h->dedup_token, sizeof(hashes->call));
+    memcpy(hashes->signature, attempt.signature, sizeof(hashes->signature));
+    table->newest = (struct token_cursor){.base = h->base_offset,
+                                          .append_ms = h->append_ms,
+                                          .passed_ms = table->time.passed_ms,
+                                          .count = (uint16_t)h->count,
+                                          .signed_s = (uint16_t)attempt.signed_s,
+                                          .attempt = (uint8_t)attempt.number};
+    write_differences(*block_of(table, index), &before, &table->newest);
+    if (table->count++ == 0) {
+        table->oldest = table->newest;
+    }
+    return STATUS_OK;
 }
 
 enum status token_table_add(struct token_table *table, const struct batch_header *h)
 {
     log_time_pass(&table->time, h->append_ms);
-    while (table->ring.count > 0 &&
-           anchor_at(table, 0)->passed_ms + entry_at(table, 0)->after_ms + TOKEN_EXPIRY_MS <
-               table->time.passed_ms) {
+    while (table->count > 0 && table->oldest.passed_ms + TOKEN_EXPIRY_MS < table->time.passed_ms) {
         drop_first(table);
-    }
-    if (table->ring.capacity > RING_KEPT && table->ring.count < table->ring.capacity / 8) {
-        shrink_tokens(table);
     }
     if (!token_is_set(h)) {
         return STATUS_OK;
     }
-    if (table->ring.count == TOKENS_MAX) {
+    enum status status = push_token(table, h);
+    if (table->count > TOKENS_MAX) {
         drop_first(table);
     }
-    bool has_room = table->ring.count < table->ring.capacity || grow(table) == STATUS_OK;
-    const struct token_anchor *anchor = has_room ? anchor_for(table, h) : NULL;
-    if (anchor == NULL) {
-        return STATUS_NO_MEMORY;
+    if (status != STATUS_OK || table->index == NULL) {
+        return status;
     }
-    struct token_entry *e = &table->entries[ring_push(&table->ring)];
-    *e = (struct token_entry){.offset = (uint32_t)(h->base_offset - anchor->base) & OFFSET_MAX,
-                              .after_ms =
-                                  (uint32_t)(h->append_ms - anchor->append_ms) & AFTER_MS_MAX,
-                              .count = h->count & COUNT_MAX};
-    memcpy(e->token, h->dedup_token, sizeof(e->token));
-    index_entry(table, table->ring.count - 1);
+    uint32_t capacity = table->index->capacity;
+    if (table->count > capacity || table->count < capacity / 8 ||
+        ++table->index->unsearched > UNSEARCHED_MAX) {
+        free_index(table);
+    } else {
+        index_entry(table, table->count - 1, h->dedup_token);
+    }
     return STATUS_OK;
 }
 
@@ -215,12 +397,13 @@ enum status token_table_append(struct token_table *table, const struct token_tab
                                uint64_t end)
 {
     enum status status = STATUS_OK;
+    struct token_cursor cursor = cursor_before(from, 0);
     for (uint32_t i = 0, count = token_table_count_below(from, end);
          i < count && status == STATUS_OK; i++) {
-        const struct token_batch batch = batch_at(from, i);
+        cursor_advance(from, i, &cursor);
         struct batch_header h = {
-            .base_offset = batch.base, .append_ms = batch.append_ms, .count = batch.count};
-        memcpy(h.dedup_token, entry_at(from, i)->token, CALL_TOKEN_BYTES);
+            .base_offset = cursor.base, .append_ms = cursor.append_ms, .count = cursor.count};
+        restore_token(hashes_at(from, i), &cursor, h.dedup_token);
         status = token_table_add(table, &h);
     }
     return status;
@@ -228,23 +411,25 @@ enum status token_table_append(struct token_table *table, const struct token_tab
 
 void token_table_truncate(struct token_table *table, uint64_t end)
 {
-    for (uint32_t kept = token_table_count_below(table, end); table->ring.count > kept;) {
-        uint32_t last = --table->ring.count;
-        *bucket_of(table, entry_at(table, last)->token) = table->first + index_before(table, last);
-        if (last == 0 ||
-            anchor_at(table, table->anchor_ring.count - 1)->number == table->first + last) {
-            table->anchor_ring.count--;
-        }
+    uint32_t kept = token_table_count_below(table, end);
+    if (kept == 0) {
+        drop_all(table);
+    } else if (kept < table->count) {
+        free_index(table);
+        keep_blocks(table, (place_in_block(table, 0) + kept - 1) / BLOCK_TOKENS + 1);
+        table->count = kept;
+        table->newest = cursor_at(table, kept - 1);
+        table->room = table->newest.next;
     }
 }
 
 void token_table_clear(struct token_table *table)
 {
-    free(table->entries);
-    free(table->anchors);
-    free(table->buckets);
-    *table = (struct token_table){0};
+    drop_all(table);
+    table->time = (struct log_time){0};
 }
+
+/* ---- snapshots ---- */
 
 uint8_t *token_encode(const uint8_t token[CALL_TOKEN_BYTES], uint64_t base, uint64_t append_ms,
                       uint32_t count, uint8_t *at)
@@ -280,9 +465,12 @@ enum status token_table_encode(const struct token_table *table, uint64_t end, ui
         return status;
     }
     uint8_t *at = out->data + out->size;
+    struct token_cursor cursor = cursor_before(table, first);
     for (uint32_t i = first; i < count; i++) {
-        const struct token_batch batch = batch_at(table, i);
-        at = token_encode(entry_at(table, i)->token, batch.base, batch.append_ms, batch.count, at);
+        uint8_t token[CALL_TOKEN_BYTES];
+        cursor_advance(table, i, &cursor);
+        restore_token(hashes_at(table, i), &cursor, token);
+        at = token_encode(token, cursor.base, cursor.append_ms, cursor.count, at);
     }
     out->size += size;
     *out_count = count - first;

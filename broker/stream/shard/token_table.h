@@ -7,8 +7,8 @@
  * may have one id: then only a request that is sent again as it was is known for certain, and what
  * else comes under that id is new, so that nothing is lost.
  *
- * Remembers TOKEN_EXPIRY_MS of log time (log_time.h), and TOKENS_MAX batches at most, in 26 bytes
- * each. Pure. */
+ * Remembers TOKEN_EXPIRY_MS of log time (log_time.h), and TOKENS_MAX batches at most. Each takes
+ * about 16 bytes in a busy shard, and 6 more in the index, which only leaders need. Pure. */
 #pragma once
 
 #include <stdint.h>
@@ -25,14 +25,23 @@ enum {
     TOKEN_EXPIRY_MS = CALL_TOKEN_LIFE_MS,
 };
 
+/* An entry without its random bytes. The next one is stored as its differences from this. */
+struct token_cursor {
+    uint64_t base, append_ms, passed_ms;
+    uint16_t count, signed_s;
+    uint16_t next; /* where those differences begin in their block */
+    uint8_t attempt;
+};
+
 /* A zeroed struct is an empty table. Entries are numbered in the order of the log, modulo 2^32. */
 struct token_table {
-    struct ring ring, anchor_ring;
-    struct token_entry *entries;
-    struct token_anchor *anchors;
-    uint32_t *buckets; /* by id: the number of the newest entry; one for two places of the ring */
-    uint32_t first;    /* the number of the oldest entry */
+    struct ring block_ring;
+    uint32_t first, count; /* the number of the oldest entry, and how many there are */
+    uint32_t room;         /* bytes for differences in the last block */
+    struct token_block **blocks;
+    struct token_index *index; /* or NULL */
     struct log_time time;
+    struct token_cursor oldest, newest;
 };
 
 struct token_batch {
@@ -42,6 +51,10 @@ struct token_batch {
 
 /* Whether the batch is known by a token at all: it has one, and no producer id. */
 bool token_is_set(const struct batch_header *h);
+
+/* Call it before a search, which otherwise reads the whole table. The index is freed again when many
+ * batches are added without this call. */
+void token_table_index(struct token_table *table);
 
 /* The original of such a batch; count 0: it is not in the log. It may have fewer records: the rest of
  * them was refused (broker/stream/api/put.c). */
@@ -57,8 +70,8 @@ NODISCARD enum status token_table_append(struct token_table *table, const struct
 
 /* How many batches end at or below `end`. */
 uint32_t token_table_count_below(const struct token_table *table, uint64_t end);
-/* The table must not be empty. */
-struct token_batch token_table_oldest(const struct token_table *table);
+/* `index` counts from the oldest, and must be below table->count. */
+struct token_batch token_table_at(const struct token_table *table, uint32_t index);
 
 /* The log ends at `end` now. */
 void token_table_truncate(struct token_table *table, uint64_t end);

@@ -1,4 +1,7 @@
 /* More tokens than one snapshot holds, against real stores. */
+#include <stdio.h>
+
+#include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/token_table.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/stream/shard/world.h"
@@ -14,23 +17,31 @@ static struct bytes batch_of_call(uint32_t call, struct batch_header *h)
     return batch;
 }
 
-static void restart_after_many_calls(uint32_t calls_per_segment)
+/* Broker 3 gets none of them. */
+static void put_many_calls(struct world *w, uint32_t calls_per_segment)
 {
     static struct world_put put[AT_ONCE];
     struct batch_header h;
-    struct world w = {.segment_bytes = calls_per_segment * (uint32_t)batch_of_call(0, &h).size};
-    world_open(&w);
-    w.broker[3].cut = true;
-    world_elect(&w, 1, 1);
-    for (uint32_t i = 0; i < CALLS; i++, w.wall_ms++) {
-        world_put(&w, 1, batch_of_call(i, &h), &put[i % AT_ONCE]);
+    w->segment_bytes = calls_per_segment * (uint32_t)batch_of_call(0, &h).size;
+    world_open(w);
+    w->broker[3].cut = true;
+    world_elect(w, 1, 1);
+    for (uint32_t i = 0; i < CALLS; i++, w->wall_ms++) {
+        world_put(w, 1, batch_of_call(i, &h), &put[i % AT_ONCE]);
         assert_int_equal(put[i % AT_ONCE].refused, STATUS_OK);
         if ((i + 1) % AT_ONCE == 0) {
-            world_settle(&w);
-            assert_int_equal(store_sync(w.broker[1].store, true), STATUS_OK);
-            assert_int_equal(store_sync(w.broker[2].store, true), STATUS_OK);
+            world_settle(w);
+            assert_int_equal(store_sync(w->broker[1].store, true), STATUS_OK);
+            assert_int_equal(store_sync(w->broker[2].store, true), STATUS_OK);
         }
     }
+}
+
+static void restart_after_many_calls(uint32_t calls_per_segment)
+{
+    struct batch_header h;
+    struct world w = {0};
+    put_many_calls(&w, calls_per_segment);
     world_restart(&w, 2);
     world_elect(&w, 2, 2);
     struct shard *shard = world_shard(&w, 2);
@@ -59,4 +70,69 @@ TEST(a_restart_merges_overlapping_snapshots)
 TEST(a_restart_remembers_a_segment_of_more_tokens_than_a_snapshot_usually_has)
 {
     restart_after_many_calls(TOKENS_ENCODED_MAX + 4096);
+}
+
+static void assert_calls_are_in(struct buf *snapshot, uint64_t calls)
+{
+    struct producer_table *table = producer_table_new();
+    assert_int_equal(producer_table_decode(table, buf_bytes(snapshot)), STATUS_OK);
+    for (uint32_t i = 0; i < calls; i++) {
+        struct batch_header h;
+        uint64_t original;
+        (void)batch_of_call(i, &h);
+        assert_int_equal(producer_table_check(table, &h, 0, &original), STATUS_EXISTS);
+        assert_int_equal(original, i + 1);
+    }
+    producer_table_free(table);
+    buf_release(snapshot);
+}
+
+TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
+{
+    struct world w = {0};
+    put_many_calls(&w, 20000);
+    w.local_s = 3600;
+    w.since_ms = 1;
+    struct shard *leader = world_shard(&w, 1);
+    struct shard_tell tell = {.since_ms = 1};
+    struct shard_tell_result result;
+    assert_int_equal(shard_log_point_at(leader->log, leader->commit, &tell.tip), STATUS_OK);
+    assert_int_equal(shard_archive_tell(leader, &tell, &result), STATUS_OK);
+    uint64_t start = leader->archive->copy_start;
+    assert_true(start > 20000);
+    struct buf sent = {0};
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
+    assert_calls_are_in(&sent, start - 1);
+
+    char command[160]; /* as a power cut may */
+    (void)snprintf(command, sizeof(command), "rm %s/shards/*/*.producers", w.broker[1].dir);
+    assert_int_equal(system(command), 0);
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
+    assert_calls_are_in(&sent, start - 1);
+
+    w.wall_ms += TOKEN_EXPIRY_MS;
+    shard_archive_refresh(leader);
+    assert_true(leader->archive->copy_start > CALLS - 20000);
+    world_close(&w);
+}
+
+TEST(a_table_that_is_too_large_to_send_keeps_its_tokens)
+{
+    enum { TOKENS = 100, PRODUCERS = 3000 };
+    struct producer_table *table = producer_table_new();
+    for (uint32_t i = 0; i < TOKENS + PRODUCERS * PRODUCER_BATCHES; i++) {
+        struct batch_header h = {.count = 1, .producer_id = 1 + i % PRODUCERS};
+        if (i < TOKENS) {
+            (void)batch_of_call(i, &h);
+        }
+        h.base_offset = i + 1;
+        assert_int_equal(producer_table_add(table, &h), STATUS_OK);
+    }
+    struct buf sent = {0};
+    assert_int_equal(producer_table_encode(table, UINT64_MAX, &sent), STATUS_OK);
+    assert_true(sent.size > PRODUCER_SNAPSHOT_SENT_MAX);
+    assert_int_equal(producer_snapshot_shorten(&sent), STATUS_OK);
+    assert_true(sent.size <= PRODUCER_SNAPSHOT_SENT_MAX);
+    assert_calls_are_in(&sent, TOKENS);
+    producer_table_free(table);
 }

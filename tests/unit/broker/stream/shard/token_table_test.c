@@ -1,3 +1,4 @@
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "base/rng.h"
@@ -17,6 +18,7 @@ static void add(struct token_table *t, uint64_t token, uint64_t base, uint32_t c
 {
     struct batch_header h = batch(token, base, count, ms);
     assert_int_equal(token_table_add(t, &h), STATUS_OK);
+    token_table_index(t);
 }
 
 /* Its offset, or -1. */
@@ -79,12 +81,13 @@ TEST(one_id_for_everything_costs_no_more)
     struct token_table t = {0};
     for (uint64_t i = 0; i < 3 * TOKENS_MAX; i++) {
         struct batch_header h = attempt(1, i, 1, i);
+        token_table_index(&t);
         assert_int_equal(token_table_find(&t, &h).count, 0);
         assert_int_equal(token_table_add(&t, &h), STATUS_OK);
         assert_true(is_known(&t, h, i));
     }
     token_table_truncate(&t, 2 * TOKENS_MAX);
-    assert_int_equal(t.ring.count, 0);
+    assert_int_equal(t.count, 0);
     struct batch_header h = attempt(1, 0, 1, 0);
     assert_int_equal(token_table_find(&t, &h).count, 0);
     token_table_clear(&t);
@@ -108,7 +111,7 @@ TEST(batches_without_token_or_with_a_producer_are_not_kept)
     h = batch(5, 0, 1, 0);
     h.producer_id = 9;
     assert_int_equal(token_table_add(&t, &h), STATUS_OK);
-    assert_int_equal(t.ring.count, 0);
+    assert_int_equal(t.count, 0);
     token_table_clear(&t);
 }
 
@@ -147,7 +150,7 @@ TEST(what_is_truncated_is_forgotten)
     assert_int_equal(offset_of(&t, 50, 2), 98);
     assert_int_equal(offset_of(&t, 51, 2), -1);
     token_table_truncate(&t, 0);
-    assert_int_equal(t.ring.count, 0);
+    assert_int_equal(t.count, 0);
     token_table_clear(&t);
 }
 
@@ -157,7 +160,7 @@ TEST(no_more_than_the_bound_are_kept)
     for (uint64_t i = 0; i < TOKENS_MAX + 1000; i++) {
         add(&t, i + 1, i, 1, 5);
     }
-    assert_int_equal(t.ring.count, TOKENS_MAX);
+    assert_int_equal(t.count, TOKENS_MAX);
     assert_int_equal(offset_of(&t, 1000, 1), -1);
     for (uint64_t i = 1000; i < TOKENS_MAX + 1000; i++) {
         assert_int_equal(offset_of(&t, i + 1, 1), i);
@@ -190,7 +193,7 @@ TEST(a_table_survives_its_bytes)
     assert_int_equal(token_table_encode(&t, 40, 30, &bytes, &count), STATUS_OK);
     assert_int_equal(count, 30); /* the newest of them */
     assert_int_equal(take(&u, buf_bytes(&bytes), count), STATUS_OK);
-    assert_int_equal(u.ring.count, 30);
+    assert_int_equal(u.count, 30);
     assert_int_equal(offset_of(&u, 10, 1), -1);
     assert_int_equal(offset_of(&u, 40, 1), 39);
     assert_int_equal(offset_of(&u, 41, 1), -1);
@@ -209,7 +212,7 @@ TEST(it_behaves_as_a_list_would)
     enum { MOST = 4000 };
     struct rng rng;
     rng_init(&rng, 7);
-    struct token_table t = {.first = UINT32_MAX - 1000}; /* its numbers wrap */
+    struct token_table t = {.first = UINT32_MAX - 1023}; /* its numbers wrap */
     static struct {
         uint64_t token, base, ms;
     } list[MOST];
@@ -237,7 +240,7 @@ TEST(it_behaves_as_a_list_would)
         assert_int_equal(offset_of(&t, list[probe].token, 1), list[probe].base);
         const struct batch_header h = batch(list[probe].token, 0, 1, 0);
         assert_int_equal(token_table_find(&t, &h).append_ms, list[probe].ms);
-        assert_int_equal(t.ring.count, last - first);
+        assert_int_equal(t.count, last - first);
     }
     token_table_clear(&t);
 }
@@ -249,8 +252,63 @@ TEST(the_memory_of_a_burst_is_freed_when_its_calls_expire)
     for (uint64_t i = 0; i < BURST + 12; i++) {
         add(&t, i, i, 1, 1000 + (i < BURST ? 0 : (i - BURST) * LOG_TIME_STEP_MS));
     }
-    assert_int_equal(t.ring.capacity, 16);
+    assert_int_equal(t.block_ring.count, 1);
+    assert_null(t.index);
     assert_int_equal(offset_of(&t, BURST, 1), -1);
     assert_int_equal(offset_of(&t, BURST + 1, 1), BURST + 1);
+    token_table_clear(&t);
+}
+
+TEST(every_field_is_kept_exactly_across_blocks_and_truncations)
+{
+    enum { MOST = 3000 };
+    static uint8_t expected[MOST][TOKEN_ENCODED_BYTES];
+    static uint64_t base[MOST + 1];
+    struct rng rng;
+    rng_init(&rng, 9);
+    struct token_table t = {0};
+    for (uint32_t count = 0; count < MOST; count++) {
+        if (rng_once_in(&rng, 100) && count > 0) {
+            count -= (uint32_t)rng_below(&rng, count < 150 ? count + 1 : 150);
+            token_table_truncate(&t, base[count]);
+        }
+        struct batch_header h =
+            batch(rng_next(&rng), base[count] + (rng_next(&rng) >> rng_between(&rng, 28, 63)),
+                  (uint32_t)rng_between(&rng, 1, BATCH_RECORDS_MAX),
+                  UINT64_C(1800000000000) + rng_below(&rng, 20)); /* also backwards */
+        assert_int_equal(token_table_add(&t, &h), STATUS_OK);
+        token_encode(h.dedup_token, h.base_offset, h.append_ms, h.count, expected[count]);
+        base[count + 1] = batch_end(&h);
+    }
+    struct buf bytes = {0};
+    uint32_t count;
+    assert_int_equal(token_table_encode(&t, UINT64_MAX, MOST, &bytes, &count), STATUS_OK);
+    assert_int_equal(count, MOST);
+    assert_memory_equal(bytes.data, expected, sizeof(expected));
+    buf_release(&bytes);
+    token_table_clear(&t);
+}
+
+static size_t allocated_kib(void)
+{
+    const struct mallinfo2 info = mallinfo2();
+    return (info.uordblks + info.hblkhd) / 1024;
+}
+
+TEST(a_replica_at_the_quota_takes_8_mib_and_3_more_while_it_leads)
+{
+    struct token_table t = {0};
+    size_t before = allocated_kib();
+    for (uint64_t i = 0; i < TOKENS_MAX + 10000; i++) {
+        struct batch_header h = attempt(1, i, 1, i / 1000);
+        h.append_ms = UINT64_C(1800000000000) + i;
+        assert_int_equal(token_table_add(&t, &h), STATUS_OK);
+        if (i == TOKENS_MAX) {
+            token_table_index(&t);
+            assert_in_range(allocated_kib() - before, 0, 11 * 1024 + 200);
+        }
+    }
+    assert_null(t.index);
+    assert_in_range(allocated_kib() - before, 0, 8 * 1024 + 200);
     token_table_clear(&t);
 }
