@@ -4,6 +4,8 @@
 
 #include <pthread.h>
 
+#include "base/minmax.h"
+
 #if defined(__x86_64__)
 #    include <nmmintrin.h>
 #elif defined(__aarch64__)
@@ -70,8 +72,13 @@ __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(uint32_t cr
     uint64_t a = crc;
     while (size >= 3 * (size_t)STREAM_BYTES) {
         uint64_t b = 0, c = 0;
+        /* The processor does not foresee three streams that are this short. */
+        const uint8_t *ahead =
+            data + min_u64(size - 3 * (size_t)STREAM_BYTES, 3 * (size_t)STREAM_BYTES);
+#    pragma GCC unroll 4
         for (size_t i = 0; i < STREAM_BYTES; i += 8) {
             uint64_t x, y, z;
+            __builtin_prefetch(ahead + 3 * i);
             memcpy(&x, data + i, 8);
             memcpy(&y, data + STREAM_BYTES + i, 8);
             memcpy(&z, data + 2 * (size_t)STREAM_BYTES + i, 8);

@@ -52,6 +52,8 @@ void heap_put(struct heap *heap, struct heap_item *item, uint64_t at)
         CHECK(heap->count + 1 < heap->capacity);
         item->index = ++heap->count;
         heap->items[item->index] = item;
+    } else if (item->at == at) {
+        return;
     }
     CHECK(heap->items[item->index] == item);
     item->at = at;

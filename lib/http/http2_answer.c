@@ -6,6 +6,7 @@
 #include "lib/http/internal.h"
 
 enum { GOODBYE_MS = 1000 /* a round trip and more: requests on their way still count */ };
+enum { DATA_BYTES_MAX = 16384 - 9 }; /* with its header, a frame fills exactly one TLS record */
 
 /* ---- heads ---- */
 
@@ -61,6 +62,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t stream_id, uint8_t 
     (void)session;
     (void)stream_id;
     (void)user_data;
+    room = room < DATA_BYTES_MAX ? room : DATA_BYTES_MAX;
     struct http_piece *piece;
     while (filled < room && (piece = exchange_front(exchange)) != NULL) {
         size_t left = piece->buf.size - piece->sent;

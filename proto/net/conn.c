@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "proto/net/handshakes.h"
 #include "proto/net/pool_member.h"
 
@@ -316,8 +317,11 @@ void conn_send(struct conn *conn, struct bytes bytes)
         return;
     }
     encrypt_tx(conn);
-    encrypt(conn, bytes.data, bytes.size);
-    sent(conn);
+    /* In slices, so that the kernel takes each while it is still in the processor's cache. */
+    for (size_t at = 0; at < bytes.size; at += EARLY_WRITE_BYTES) {
+        encrypt(conn, bytes.data + at, min_u64(bytes.size - at, EARLY_WRITE_BYTES));
+        sent(conn);
+    }
 }
 
 size_t conn_queued(const struct conn *conn)

@@ -115,6 +115,27 @@ void seqnum_to_decimal(const struct seqnum *seqnum, char out[SEQNUM_DECIMAL_BYTE
     wide_to_digits(&n, out);
 }
 
+/* Adds eight digits at a time, one in each byte. With 246 more, a byte overflows into the next one
+ * exactly when its digit does. */
+void seqnum_decimal_advance(char text[SEQNUM_DECIMAL_BYTES])
+{
+    /* The digits of 2^BIT_OFFSET, with the least significant group first. */
+    static const uint64_t step[GROUPS] = {0x0704070006010706, 0x0906010406020901,
+                                          0x0200080902050801, 0x01};
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t carry = 0;
+#pragma GCC unroll 7
+    for (size_t group = 0; group < GROUPS; group++) {
+        if (step[group] + carry == 0) {
+            return;
+        }
+        uint8_t *at = (uint8_t *)text + (GROUPS - 1 - group) * GROUP_DIGITS;
+        uint64_t sum = __builtin_bswap64(get_u64(at)) + (246 - '0') * ones + step[group] + carry;
+        carry = ~sum >> 63;
+        put_u64(at, __builtin_bswap64(sum - (sum >> 7 & ones) * 246 + '0' * ones));
+    }
+}
+
 enum status seqnum_from_decimal(const char *text, struct seqnum *out)
 {
     if (strnlen(text, DIGITS_MAX + 1) != DIGITS_MAX || text[0] == '0') {

@@ -34,6 +34,9 @@ int seqnum_compare(const struct seqnum *a, const struct seqnum *b);
 /* Fields beyond their width are cut to it. */
 void seqnum_to_decimal(const struct seqnum *seqnum, char out[SEQNUM_DECIMAL_BYTES]);
 
+/* Turns a result of seqnum_to_decimal() into that for the next offset, at a fraction of its cost. */
+void seqnum_decimal_advance(char text[SEQNUM_DECIMAL_BYTES]);
+
 /* INVALID: not a decimal number without leading zeros, or not of the form above. */
 NODISCARD enum status seqnum_from_decimal(const char *text, struct seqnum *out);
 

@@ -15,6 +15,7 @@
 enum {
     REQUEST_BYTES_MAX = 10 * 1024 * 1024,
     NEW_ROUTE_MS = 200,
+    CACHE_LINE_BYTES = 64,
     /* All of a request: the Kinesis Producer Library gives up after 6 s, and puts the records anew. */
     PUT_MS = 5500,
     /* Kinesis's first sequence numbers were shorter, and lower than all of ours. Programs begin
@@ -30,6 +31,8 @@ struct group {
     struct batch_builder batch;
     struct kept_batch *kept; /* has the batch's memory, if it may come back; else NULL */
     struct put_entry *first;
+    struct put_outcome outcome;
+    struct group *next; /* in put->replied */
 };
 
 /* ---- retries ---- */
@@ -148,11 +151,24 @@ static void answer_held(struct gateway_request *r)
     put_answer(r->state);
 }
 
+/* The entries have left the processor's cache while they waited. Fetching them in their order costs
+ * much less than following the links of each batch through memory. */
+static void settle_entries(struct put *put)
+{
+    for (size_t at = 0; at < put->count * sizeof(*put->entries); at += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const char *)put->entries + at);
+    }
+    for (; put->replied != NULL; put->replied = put->replied->next) {
+        put_entries_settle(put->replied->first, &put->replied->outcome);
+    }
+}
+
 /* After a round. `has_sent`: replies have come, after which the next shards can be asked. */
 static void settle(struct put *put, bool has_sent)
 {
     struct gateway_request *r = put->r;
     bool left = false;
+    settle_entries(put);
     for (uint32_t i = 0; i < put->count; i++) {
         left = left || put->entries[i].state == PUT_WAITING;
     }
@@ -197,7 +213,9 @@ static void group_done(struct leader_call *call, const struct leader_reply *repl
         outcome.refused = bytes_of(message->refused.data, message->refused.len);
         put->hold_ms = message->hold_ms > put->hold_ms ? message->hold_ms : put->hold_ms;
     }
-    put_entries_settle(group->first, &outcome);
+    group->outcome = outcome;
+    group->next = put->replied;
+    put->replied = group;
     if (group->kept != NULL) {
         if (message == NULL || message->duplicate || message->refused.len > 0) {
             kept_abandon(group->kept); /* it was not appended as it is */

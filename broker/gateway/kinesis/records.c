@@ -4,16 +4,25 @@
 
 _Static_assert(RECORD_PAGE_SEQUENCE_DIGITS == SEQNUM_DECIMAL_BYTES - 1, "a page copies them whole");
 
-static void add_record(struct records *records, const struct batch_header *h,
-                       const struct record *record)
+/* `sequence` is empty, or the number of the record before in the same batch. */
+static void next_sequence(const struct records *records, const struct batch_header *h,
+                          uint64_t offset, char sequence[SEQNUM_DECIMAL_BYTES])
 {
+    if (sequence[0] != '\0') {
+        seqnum_decimal_advance(sequence);
+        return;
+    }
     const struct seqnum seqnum = {.created_s = records->created_s,
                                   .shard_number = (uint32_t)records->shard,
                                   .generation = h->generation,
-                                  .offset = records->offset,
+                                  .offset = offset,
                                   .record_s = h->append_ms / 1000};
-    char sequence[SEQNUM_DECIMAL_BYTES];
     seqnum_to_decimal(&seqnum, sequence);
+}
+
+static void add_record(struct records *records, const struct batch_header *h,
+                       const struct record *record, const char *sequence)
+{
     const struct page_record added = {.sequence = sequence,
                                       .arrival_ms = (int64_t)h->append_ms,
                                       .data = record->data,
@@ -36,6 +45,7 @@ NODISCARD static enum status take_batch(struct records *records, const struct ba
     if (status != STATUS_OK) {
         return status;
     }
+    char sequence[SEQNUM_DECIMAL_BYTES] = "";
     for (uint64_t at = h->base_offset; rest.size > 0; at++) {
         struct record record;
         status = record_next(&rest, &record);
@@ -52,7 +62,8 @@ NODISCARD static enum status take_batch(struct records *records, const struct ba
             records->next_ms = h->append_ms;
             return STATUS_OK;
         }
-        add_record(records, h, &record);
+        next_sequence(records, h, at, sequence);
+        add_record(records, h, &record, sequence);
         records->offset = at + 1;
         records->count++;
         records->bytes += size;

@@ -126,3 +126,26 @@ TEST(anything_else_is_refused)
         assert_int_equal(out.offset, 77);
     }
 }
+
+TEST(advancing_the_digits_gives_the_number_of_the_next_offset)
+{
+    struct rng rng;
+    rng_init(&rng, 3);
+    char advanced[SEQNUM_DECIMAL_BYTES], expected[SEQNUM_DECIMAL_BYTES];
+    for (int i = 0; i < 1000; i++) {
+        struct seqnum seqnum = {.created_s = rng_next(&rng),
+                                .shard_number = (uint32_t)rng_next(&rng),
+                                .offset = rng_next(&rng) >> 17,
+                                .record_s = rng_next(&rng)};
+        seqnum_to_decimal(&seqnum, advanced);
+        for (int step = 0; step < 100; step++) {
+            seqnum.offset++;
+            seqnum_to_decimal(&seqnum, expected);
+            seqnum_decimal_advance(advanced);
+            assert_string_equal(advanced, expected);
+        }
+    }
+    char nines[] = "49999999999999999999999999999999999999999999999999999999";
+    seqnum_decimal_advance(nines);
+    assert_string_equal(nines, "50000000000000000000000000000001208925819614629174706175");
+}
