@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/bytes.h"
 #include "base/minmax.h"
 
 #if defined(__x86_64__)
@@ -38,7 +39,7 @@ static uint32_t crc_by_table(uint32_t crc, const uint8_t *data, size_t size)
 /* Three streams at once hide the latency of the instruction; the zeroes operators below shift the
  * first two results over the bytes that follow them (the method is Mark Adler's, described in his
  * crc32c.c). */
-enum { STREAM_BYTES = 1024 };
+enum { STREAM_BYTES = 1024, LINE_BYTES = 64 };
 static uint32_t shift_one[4][256], shift_two[4][256];
 
 static uint32_t shift(uint32_t operator[4][256], uint32_t crc)
@@ -75,16 +76,16 @@ __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(uint32_t cr
         /* The processor does not foresee three streams that are this short. */
         const uint8_t *ahead =
             data + min_u64(size - 3 * (size_t)STREAM_BYTES, 3 * (size_t)STREAM_BYTES);
-#    pragma GCC unroll 4
-        for (size_t i = 0; i < STREAM_BYTES; i += 8) {
-            uint64_t x, y, z;
-            __builtin_prefetch(ahead + 3 * i);
-            memcpy(&x, data + i, 8);
-            memcpy(&y, data + STREAM_BYTES + i, 8);
-            memcpy(&z, data + 2 * (size_t)STREAM_BYTES + i, 8);
-            a = _mm_crc32_u64(a, x);
-            b = _mm_crc32_u64(b, y);
-            c = _mm_crc32_u64(c, z);
+        for (size_t line = 0; line < STREAM_BYTES; line += LINE_BYTES) {
+            __builtin_prefetch(ahead + 3 * line);
+            __builtin_prefetch(ahead + 3 * line + LINE_BYTES);
+            __builtin_prefetch(ahead + 3 * line + 2 * (size_t)LINE_BYTES);
+#    pragma GCC unroll 8
+            for (size_t i = 0; i < LINE_BYTES; i += 8) {
+                a = _mm_crc32_u64(a, get_u64(data + line + i));
+                b = _mm_crc32_u64(b, get_u64(data + STREAM_BYTES + line + i));
+                c = _mm_crc32_u64(c, get_u64(data + 2 * (size_t)STREAM_BYTES + line + i));
+            }
         }
         a = shift(shift_two, (uint32_t)a) ^ shift(shift_one, (uint32_t)b) ^ c;
         data += 3 * (size_t)STREAM_BYTES;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/token_table.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/stream/shard/world.h"
