@@ -291,7 +291,8 @@ static bool must_hear(const struct replica *r, const struct member *m)
            (m->told_commit < r->commit || m->told_log_start < r->log_start);
 }
 
-/* A commit waits a moment for an append that carries it. */
+/* A commit waits a moment for an append that carries it. The waits of all shards end at the same
+ * times, so that their notices share a frame. */
 void leader_plan_flush(struct replica *r, uint64_t now_ms)
 {
     bool needed = false;
@@ -301,7 +302,8 @@ void leader_plan_flush(struct replica *r, uint64_t now_ms)
     if (!needed) {
         r->flush_ms = REPLICA_NEVER;
     } else if (r->flush_ms == REPLICA_NEVER) {
-        r->flush_ms = now_ms + REPLICA_COMMIT_IDLE_MS;
+        uint64_t latest_ms = now_ms + 2 * (uint64_t)REPLICA_COMMIT_IDLE_MS - 1;
+        r->flush_ms = latest_ms - latest_ms % REPLICA_COMMIT_IDLE_MS;
     }
 }
 

@@ -30,7 +30,7 @@ enum {
     REPLICA_HISTORY_SENT = 32, /* epoch pairs in a refusal */
     REPLICA_EFFECTS_MAX = 24,
     REPLICA_RESEND_MS = 500,    /* unanswered appends are sent again from `match` after this */
-    REPLICA_COMMIT_IDLE_MS = 5, /* a commit that no append carries is told after this */
+    REPLICA_COMMIT_IDLE_MS = 5, /* a commit that no append carries waits 1 to 2 times this */
     REPLICA_STALL_MS = 2000,    /* a leader that cannot commit for this long refuses proposals */
     REPLICA_OVERLOAD_MS = 8000, /* the same while the leaders beside it do commit */
     REPLICA_WINDOW_BYTES = 8 << 20, /* sent to one follower and not yet acknowledged */

@@ -54,7 +54,7 @@ void producers_wrote(struct shard *shard, const struct batch_header *h, bool rol
     if (!shard->producers_built) {
         return; /* read later, in its turn */
     }
-    if (rolled) {
+    if (rolled && h->base_offset > 0) { /* an empty table is not worth a file */
         snapshot(shard, h->base_offset);
     }
     add(shard, h);
