@@ -52,8 +52,9 @@ static uint64_t find_copy_start(const struct shard *shard)
     uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
     limit = min_u64(limit, producer_table_copy_limit(shard->producers, wall_ms));
     struct log_segment segment;
-    return limit > 0 && shard_log_segment_near(shard->log, limit, &segment) &&
-                   segment.base <= limit && segment.base > shard->log_start
+    return shard->producers_built && limit > 0 &&
+                   shard_log_segment_near(shard->log, limit, &segment) && segment.base <= limit &&
+                   segment.base > shard->log_start
                ? segment.base
                : 0;
 }

@@ -7,7 +7,7 @@
 #include "base/varint.h"
 
 enum {
-    BLOCK_TOKENS = 64,
+    BLOCK_TOKENS = 32,
     DIFFERENCES = 6,
     DIFFERENCES_BYTES_MAX = 1 + DIFFERENCES * VARINT_BYTES_MAX,
     UNSEARCHED_MAX = 1024, /* after so many new entries, the replica no longer leads */

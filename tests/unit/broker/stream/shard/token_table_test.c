@@ -295,7 +295,7 @@ static size_t allocated_kib(void)
     return (info.uordblks + info.hblkhd) / 1024;
 }
 
-TEST(a_replica_at_the_quota_takes_8_mib_and_3_more_while_it_leads)
+TEST(a_replica_at_the_quota_takes_about_8_mib_and_3_more_while_it_leads)
 {
     struct token_table t = {0};
     size_t before = allocated_kib();
@@ -303,12 +303,14 @@ TEST(a_replica_at_the_quota_takes_8_mib_and_3_more_while_it_leads)
         struct batch_header h = attempt(1, i, 1, i / 1000);
         h.append_ms = UINT64_C(1800000000000) + i;
         assert_int_equal(token_table_add(&t, &h), STATUS_OK);
-        if (i == TOKENS_MAX) {
+        if (i == 16) {
+            assert_in_range(allocated_kib() - before, 0, 2);
+        } else if (i == TOKENS_MAX) {
             token_table_index(&t);
-            assert_in_range(allocated_kib() - before, 0, 11 * 1024 + 200);
+            assert_in_range(allocated_kib() - before, 0, 11 * 1024 + 700);
         }
     }
     assert_null(t.index);
-    assert_in_range(allocated_kib() - before, 0, 8 * 1024 + 200);
+    assert_in_range(allocated_kib() - before, 0, 8 * 1024 + 700);
     token_table_clear(&t);
 }
