@@ -206,6 +206,8 @@ int main(int argc, char **argv)
         put_into_shards(1, SHARDS);
     } else if (argc == 2 && strcmp(argv[1], "many") == 0) {
         put_into_shards(6000, 200);
+    } else if (argc == 2 && strcmp(argv[1], "tokens") == 0) {
+        remember_calls();
     } else if (argc == 2 && strcmp(argv[1], "bytes") == 0) {
         (void)printf("bytes-large %llu\n", (unsigned long long)percent_written(65536, 40));
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));

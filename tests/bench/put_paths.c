@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "broker/gateway/kinesis/put.h"
+#include "broker/stream/shard/producer_table.h"
 #include "proto/net/flat.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -99,4 +100,18 @@ void put_into_shards(uint32_t streams, uint32_t shards)
     }
     route_free(route);
     arena_release(&memory);
+}
+
+void remember_calls(void)
+{
+    struct producer_table *table = producer_table_new();
+    CHECK(table != NULL);
+    for (uint32_t i = 1; i <= PUT_CALLS * PUT_RECORDS; i++) {
+        struct batch_header h = {.base_offset = i, .append_ms = i, .count = 1};
+        uint64_t original;
+        put_u64(h.dedup_token, i * UINT64_C(0x9e3779b97f4a7c15));
+        CHECK(producer_table_check(table, &h, 0, &original) == STATUS_OK);
+        CHECK(producer_table_add(table, &h) == STATUS_OK);
+    }
+    producer_table_free(table);
 }

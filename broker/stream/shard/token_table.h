@@ -8,7 +8,7 @@
  * else comes under that id is new, so that nothing is lost.
  *
  * Remembers TOKEN_EXPIRY_MS of log time (log_time.h), and TOKENS_MAX batches at most. Each takes
- * about 16 bytes in a busy shard, and 6 more in the index, which only leaders need. Pure. */
+ * about 17 bytes in a busy shard, and 6 more in the index, which only leaders need. Pure. */
 #pragma once
 
 #include <stdint.h>
