@@ -318,8 +318,8 @@ void conn_send(struct conn *conn, struct bytes bytes)
     }
     encrypt_tx(conn);
     /* In slices, so that the kernel takes each while it is still in the processor's cache. */
-    for (size_t at = 0; at < bytes.size; at += EARLY_WRITE_BYTES) {
-        encrypt(conn, bytes.data + at, min_u64(bytes.size - at, EARLY_WRITE_BYTES));
+    for (size_t done = 0; done < bytes.size; done += EARLY_WRITE_BYTES) {
+        encrypt(conn, bytes.data + done, min_u64(bytes.size - done, EARLY_WRITE_BYTES));
         sent(conn);
     }
 }
