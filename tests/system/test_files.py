@@ -59,7 +59,7 @@ class Stream:
         def rows():
             files = list((self.rig.lake / self.name).rglob("*.parquet"))
             found = json.loads(subprocess.check_output([PYTHON, "-c", READ_PARQUET, *files])) if files else []
-            return len(found) >= count and sorted(tuple(row.values()) for row in found)
+            return len(found) >= count and sorted((tuple(row.values()) for row in found), key=str)
         return wait_for("the rows are delivered", 40, rows)
 
 
@@ -152,6 +152,13 @@ def test_debezium_events_become_changes(stream):
     assert "needs a key" in stream.sql(query % "")[1]
     stream.deliver("--input-format", "debezium-json")
     stream.delivers([{"id": 1, "__deleted": True}, {"id": 1, "price": 5}, {"id": 2, "price": -19.99, "day": "1969-12-31", "at": "1970-01-01T00:00:00.0015"}], bad)
+
+
+def test_a_delivery_assumes_nothing(stream):
+    bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
+    stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)
+    stream.deliver("--input-format", "csv-with-header")
+    stream.delivers([{"a": "1,5", "b": "13/02/2026", "c": 7}], bad)
 
 
 def test_a_redrive_does_not_convert_rows_twice(stream, rig):

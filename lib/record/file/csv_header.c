@@ -290,6 +290,10 @@ static const struct column *declared_column(const struct columns *columns, struc
 static bool make_columns(struct file_reader *reader, size_t count, struct file_row *out)
 {
     struct arena *arena = &reader->arena;
+    /* What a value of a stream means must not depend on the other rows of its record. */
+    unsigned spellings = reader->options.note != NULL
+                             ? SPELLINGS_ALL
+                             : SPELLINGS_NUMBER | SPELLING_BOOLEAN | SPELLING_TIME;
     if (count > COLUMNS_MAX) {
         (void)file_reject(out, FILE_FAILED, "there are more than %d columns", COLUMNS_MAX);
         return false;
@@ -308,7 +312,7 @@ static bool make_columns(struct file_reader *reader, size_t count, struct file_r
         bool is_text = declared != NULL &&
                        (declared->type == COLUMN_STRING || declared->type == COLUMN_BINARY);
         reader->columns[i] = (struct csv_column){
-            .name = name, .heading = heading, .spellings = is_text ? SPELLING_TEXT : SPELLINGS_ALL};
+            .name = name, .heading = heading, .spellings = is_text ? SPELLING_TEXT : spellings};
         reader->named = heading.size > 0 ? i + 1 : reader->named;
     }
     return !arena->failed;
@@ -349,9 +353,10 @@ static bool take_header_line(struct file_reader *reader, struct bytes sample,
 {
     bool is_given = reader->options.header_line > 0, has_options = reader->options.note != NULL;
     size_t at = is_given ? 0 : choose_header(reader, o);
-    if (at >= o->count || (at > 1 && at + 1 == o->count)) {
+    if (at >= o->count || (at > 0 && !has_options) || (at > 1 && at + 1 == o->count)) {
         (void)file_reject(out, FILE_FAILED, "found no header with the names of the columns%s",
-                          has_options ? ": give --header NAME,NAME,... or --header LINE" : "");
+                          has_options ? ": give --header NAME,NAME,... or --header LINE"
+                                      : " in the first line");
         return false;
     }
     struct bytes header = o->lines[at].text;

@@ -214,11 +214,13 @@ static enum spelling decide_number(const struct file_reader *reader,
                                    const struct csv_column *column, unsigned proven)
 {
     uint8_t delimiter = reader->options.delimiter;
-    bool may_assume = reader->options.note != NULL;
+    if (reader->options.note == NULL) {
+        return column->has_comma ? SPELLING_TEXT : column->spellings & SPELLING_POINT;
+    }
     if (column->spellings == SPELLING_POINT || (!column->has_point && !column->has_comma)) {
         return SPELLING_POINT;
     }
-    if (proven == SPELLING_COMMA && delimiter != ',' && (may_assume || column->has_comma)) {
+    if (proven == SPELLING_COMMA && delimiter != ',') {
         file_note(reader, "column \"%.*s\" is read with a decimal comma",
                   TEXT_ARGUMENTS(column->name));
         return SPELLING_COMMA;
@@ -230,7 +232,7 @@ static enum spelling decide_number(const struct file_reader *reader,
         }
         return SPELLING_POINT;
     }
-    if (column->spellings == SPELLINGS_NUMBER && may_assume &&
+    if (column->spellings == SPELLINGS_NUMBER &&
         (proven == SPELLING_POINT || (proven == 0 && delimiter == ','))) {
         file_note(reader, "column \"%.*s\" is read with commas between thousands",
                   TEXT_ARGUMENTS(column->name));

@@ -25,7 +25,7 @@ struct file_options {
     /* Where the rows of CSV will go. Fields take these names, and stay text for a string column. */
     const struct columns *columns;
     bool is_by_position; /* the CSV has no header, and a field for each of `columns` */
-    /* Is told what was skipped or assumed. If NULL, ambiguous values are not interpreted. */
+    /* Is told what was skipped or assumed. If NULL, no title is skipped, and no other encoding, decimal comma or order of day and month is assumed. */
     void (*note)(void *context, const char *text);
     void *context;
 };
