@@ -256,7 +256,8 @@ static enum status write_change(const struct envelope *event, bool is_deletion, 
 
 static bool changes_row(const struct envelope *event)
 {
-    return event->op.size == 1 && memchr("crud", event->op.data[0], 4) != NULL;
+    return event->op.size == 1 && event->op.data[0] != 0 &&
+           strchr("crud", event->op.data[0]) != NULL;
 }
 
 enum status debezium_read(struct bytes event, struct json *out, struct error *error)

@@ -64,7 +64,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes file = size > 0 ? bytes_of(data, size) : bytes_of("", 0);
     CHECK(columns_parse("k string, n int, at timestamp", &columns, NULL) == STATUS_OK);
     for (enum input_format format = INPUT_JSON; input_format_names[format] != NULL; format++) {
-        CHECK(record_objects(file, format, &columns, &sink) == STATUS_OK);
+        const struct input_options input = {
+            .format = format, .columns = &columns, .finds_types = size % 2};
+        CHECK(record_objects(file, input, &sink) == STATUS_OK);
     }
     read_file(file, NULL);
     read_file(file, "schema.fields");

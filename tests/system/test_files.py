@@ -12,8 +12,9 @@ import pytest
 
 from delivery_trouble import Rig
 from harness import wait_for
+from harness.base import CommandFailed
 
-pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
+pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, analysts=1)
 PYTHON = pathlib.Path(__file__).parents[2] / "build/venv/bin/python"
 READ_PARQUET = "import json, sys, pyarrow.parquet as p; print(json.dumps(p.read_table(sys.argv[1:]).to_pylist(), default=str))"
 NUMBERS = itertools.count()
@@ -132,6 +133,20 @@ def test_sql_and_deliveries_read_the_same_records(stream, record, options, input
     assert stream.parquet(4) == sorted(rows)
 
 
+def test_adding_gzip_keeps_an_applications_state(stream, rig, tmp_path):
+    totals, file = Stream(rig), tmp_path / "app.sql"
+    for verb, compression, record, total in (("create", "none", b'{"n":1}', 1), ("update", "gzip", gzip.compress(b'{"n":2}'), 3)):
+        file.write_text(f"""CREATE TABLE {stream.name} (n INT) WITH ('compression' = '{compression}', 'scan.stream.initpos' = 'TRIM_HORIZON');
+            CREATE TABLE {totals.name} (total BIGINT); INSERT INTO {totals.name} SELECT SUM(n) FROM {stream.name}""")
+        command = ("weirctl", "sql", verb, stream.name, str(file))
+        if verb == "update":
+            forecast = stream.cluster.run(*command, "--dry-run").stdout
+            assert "kept" in forecast and "rebuilt" not in forecast
+        stream.cluster.run(*command)
+        stream.put_records(record)
+        wait_for("the total is written", 40, lambda total=total: {"total": total} in map(json.loads, totals.get()))
+
+
 def test_raw_records(stream):
     stream.put_records(b"GET /a, 200", gzip.compress(b"{"), b"\xff", gzip.compress(b"x" * 100)[:-9])
     rows, said = stream.sql("CREATE TABLE $s (line STRING) WITH ('format' = 'raw', 'compression' = 'gzip'); SELECT * FROM $s")
@@ -151,23 +166,40 @@ def test_debezium_events_become_changes(stream):
     assert rows[-1] == (-19.99,) and "truncated" in said and "REPLICA IDENTITY" in said
     assert "needs a key" in stream.sql(query % "")[1]
     stream.deliver("--input-format", "debezium-json")
-    stream.delivers([{"id": 1, "__deleted": True}, {"id": 1, "price": 5}, {"id": 2, "price": -19.99, "day": "1969-12-31", "at": "1970-01-01T00:00:00.0015"}], bad)
+    stream.delivers([{"id": 1, "__deleted": True}, {"id": 1, "price": 5},
+                     {"id": 2, "price": -19.99, "day": "1969-12-31", "at": "1970-01-01T00:00:00.0015"}], bad)
 
 
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)
     stream.deliver("--input-format", "csv-with-header")
-    stream.delivers([{"a": "1,5", "b": "13/02/2026", "c": 7}], bad)
+    stream.delivers([{"a": "1,5", "b": "13/02/2026", "c": "7"}], bad)
+
+
+@pytest.mark.parametrize("record, options", [
+    ("a;b,7", ["csv"]), ("a;b\t7", ["csv", "--input-delimiter", "\\t"]), ("User Agent,Change %,Change\na;b,1,7", ["csv-with-header"])])
+def test_fields_reach_their_own_columns(stream, record, options):
+    stream.put_records(record)
+    stream.deliver("--columns", "user_agent string, change int", "--input-format", *options)
+    assert stream.parquet(1) == [("a;b", 7)]
+
+
+def test_deletions_do_not_become_ordinary_rows(stream):
+    stream.put_records(json.dumps(event("c", after={"id": 1})), json.dumps(event("d", before={"id": 1})))
+    with pytest.raises(CommandFailed, match="give --unique-keys"):
+        stream.deliver("--input-format", "debezium-json", "--columns", "id int")
+    stream.deliver("--input-format", "debezium-json", "--columns", "auto")
+    assert stream.parquet(2) == [(1, None), (1, True)]
 
 
 def test_a_redrive_does_not_convert_rows_twice(stream, rig):
     stream.put_records(b"k,n\na,1\nb,2\nc,3,4\n")
     stream.deliver("--input-format", "csv-with-header", "--partition", "p=.missing", folder="!{partitionKeyFromQuery:p}/")
-    stream.delivers([], ["k,n\nc,3,4\n", '{"k":"a","n":1}', '{"k":"b","n":2}'])
+    stream.delivers([], ["k,n\nc,3,4\n", '{"k":"a","n":"1"}', '{"k":"b","n":"2"}'])
     rig.ctl("update", stream.name, "--partition", "p=.k")
     rig.ctl("redrive", stream.name)
-    stream.delivers([{"k": "a", "n": 1}, {"k": "b", "n": 2}], ["k,n\nc,3,4\n"])
+    stream.delivers([{"k": "a", "n": "1"}, {"k": "b", "n": "2"}], ["k,n\nc,3,4\n"])
 
 
 def test_the_hint_for_a_date_in_days_works(stream):

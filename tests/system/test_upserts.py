@@ -206,3 +206,11 @@ def test_order_through_reshards_and_kills(table, cluster):
     total = next(versions)
     assert table.counted(total) == (total, 0)
     table.becomes([(key, change["v"]) for key, change in last.items() if not change["__deleted"]])
+
+
+def test_debezium_events_are_applied(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
+    events = [{"op": "r", "after": {"id": 1, "v": "a"}}, {"op": "c", "after": {"id": 2, "v": "b"}}, {"op": "u", "after": {"id": 1, "v": "c"}},
+              {"op": "d", "before": {"id": 2, "v": None}}, None]
+    table.deliver("auto", events, options=("--backup", "lake", "--input-format", "debezium-json"))
+    table.becomes([(1, "c")])

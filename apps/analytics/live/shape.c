@@ -106,7 +106,7 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
 
 static uint32_t format_sum(const struct record_format *format)
 {
-    uint32_t sum = record_format_number(format);
+    uint32_t sum = record_format_number(format) + 16U * format->has_gzip;
     sum = crc32c(sum, format->row_path.data, format->row_path.size);
     sum = crc32c(sum, format->delimiter.data, format->delimiter.size);
     return crc32c(sum, format->row_delimiter.data, format->row_delimiter.size);

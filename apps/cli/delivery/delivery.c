@@ -145,6 +145,8 @@ static enum status take_options(const struct program *program, struct spec *out,
 {
     const struct program_delivery *given = &program->delivery;
     const struct values values = {.program = program};
+    const char *separator = args_given(&program->args, "--input-delimiter", 0);
+    separator = separator != NULL && strcmp(separator, "\\t") == 0 ? "\t" : separator;
     const struct {
         const char *value, *name;
         char *out;
@@ -163,6 +165,7 @@ static enum status take_options(const struct program *program, struct spec *out,
          sizeof(out->partition_by)},
         {given->table_columns, "--table-columns", out->table_columns, sizeof(out->table_columns)},
         {given->copy_options, "--copy-options", out->copy_options, sizeof(out->copy_options)},
+        {separator, "--input-delimiter", out->input_delimiter, sizeof(out->input_delimiter)},
         {given->through, "--through", out->function, sizeof(out->function)},
         {given->backup, "--backup", out->backup, sizeof(out->backup)},
         {given->backup_bucket, "--backup-bucket", out->backup_bucket, sizeof(out->backup_bucket)},

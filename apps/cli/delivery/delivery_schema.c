@@ -165,6 +165,8 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
 struct sample {
     const char *stream;
     enum input_format format;
+    uint8_t delimiter;
+    bool has_keys;       /* deletions are applied, so their marker is no column */
     uint64_t unreadable; /* parts of records */
     struct weir_reader_options from;
     uint64_t wanted, records;
@@ -175,11 +177,12 @@ struct sample {
     bool has_gzip, has_arrays, has_debezium;
 };
 
-/* A deletion may have placeholders for its values, and its marker is no column. */
+/* A deletion may have placeholders for its values. */
 static enum status sample_object(void *context, struct bytes object)
 {
     struct sample *sample = context;
-    bool is_skipped = sample->format == INPUT_DEBEZIUM && change_is_deletion(object);
+    bool is_skipped =
+        (sample->has_keys || sample->format == INPUT_DEBEZIUM) && change_is_deletion(object);
     sample->bytes += object.size;
     sample->has_debezium |= debezium_is_event(object);
     return is_skipped ? STATUS_OK : infer_add(sample->infer, object);
@@ -202,7 +205,9 @@ static void sample_record(struct sample *sample, struct bytes record)
          is_array = json_take(&json, '[') && json_take(&json, '{');
     enum input_format format =
         sample->format == INPUT_RAW && (is_gzip || is_array) ? INPUT_JSON : sample->format;
-    sample->failed |= record_objects(record, format, NULL, &sink) != STATUS_OK;
+    const struct input_options input = {
+        .format = format, .delimiter = sample->delimiter, .finds_types = true};
+    sample->failed |= record_objects(record, input, &sink) != STATUS_OK;
     sample->has_gzip |= is_gzip;
     sample->has_arrays |= is_array;
     sample->records++;
@@ -274,6 +279,12 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     struct infer_counts counts = infer_counts(sample->infer);
     counts.rejected += sample->unreadable;
     sample->counts = counts;
+    if (sample->has_keys) {
+        infer_leave_out(sample->infer, CHANGE_DELETED);
+    } else if (sample->format == INPUT_DEBEZIUM && counts.objects > 0) {
+        sample->failed |=
+            infer_add(sample->infer, bytes_of_string("{\"" CHANGE_DELETED "\":true}")) != STATUS_OK;
+    }
     sample->failed |= infer_write(sample->infer, text) != STATUS_OK;
     infer_free(sample->infer);
     if (status != WEIR_OK) {
@@ -311,6 +322,8 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
     AUTO(buf_release) struct buf text = {0};
     struct sample sample = {.stream = spec->source,
                             .format = spec->input,
+                            .delimiter = (uint8_t)spec->input_delimiter[0],
+                            .has_keys = spec->unique_keys[0] != '\0',
                             .from = {.confirm_tip = true, .deaggregate = true},
                             .wanted = AUTO_RECORDS,
                             .bytes_max = AUTO_BYTES};

@@ -223,9 +223,11 @@ static enum status read_input_format(struct arrival a, struct bytes data)
     enum input_format format = a.spec->input;
     bool has_columns =
         (format == INPUT_CSV || format == INPUT_CSV_HEADER) && a.spec->columns[0] != '\0';
+    const struct input_options input = {.format = format,
+                                        .delimiter = (uint8_t)a.spec->input_delimiter[0],
+                                        .columns = has_columns ? &columns : NULL};
     enum status status = has_columns ? spec_columns(a.spec, &columns, NULL) : STATUS_OK;
-    return status == STATUS_OK ? record_objects(data, format, has_columns ? &columns : NULL, &sink)
-                               : status;
+    return status == STATUS_OK ? record_objects(data, input, &sink) : status;
 }
 
 static enum status split(const struct arrival *a, struct bytes data)

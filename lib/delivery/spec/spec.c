@@ -8,6 +8,7 @@
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/fields.h"
 #include "lib/delivery/spec/path.h"
+#include "lib/record/change.h"
 #include "lib/record/columns.h"
 
 static const char *const format_words[] = {
@@ -93,6 +94,7 @@ static const struct field fields[] = {
     FLAG(backup_all),
     CHOICE("unpack", unpack, unpack_words),
     CHOICE("input_format", input, input_format_names),
+    TEXT(input_delimiter),
     FLAG(invokes),
     FLAG(from_queue),
     NUMBER(batch),
@@ -227,13 +229,22 @@ static enum status check_invoking(const struct spec *spec, struct error *error)
 
 static enum status check_splitting(const struct spec *spec, struct error *error)
 {
-    const char *wrong = spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0'
-                            ? "splitting records requires a delimiter"
-                        : spec->input != INPUT_RAW && spec->split != SPEC_SPLIT_NONE
-                            ? "an input format splits records by itself: give --split none"
-                        : spec->input == INPUT_CSV && spec->columns[0] == '\0'
-                            ? "CSV without a header needs --columns, in the order of its fields"
-                            : NULL;
+    const char *wrong =
+        spec->split == SPEC_SPLIT_DELIMITER && spec->splitter[0] == '\0'
+            ? "splitting records requires a delimiter"
+        : spec->input != INPUT_RAW && spec->split != SPEC_SPLIT_NONE
+            ? "an input format splits records by itself: give --split none"
+        : spec->input == INPUT_CSV && spec->columns[0] == '\0'
+            ? "CSV without a header needs --columns, in the order of its fields"
+        : spec->input_delimiter[0] != '\0' && spec->input != INPUT_CSV &&
+                spec->input != INPUT_CSV_HEADER
+            ? "--input-delimiter is only for CSV"
+        : spec->input == INPUT_DEBEZIUM && spec->columns[0] != '\0' &&
+                spec->unique_keys[0] == '\0' && spec->function[0] == '\0' &&
+                strcasestr(spec->columns, CHANGE_DELETED) == NULL
+            ? "Debezium's deletions would become ordinary rows: give --unique-keys, or add the column '" CHANGE_DELETED
+              " boolean'"
+            : NULL;
     return wrong == NULL ? STATUS_OK : error_set(error, STATUS_INVALID, "%s", wrong);
 }
 

@@ -158,6 +158,7 @@ struct spec {
 
     enum spec_unpack unpack;
     enum input_format input; /* unpacked records become JSON objects, instead of being split */
+    char input_delimiter[2]; /* of CSV; "": as in struct input_options */
     char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */
     uint64_t function_tries;        /* 0: for ever */
     uint64_t function_bytes;        /* of a call; 0: 1 MiB */

@@ -131,7 +131,8 @@ static void find_delimiter(struct file_reader *reader, struct bytes text, struct
 {
     uint8_t best = ',';
     size_t best_score = 0, best_width = 0;
-    for (const char *delimiter = "\t;|,"; *delimiter != '\0'; delimiter++) {
+    for (const char *delimiter = reader->count > 0 ? ",\t;|" : "\t;|,"; *delimiter != '\0';
+         delimiter++) {
         if (memchr(text.data, *delimiter, text.size) == NULL) {
             continue;
         }
@@ -277,11 +278,16 @@ static struct bytes name_of_heading(struct arena *arena, struct bytes heading)
     return bytes_of(name, size);
 }
 
-static const struct column *declared_column(const struct columns *columns, struct bytes name)
+/* A heading that is only similar to a column's name yields to one that is the same. */
+static const struct column *declared_column(const struct file_reader *reader, struct bytes name)
 {
+    const struct columns *columns = reader->options.columns;
     const struct column *found = columns != NULL ? column_find(columns->all[0], name) : NULL;
     for (size_t i = 0; columns != NULL && found == NULL && i < columns->count; i++) {
         found = names_match_loosely(name, columns->column[i].spelling) ? &columns->column[i] : NULL;
+        for (size_t k = 0; found != NULL && k < reader->count; k++) {
+            found = names_match(scalar_trimmed(reader->fields[k]), found->spelling) ? NULL : found;
+        }
     }
     return found;
 }
@@ -304,13 +310,14 @@ static bool make_columns(struct file_reader *reader, size_t count, struct file_r
         struct bytes heading = arena_copy(arena, scalar_trimmed(reader->fields[i]));
         struct bytes name = heading.size > 0 ? name_of_heading(arena, heading)
                                              : arena_format(arena, "column_%zu", i + 1);
-        const struct column *declared = declared_column(reader->options.columns, name);
+        const struct column *declared = declared_column(reader, name);
         name = declared != NULL ? declared->spelling : name;
         while (!arena->failed && is_name_taken(reader, i, name)) {
             name = arena_format(arena, "%.*s_%zu", (int)name.size, (const char *)name.data, i + 1);
         }
-        bool is_text = declared != NULL &&
-                       (declared->type == COLUMN_STRING || declared->type == COLUMN_BINARY);
+        bool is_text = declared == NULL
+                           ? reader->options.keeps_text
+                           : (declared->type == COLUMN_STRING || declared->type == COLUMN_BINARY);
         reader->columns[i] = (struct csv_column){
             .name = name, .heading = heading, .spellings = is_text ? SPELLING_TEXT : spellings};
         reader->named = heading.size > 0 ? i + 1 : reader->named;

@@ -24,6 +24,7 @@ struct file_options {
     const char *names;    /* "a,b": the CSV has no header */
     /* Where the rows of CSV will go. Fields take these names, and stay text for a string column. */
     const struct columns *columns;
+    bool keeps_text;     /* fields without one of `columns` get no type */
     bool is_by_position; /* the CSV has no header, and a field for each of `columns` */
     /* Is told what was skipped or assumed. If NULL, no title is skipped, and no other encoding, decimal comma or order of day and month is assumed. */
     void (*note)(void *context, const char *text);

@@ -91,16 +91,20 @@ static enum status give_rows(struct file_reader *reader, struct bytes record,
                : status;
 }
 
-enum status record_objects(struct bytes record, enum input_format format,
-                           const struct columns *columns, const struct object_sink *sink)
+enum status record_objects(struct bytes record, struct input_options input,
+                           const struct object_sink *sink)
 {
     AUTO(buf_release) struct buf room = {0};
+    enum input_format format = input.format;
     struct error error;
     bool is_csv = format == INPUT_CSV || format == INPUT_CSV_HEADER;
-    const struct file_options options = {.format = is_csv ? FILE_CSV : FILE_JSON,
-                                         .columns = columns,
-                                         .is_by_position = format == INPUT_CSV};
-    CHECK(format != INPUT_CSV || columns != NULL);
+    const struct file_options options = {
+        .format = is_csv ? FILE_CSV : FILE_JSON,
+        .delimiter = format == INPUT_CSV && input.delimiter == 0 ? ',' : input.delimiter,
+        .columns = input.columns,
+        .keeps_text = !input.finds_types,
+        .is_by_position = format == INPUT_CSV};
+    CHECK(format != INPUT_CSV || input.columns != NULL);
     enum status status = format == INPUT_RAW ? STATUS_OK : record_unpack(&record, &room, &error);
     if (status != STATUS_OK) {
         return status == STATUS_INVALID ? sink->reject(sink->context, record, error.text) : status;

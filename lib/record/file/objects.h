@@ -33,10 +33,17 @@ struct object_sink {
     void *context;
 };
 
-/* `columns` is as in struct file_options; only INPUT_CSV needs it. Returns the sink's failure, or
- * NO_MEMORY. */
-NODISCARD enum status record_objects(struct bytes record, enum input_format format,
-                                     const struct columns *columns, const struct object_sink *sink);
+struct input_options {
+    enum input_format format;
+    /* Of CSV: */
+    uint8_t delimiter;             /* 0: a comma, or the one that the header has */
+    const struct columns *columns; /* as in struct file_options; only INPUT_CSV needs them */
+    bool finds_types;              /* for inference; otherwise a field without a column is text */
+};
+
+/* Returns the sink's failure, or NO_MEMORY. */
+NODISCARD enum status record_objects(struct bytes record, struct input_options input,
+                                     const struct object_sink *sink);
 
 /* If *record is gzip, unpacks it into `room` and points it there. INVALID with a message; NO_MEMORY. */
 NODISCARD enum status record_unpack(struct bytes *record, struct buf *room, struct error *error);

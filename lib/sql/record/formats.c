@@ -38,10 +38,11 @@ void wrapped_record(struct record_reader *reader, struct bytes record,
     AUTO(buf_release) struct buf room = {0};
     struct unwrapping u = {reader, sink};
     const struct object_sink objects = {read_copy, report_malformed, &u};
+    const struct input_options events = {.format = INPUT_DEBEZIUM};
     struct error error;
     enum status status = record_unpack(&record, &room, &error);
     if (status == STATUS_OK) {
-        status = reader->format.is_debezium ? record_objects(record, INPUT_DEBEZIUM, NULL, &objects)
+        status = reader->format.is_debezium ? record_objects(record, events, &objects)
                                             : read_copy(&u, record);
     }
     if (status != STATUS_OK) {

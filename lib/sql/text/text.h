@@ -259,11 +259,10 @@ struct record_format {
     struct bytes key_delimiter; /* {NULL, 0}: "|" */
 };
 
-/* For checksums. The formats of 1.0 keep their numbers. */
+/* For checksums. The formats of 1.0 keep their numbers. Gzip does not count, since it changes no row of a plain record: adding it keeps the state. */
 static inline uint32_t record_format_number(const struct record_format *format)
 {
-    return format->has_header + 2U * format->kind + 8U * format->has_gzip +
-           16U * format->is_debezium;
+    return format->has_header + 2U * format->kind + 8U * format->is_debezium;
 }
 
 enum statement_kind {
