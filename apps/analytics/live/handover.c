@@ -359,7 +359,10 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                 plan->has_state ? refills || (repeats && !is_exact(c, &p)) : p.change.rewinds,
             .continues_watermark = continues_watermark(c, &p) && !c->update->follows_drain,
             .must_stay_whole = is_updating && p.b.windows > 0};
-        out->needs_snapshot |= repeats || refills;
+        /* To delete the keys that leave, the state must have all that the old version has put. */
+        bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
+                       old->streams[old->outputs[p.old].stream].upsert;
+        out->needs_snapshot |= repeats || refills || deletes;
         rewinding |= (uint32_t)p.change.rewinds << i;
     }
     if (out->needs_snapshot && c->update->has_snapshots) {

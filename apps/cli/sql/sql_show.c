@@ -80,7 +80,7 @@ static void mark_change(struct show *show, const struct plan_stream *of, const s
     if (of->retraction) {
         json_string(&show->out, "change",
                     rows->columns[of->retraction].cells[row].integer ? "remove" : "add");
-    } else if (of->is_updating && of->has_key) {
+    } else if (of->is_updating && of->has_key && !of->deletion) {
         json_string(&show->out, "change", "replace");
         json_text(&show->out, "key", key->nulls[row] ? bytes_of("", 0) : key->cells[row].text);
     }
@@ -100,7 +100,9 @@ static void show_json(struct show *show, size_t stream, const struct batch *rows
     }
     json_string(&show->out, "rowtime", time);
     json_key(&show->out, bytes_of_string("row"));
-    record_write(show->writers[stream], rows, row, COLUMN_FIRST, &show->out);
+    bool is_deletion = row_is_deletion(&show->plan->streams[stream], rows, row);
+    (is_deletion ? record_write_deletion : record_write)(show->writers[stream], rows, row,
+                                                         COLUMN_FIRST, &show->out);
     json_object_end(&show->out);
     put_line_end(show);
 }
@@ -183,6 +185,9 @@ static void show_table(struct show *show, size_t stream, const struct batch *row
                                 ? bytes_of_string("-")
                                 : cell_text(of->columns[i].type, column->cells[row], room);
         put_cell(show, &of->columns[i], text, i + 1 == of->count);
+    }
+    if (row_is_deletion(of, rows, row)) {
+        put(show, "  (deleted)", strlen("  (deleted)"));
     }
     put_line_end(show);
 }

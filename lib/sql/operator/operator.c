@@ -342,6 +342,15 @@ void operator_each_edge(struct op *op, reader_fn *visit, void *context)
     }
 }
 
+struct op *operator_next_with_state(const struct op *op)
+{
+    struct op *next = op->next;
+    while (next && next->kind->takes_any_order) {
+        next = next->next;
+    }
+    return next;
+}
+
 struct visitor {
     void (*visit)(struct op *reader, void *context);
     void *context;

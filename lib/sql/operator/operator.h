@@ -228,6 +228,8 @@ void operator_each_reader(struct op *op, void (*visit)(struct op *reader, void *
                           void *context);
 /* The same, with the side at which it gets them. */
 void operator_each_edge(struct op *op, reader_fn *visit, void *context);
+/* The first one with state that its rows reach before any stream; NULL: none. */
+struct op *operator_next_with_state(const struct op *op);
 /* Saves its state, or restores that of a new operator. Only between two records. */
 void operator_persist(struct op *op, struct archive *archive);
 /* State of the side's rows expires after so much arrival time; 0: never. False: it has none that could. */

@@ -1,7 +1,10 @@
-/* Retractions where state expires. */
+/* What the operators that retract rows share. */
 #pragma once
 
 #include "lib/sql/operator/operator.h"
+
+/* It has emitted all rows of a change that began with it. */
+void operator_end_change(struct op *op);
 
 /* Whether it must retract and emit again a result that a row has left unchanged, so that state
  * which was built from that result does not expire. */

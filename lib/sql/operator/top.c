@@ -315,6 +315,7 @@ static void top_restate(struct op *op, int64_t time)
             top->outlet.batch->origins[0] = 0;
             emit_at(top, value, top->options.shows_rank ? rank : 0, false, time);
             outlet_flush(&top->outlet);
+            operator_end_change(op);
         }
     }
     map_rehash(map);
@@ -406,6 +407,7 @@ static void add_row(struct top *top)
     }
     if (o->changes.retracts) {
         outlet_flush(&top->outlet);
+        operator_end_change(&top->op);
     }
 }
 

@@ -83,7 +83,10 @@ static void close_group(struct totals *t, const struct batch *batch, size_t row)
     if (has_new) {
         accept_row(out, false, batch->origins[row]);
     }
-    if (out->count + 2 > BATCH_ROWS || (t->changes.retracts && !t->changes.retracted)) {
+    if (t->changes.retracts && !t->changes.retracted) {
+        aggregation_flush(g);
+        operator_end_change(&t->op);
+    } else if (out->count + 2 > BATCH_ROWS) {
         aggregation_flush(g);
     }
 }
@@ -157,6 +160,7 @@ static void totals_restate(struct op *op, int64_t time)
             accept_row(g->out, false, 0);
         }
         aggregation_flush(g);
+        operator_end_change(op);
     }
     map_rehash(&t->groups);
 }

@@ -78,6 +78,7 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
     for (size_t i = 0; i < count; i++) {
         column_set_offset(planner, &rows->columns[i], (struct time_offset){0});
     }
+    planner->loses_rows = rows->retraction != 0;
     if (rows->retraction && relation_extend(planner, rows, NULL)) {
         struct place place = table->name_place;
         const struct node *is_deleted =
@@ -143,7 +144,7 @@ bool relation_apply_key(struct planner *planner, struct bytes name, struct relat
 static bool passes_all_changes(const struct query *query)
 {
     const struct node *where = query->select->where;
-    bool passes = !where || query->planner->table_use != TABLE_CHANGES;
+    bool passes = !where;
     for (size_t i = 0; !passes && i < where->arguments.count; i++) {
         const struct node *side = where->arguments.list[i];
         const struct visible *column =
@@ -157,9 +158,12 @@ void query_pass_key(const struct query *query, struct relation *out)
 {
     const struct relation *rows = &query->rows;
     bool keeps_rows = !query->grouped && !query->select->from->left && !query->select->distinct;
+    bool filters = !passes_all_changes(query);
+    query->planner->loses_rows |= !query->grouped && (filters || query->select->from->left);
     out->has_key =
         !query->select->union_all &&
-        (query->is_running || (rows->has_key && keeps_rows && passes_all_changes(query)));
+        (query->is_running ||
+         (rows->has_key && keeps_rows && !(filters && query->planner->table_use == TABLE_CHANGES)));
     out->key_count = query->is_running ? query->grouping.terms.count : rows->key_count;
     for (size_t i = 0; i < query->result_count; i++) {
         const struct expression *value = query->results[i].value;

@@ -114,6 +114,12 @@ static bool take_key_delimiter(struct connector *c, const struct table_option *o
     return true;
 }
 
+static bool take_deletions(struct connector *c, const struct table_option *option)
+{
+    c->table->deletions = is_among(option->value, " true ") ? DELETIONS_WRITTEN : DELETIONS_OMITTED;
+    return c->planner->plan->rules >= SQL_RULES_2 && is_among(option->value, " true false ");
+}
+
 static bool take_false(struct connector *c, const struct table_option *option)
 {
     (void)c;
@@ -160,6 +166,7 @@ static const struct {
      "write '2026-03-01T10:00:00Z', or seconds since 1970"},
     {" json.timestamp-format.standard ", take_time_standard, "use 'SQL' or 'ISO-8601'"},
     {" json.fail-on-missing-field ", take_false, "declare the columns NOT NULL"},
+    {" deletions ", take_deletions, "write 'true' or 'false'"},
     {" sink.partitioner ", take_partitioner, "use 'random' or 'fixed', or PARTITIONED BY (k)"},
     {" sink.partitioner-field-delimiter ", take_key_delimiter, NULL},
     {" scan.watermark.idle-timeout ", take_idle, "write '1 min'"},
@@ -394,6 +401,11 @@ static void make_source(const struct connector *c, bool has_queries)
         allow_deletions(c);
     } else if (table->has_primary_key && table->names.count == 1 && c->planner->script->is_ksqldb) {
         take_key_from_record(c);
+    }
+    if (is_read && table->deletions == DELETIONS_WRITTEN &&
+        !(table->has_primary_key && table->format.kind == RECORD_JSON)) {
+        plan_error(c->planner, table->name_place, "declare PRIMARY KEY (k) NOT ENFORCED",
+                   "only a stream of JSON with a key has deletions");
     }
     if (c->start && table->start == START_AT_TIME && table->start_ms == 0) {
         plan_error(c->planner, c->start->place,

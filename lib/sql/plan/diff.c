@@ -324,7 +324,8 @@ static void match_streams(struct plan_diff *diff, const struct traced *before,
             existed |= has_target;
             is_same |= has_target && before->outputs[k] == after->outputs[i];
         }
-        if (stream->is_updating && existed && !is_same && plan->rules >= SQL_RULES_2) {
+        if (!is_same &&
+            (stream->upsert || (stream->is_updating && existed && plan->rules >= SQL_RULES_2))) {
             diff->restated |= 1U << i;
             diff_of(after, stream->op)->restates = true;
         }

@@ -133,7 +133,9 @@ static struct op *running_totals(struct query *query)
     bool stays_true = having && (is_call(having, ">") || is_call(having, ">=")) &&
                       is_call(having->arguments.list[0], "COUNT") &&
                       having->arguments.list[1]->kind == NODE_LITERAL && !query->rows.is_updating;
-    if (having && !stays_true) {
+    planner->loses_rows =
+        (having && !stays_true) || (query->rows.is_updating && g->terms.count > 0);
+    if (having && !stays_true && !planner->writes_deletions) {
         plan_note_difference(planner, having->place, DIFFERENCE_NO_DELETE);
     }
     if (!relation_changes(planner, &query->rows, query->select->place, &changes)) {

@@ -138,6 +138,8 @@ struct planner {
     bool is_checking;      /* what is bound will not run, so it reads no column of an input */
     bool needs_event_time; /* what a trial finds out */
     bool has_event_time;   /* inputs with a WATERMARK are read behind it */
+    bool loses_rows;       /* a key may leave its result, if that is updating */
+    bool writes_deletions;
     int64_t ttl_ms;
     unsigned view_depth, source_depth;
     struct demand demand;
@@ -341,6 +343,21 @@ bool source_is_changing(struct planner *planner, struct source *source,
 /* `stream` is the join's left side. */
 bool plan_table_join(struct planner *planner, const struct source *source,
                      const struct select *select, struct relation *stream, struct relation *out);
+
+/* ---- outputs with deletions ---- */
+
+/* NULL: no table or view of this name writes deletions. */
+const struct statement *deleting_table_find(const struct planner *planner, struct bytes name);
+/* Gives the table's stream its key and its column `deletion`. `rows`: of a view's query, else NULL. */
+bool stream_allow_deletions(struct planner *planner, const struct statement *table,
+                            const struct relation *rows, struct plan_stream *stream);
+bool stream_has_key_column(const struct plan_stream *stream, size_t place);
+/* Connects a query's result to its stream, with or without deletions. */
+bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream);
+/* Once all operators exist. */
+void connect_upserts(struct planner *planner);
+void warn_of_stale_rows(struct planner *planner, const struct statement *output,
+                        const struct plan_stream *stream);
 
 /* ---- queries ---- */
 

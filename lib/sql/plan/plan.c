@@ -204,6 +204,9 @@ static struct plan_stream *add_stream(struct planner *planner, const struct stat
     if (!stream->types || !plan_add(planner, stream->op, false)) {
         return NULL;
     }
+    if (kind == STREAM_INNER && s->deletions == DELETIONS_WRITTEN) {
+        (void)stream_allow_deletions(planner, s, NULL, stream);
+    }
     plan->stream_count++;
     return stream;
 }
@@ -415,6 +418,12 @@ static void add_output(struct planner *planner, const struct statement *s)
                 NAME_ARGUMENTS(column->name));
         }
     }
+    warn_of_stale_rows(planner, s, stream);
+    if (stream->deletion && s->deletions != DELETIONS_WRITTEN) {
+        plan_error(planner, s->name_place, "declare a second table, and insert into both",
+                   "a table with deletions has only its own output");
+    }
+    bool has_query_key = stream->deletion && s->names.count == 0;
     struct record_format format = s->format;
     format.has_raw_bytes = plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
     plan->outputs[plan->output_count] = (struct plan_output){
@@ -424,8 +433,8 @@ static void add_output(struct planner *planner, const struct statement *s)
         .target = s->target,
         .target_place = s->target_place,
         .format = s->format,
-        .key = places_of(planner, stream, &s->names),
-        .key_count = s->names.count};
+        .key = has_query_key ? stream->key : places_of(planner, stream, &s->names),
+        .key_count = has_query_key ? stream->key_count : s->names.count};
     stream->outputs = &plan->outputs[plan->output_count++];
 }
 
@@ -526,6 +535,7 @@ static void build(struct planner *planner)
     }
     export_streams(plan);
     if (!planner->failed && planner->errors->count == 0) {
+        connect_upserts(planner);
         connect_watermark(planner);
         find_state(planner);
     }

@@ -28,8 +28,20 @@ struct plan_stream {
     bool is_updating;  /* later rows replace earlier ones */
     bool has_key;      /* those with the same COLUMN_KEY */
     size_t retraction; /* a further column, true where a row is withdrawn; 0: none */
+    bool loses_rows;   /* a key may leave the result of its query */
     const struct plan_output *outputs;
+    /* Of an output with deletions: */
+    size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */
+    size_t *key;     /* places among the columns */
+    size_t key_count;
+    struct op *upsert; /* NULL: no query retracts rows */
 };
+
+static inline bool row_is_deletion(const struct plan_stream *stream, const struct batch *rows,
+                                   size_t row)
+{
+    return stream->deletion && rows->columns[stream->deletion].cells[row].integer != 0;
+}
 
 struct plan_input {
     size_t stream;

@@ -35,6 +35,7 @@ bool relation_of_stream(struct planner *planner, const struct plan_stream *strea
     out->own_time = stream->own_time;
     out->clock = stream->op->clock;
     out->is_updating = stream->is_updating;
+    planner->loses_rows |= stream->loses_rows;
     planner->needs_event_time |= stream->own_time;
     out->at_window_ends = stream->kind == STREAM_INNER && !stream->op->has_row_times;
     if (!from_columns(planner, stream->columns, stream->count, out)) {
@@ -143,6 +144,13 @@ static bool from_name(struct planner *planner, const struct source *source, stru
         stream ? STATUS_OK : plan_discover(planner, source->name, source->place, &stream);
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND && unknown_source(planner, source);
+    }
+    if (stream->deletion) {
+        plan_error(planner, source->place,
+                   "make its query a view, and select from that in both places",
+                   "\"%.*s\" is an output with deletions, which its own application cannot read",
+                   NAME_ARGUMENTS(stream->name));
+        return false;
     }
     bool is_good = stream->kind == STREAM_INPUT ? relation_of_input(planner, stream, out)
                                                 : relation_of_stream(planner, stream, out);

@@ -163,12 +163,16 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     if (planner->demand.retractions) {
         planner->demand.retractions = try_query(planner, s->select, &ignored);
     }
+    planner->writes_deletions =
+        target ? target->stream->deletion != 0 : s->deletions == DELETIONS_WRITTEN;
+    planner->loses_rows = false;
     planner->has_event_time = has_watermarks(planner);
     if (planner->has_event_time && planner->is_standard &&
         !(target && is_selected_from(planner, s->target))) {
         (void)try_query(planner, s->select, &ignored);
         planner->has_event_time = planner->needs_event_time;
     }
+    planner->demand.retractions |= planner->writes_deletions;
     bool before = planner->failed;
     planner->failed = false; /* one statement's errors do not hide another's */
     bool is_planned = plan_query(planner, s->select, target, out);
@@ -178,6 +182,36 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
 }
 
 /* ---- the statements ---- */
+
+static void add_writer(struct planner *planner, const struct statement *s,
+                       const struct target *target, struct plan_stream *stream)
+{
+    struct relation rows;
+    if (plan_statement(planner, s, target, &rows)) {
+        stream->is_updating |= rows.is_updating;
+        stream->loses_rows |= rows.is_updating && planner->loses_rows;
+        stream->own_time |= rows.own_time;
+        stream->has_key = rows.has_key && stream->writers == 0;
+        stream->writers++;
+        planner->plan->needs_order |= stream->writers > 1;
+        (void)relation_write(planner, &rows, stream);
+    }
+}
+
+/* A union cannot pass retractions on, so each of its parts is inserted by itself. */
+static void add_union_writers(struct planner *planner, const struct statement *s,
+                              const struct target *target, struct plan_stream *stream)
+{
+    struct statement insert = *s;
+    for (const struct select *part = s->select; part; part = part->union_all) {
+        insert.select = plan_take(planner, sizeof(*part));
+        if (insert.select) {
+            *insert.select = *part;
+            insert.select->union_all = NULL;
+            add_writer(planner, &insert, target, stream);
+        }
+    }
+}
 
 static void plan_pump(struct planner *planner, const struct statement *s)
 {
@@ -200,20 +234,12 @@ static void plan_pump(struct planner *planner, const struct statement *s)
                    NAME_ARGUMENTS(s->target));
         return;
     }
-    struct relation rows;
     struct target target = {stream, NULL, stream->count};
     if (s->names.count > 0) {
         target.places = places_of(planner, stream, &s->names);
         target.count = s->names.count;
     }
-    if (plan_statement(planner, s, &target, &rows)) {
-        stream->is_updating |= rows.is_updating;
-        stream->own_time |= rows.own_time;
-        stream->has_key = rows.has_key && stream->writers == 0;
-        stream->writers++;
-        plan->needs_order |= stream->writers > 1;
-        (void)relation_connect(planner, &rows, stream->op, 0);
-    }
+    (stream->deletion ? add_union_writers : add_writer)(planner, s, &target, stream);
 }
 
 /* A stream with the columns and rows of the statement's query. Its index; SIZE_MAX: an error. */
@@ -233,6 +259,7 @@ static size_t add_result(struct planner *planner, const struct statement *s, str
                                    .place = s->name_place,
                                    .is_standard = s->kind == STATEMENT_VIEW,
                                    .is_updating = rows.is_updating,
+                                   .loses_rows = rows.is_updating && planner->loses_rows,
                                    .has_key = rows.has_key,
                                    .retraction = rows.retraction,
                                    .own_time = rows.own_time,
@@ -255,7 +282,8 @@ static size_t add_result(struct planner *planner, const struct statement *s, str
         }
     }
     if (stream->columns && plan_add(planner, stream->op, false) &&
-        relation_connect(planner, &rows, stream->op, 0)) {
+        (!planner->writes_deletions || stream_allow_deletions(planner, s, &rows, stream)) &&
+        relation_write(planner, &rows, stream)) {
         return plan->stream_count++;
     }
     return SIZE_MAX;

@@ -312,6 +312,7 @@ static bool add_operator(struct ranked *r)
         !options->changes.retracts) {
         plan_note_difference(planner, r->call->place, DIFFERENCE_NO_DELETE);
     }
+    planner->loses_rows = options->changes.retracted || options->limit > 1;
     plan_set_ttl(planner, r->rows.feed, 0, r->select->from);
     r->rows.feed->filter.text = sum;
     planner->plan->has_unbounded |= !options->window;

@@ -77,6 +77,9 @@ struct record_writer *record_writer_new(struct arena *arena, const struct record
 /* One row, without a line end. `first` as above. */
 void record_write(struct record_writer *writer, const struct batch *batch, size_t row, size_t first,
                   struct json *out);
+/* The same with DELETED_FIELD true. Only for JSON with at least one column. */
+void record_write_deletion(struct record_writer *writer, const struct batch *batch, size_t row,
+                           size_t first, struct json *out);
 
 /* ---- discovery ---- */
 

@@ -130,15 +130,21 @@ static void put_csv(const struct record_writer *writer, struct json *out, struct
     put(out, bytes_of("\"", 1));
 }
 
-void record_write(struct record_writer *writer, const struct batch *batch, size_t row, size_t first,
-                  struct json *out)
+static void put_record(const struct record_writer *writer, const struct batch *batch, size_t row,
+                       size_t first, bool is_deletion, struct json *out)
 {
+    bool lacks_mark = is_deletion;
     for (size_t i = 0; i < writer->count; i++) {
         const struct column *column = &batch->columns[first + i];
         struct type type = writer->columns[i].type;
         if (writer->kind == RECORD_JSON) {
             put(out, writer->keys[i]);
-            if (writer->has_iso_times && type.kind == TYPE_TIMESTAMP && !column->nulls[row]) {
+            if (lacks_mark &&
+                bytes_equal(writer->columns[i].name, bytes_of_string(DELETED_FIELD))) {
+                put(out, bytes_of_string(type_is_text(type) ? "\"true\"" : "true"));
+                lacks_mark = false;
+            } else if (writer->has_iso_times && type.kind == TYPE_TIMESTAMP &&
+                       !column->nulls[row]) {
                 put_iso_time(out, column->cells[row].integer, writer->columns[i].is_instant);
             } else if (writer->has_iso_times && column_is_canonical(&writer->columns[i]) &&
                        !column->nulls[row]) {
@@ -155,7 +161,22 @@ void record_write(struct record_writer *writer, const struct batch *batch, size_
             put_csv(writer, out, type, column->cells[row]);
         }
     }
+    if (lacks_mark) {
+        put(out, bytes_of_string(",\"" DELETED_FIELD "\":true"));
+    }
     if (writer->kind == RECORD_JSON) {
         put(out, writer->count > 0 ? bytes_of("}", 1) : bytes_of("{}", 2));
     }
+}
+
+void record_write(struct record_writer *writer, const struct batch *batch, size_t row, size_t first,
+                  struct json *out)
+{
+    put_record(writer, batch, row, first, false, out);
+}
+
+void record_write_deletion(struct record_writer *writer, const struct batch *batch, size_t row,
+                           size_t first, struct json *out)
+{
+    put_record(writer, batch, row, first, true, out);
 }

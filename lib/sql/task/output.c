@@ -50,7 +50,9 @@ size_t output_write(const struct plan *plan, const struct plan_output *output,
 {
     size_t from = out->out.size;
     struct key key = {0};
-    record_write(output->writer, rows, row, COLUMN_FIRST, out);
+    bool is_deletion = row_is_deletion(&plan->streams[output->stream], rows, row);
+    (is_deletion ? record_write_deletion : record_write)(output->writer, rows, row, COLUMN_FIRST,
+                                                         out);
     if (output->format.partitioner == PARTITIONER_ROW) {
         key_of_row(&plan->streams[output->stream], output, rows, row, &key);
     } else if (output->format.partitioner == PARTITIONER_RANDOM && out->out.size > from) {

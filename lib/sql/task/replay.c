@@ -72,7 +72,9 @@ static void on_output(void *context, size_t stream, const struct batch *rows)
         json_text(json, "stream", replay->plan->streams[stream].name);
         json_string(json, "rowtime", time);
         json_key(json, bytes_of_string("row"));
-        record_write(replay->writers[stream], rows, row, COLUMN_FIRST, json);
+        bool is_deletion = row_is_deletion(&replay->plan->streams[stream], rows, row);
+        (is_deletion ? record_write_deletion : record_write)(replay->writers[stream], rows, row,
+                                                             COLUMN_FIRST, json);
         json_object_end(json);
         json->failed |= buf_append(&json->out, "\n", 1) != STATUS_OK;
         replay->lines[replay->count] =

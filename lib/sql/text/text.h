@@ -281,6 +281,7 @@ enum statement_kind {
 enum dialect { DIALECT_EITHER, DIALECT_KINESIS, DIALECT_STANDARD };
 enum start { START_LAST, START_NOW, START_TRIM_HORIZON, START_AT_TIME };
 enum input_order { ORDER_UNSAID, ORDER_BY_SHARD, ORDER_IN_ORDER };
+enum deletions { DELETIONS_UNSPECIFIED, DELETIONS_WRITTEN, DELETIONS_OMITTED };
 
 struct statement {
     struct statement *next;
@@ -299,6 +300,7 @@ struct statement {
     struct nodes names;         /* columns of INSERT INTO s (…), or of KEY (…) */
     bool has_primary_key;       /* `names` are that of a table whose rows are in a stream */
     struct nodes partition;     /* PARTITIONED BY */
+    enum deletions deletions;
     struct select *select;
     struct record_format format;
     enum start start;

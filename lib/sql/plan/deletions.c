@@ -1,0 +1,165 @@
+/* Outputs with a key: WITH ('deletions' = 'true'), and the warning where rows would stay without it. */
+#include "lib/sql/operator/lineage.h"
+#include "lib/sql/operator/upsert.h"
+#include "lib/sql/plan/internal.h"
+
+const struct statement *deleting_table_find(const struct planner *planner, struct bytes name)
+{
+    const struct statement *s = planner->statements;
+    while (s && !(s->deletions == DELETIONS_WRITTEN && is_same_name(planner, s->name, name))) {
+        s = s->next;
+    }
+    return s;
+}
+
+bool stream_has_key_column(const struct plan_stream *stream, size_t place)
+{
+    bool has = false;
+    for (size_t i = 0; i < stream->key_count; i++) {
+        has |= stream->key[i] == place;
+    }
+    return has;
+}
+
+static void check_deleting_table(struct planner *planner, const struct statement *table,
+                                 const struct plan_stream *stream)
+{
+    const size_t *partition = places_of(planner, stream, &table->partition);
+    bool keeps_order = table->format.partitioner == PARTITIONER_ROW;
+    for (size_t i = 0; partition && i < table->partition.count; i++) {
+        keeps_order &= stream_has_key_column(stream, partition[i]);
+    }
+    if (stream->key_count == 0 || stream->key_count > GROUP_KEYS_MAX) {
+        plan_error(planner, table->name_place,
+                   "INSERT INTO a table with PRIMARY KEY (k) NOT ENFORCED",
+                   "an output with deletions needs a key of 1 to %d columns", GROUP_KEYS_MAX);
+    } else if (table->format.kind != RECORD_JSON) {
+        plan_error(planner, table->name_place, "write 'format' = 'json'",
+                   "only JSON can carry deletions");
+    } else if (!keeps_order) {
+        plan_error(planner, table->name_place, "partition it only by columns of its key",
+                   "the changes of a key would go to different shards, and lose their order");
+    }
+    for (const struct statement *s = planner->statements; s != table; s = s->next) {
+        if (s->kind == STATEMENT_OUTPUT && s->deletions == DELETIONS_WRITTEN &&
+            bytes_equal(s->target, table->target)) {
+            plan_error(planner, table->target_place, "insert into one table",
+                       "\"%.*s\" writes deletions to this stream, too", NAME_ARGUMENTS(s->name));
+        }
+    }
+}
+
+/* CREATE TABLE … AS SELECT has the key of its query, if all of that is selected. */
+static void take_query_key(struct planner *planner, const struct relation *rows,
+                           struct plan_stream *stream)
+{
+    stream->key = plan_take(planner, (rows->key_count + 1) * sizeof(size_t));
+    for (size_t part = 1; stream->key && rows->has_key && part <= rows->key_count; part++) {
+        size_t i = 0;
+        while (i < stream->count && rows->columns[i].key_part != part) {
+            i++;
+        }
+        if (i == stream->count) {
+            stream->key_count = 0;
+            return;
+        }
+        stream->key[stream->key_count++] = i;
+    }
+}
+
+bool stream_allow_deletions(struct planner *planner, const struct statement *table,
+                            const struct relation *rows, struct plan_stream *stream)
+{
+    size_t errors = planner->errors->count;
+    stream->key = places_of(planner, stream, &table->names);
+    stream->key_count = table->names.count;
+    if (rows && stream->key_count == 0) {
+        take_query_key(planner, rows, stream);
+    }
+    size_t flag = COLUMN_FIRST + stream->count;
+    struct type *types = plan_take(planner, (flag + 1) * sizeof(*types));
+    if (!types || !stream->key) {
+        return false;
+    }
+    check_deleting_table(planner, table, stream);
+    if (planner->errors->count > errors || stream->key_count > GROUP_KEYS_MAX) {
+        return false;
+    }
+    stream->types = memcpy(types, stream->types, flag * sizeof(*types));
+    types[flag] = type_of(TYPE_BOOLEAN);
+    stream->width = flag + 1;
+    stream->deletion = flag;
+    stream->retraction = 0;
+    return true;
+}
+
+static struct op *upsert_of(struct planner *planner, const struct plan_stream *stream)
+{
+    struct arena *arena = &planner->plan->arena;
+    struct upsert_options options = {
+        .types = stream->types,
+        .width = stream->width,
+        .keys = plan_take(planner, stream->key_count * sizeof(struct expression *)),
+        .key_count = stream->key_count,
+        .identity = lineage_mix_text(0, deleting_table_find(planner, stream->name)->target)};
+    for (size_t i = 0; options.keys && i < stream->key_count; i++) {
+        const struct record_column *column = &stream->columns[stream->key[i]];
+        options.keys[i] = expression_column(arena, column->type, COLUMN_FIRST + stream->key[i]);
+        options.identity = lineage_mix_text(options.identity, column->name);
+    }
+    return arena->failed ? NULL : upsert_new(arena, &options);
+}
+
+bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream)
+{
+    if (stream->deletion && rows->retraction) {
+        if (!stream->upsert &&
+            !plan_add(planner, stream->upsert = upsert_of(planner, stream), false)) {
+            return false;
+        }
+        stream->upsert->own_time |= rows->own_time;
+        (void)relation_connect(planner, rows, stream->upsert, 0);
+        rows->feed = stream->upsert;
+    } else if (stream->deletion && rows->is_updating) {
+        plan_error(planner, stream->place,
+                   "define the table in between by CREATE VIEW instead of INSERT INTO",
+                   "the query of \"%.*s\" reads updates without deletions",
+                   NAME_ARGUMENTS(stream->name));
+        return false;
+    } else if (stream->deletion) {
+        const struct item never = {.value = made_literal(planner, stream->place, TYPE_BOOLEAN, 0)};
+        if (!relation_extend(planner, rows, &never)) {
+            return false;
+        }
+    }
+    return relation_connect(planner, rows, stream->op, 0);
+}
+
+void connect_upserts(struct planner *planner)
+{
+    struct plan *plan = planner->plan;
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        struct op *op = plan->streams[i].upsert;
+        planner->failed |=
+            op && !upsert_find_sources(&plan->arena, op, plan->operators, plan->operator_count);
+    }
+}
+
+/* A column called DELETED_FIELD carries the deletions that the query computes itself. */
+void warn_of_stale_rows(struct planner *planner, const struct statement *output,
+                        const struct plan_stream *stream)
+{
+    bool warns = stream->loses_rows && output->deletions == DELETIONS_UNSPECIFIED &&
+                 stream->is_standard &&
+                 (keyed_table_find(planner, output->name) ||
+                  (stream->has_key && statement_find(planner, STATEMENT_VIEW, output->name)));
+    for (size_t i = 0; i < stream->count; i++) {
+        warns &= !bytes_equal(stream->columns[i].name, bytes_of_string(DELETED_FIELD));
+    }
+    if (warns) {
+        plan_warn(planner->plan, output->name_place,
+                  "add WITH ('deletions' = 'true') to delete it, or 'false' to keep it",
+                  "a row that leaves the query's result stays in \"%.*s\"",
+                  NAME_ARGUMENTS(output->name));
+    }
+}

@@ -1,0 +1,156 @@
+"""SQL outputs with deletions: applying their records gives the result of the query."""
+import json
+import random
+import sqlite3
+import subprocess
+
+import pytest
+
+from harness import wait_for
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+INPUT = "CREATE TABLE t (id INT, g INT, v INT, PRIMARY KEY (id) NOT ENFORCED);"
+OUTPUT = "CREATE TABLE o (k INT, x INT, PRIMARY KEY (k) NOT ENFORCED) WITH ('stream' = 'o', 'deletions' = 'true');"
+NAMES = "CREATE TABLE names (g INT, n INT) WITH ('path' = 'names.csv', 'format' = 'csv');"
+RANKED = "(SELECT id, v, ROW_NUMBER() OVER (ORDER BY v DESC, id) AS place FROM t) WHERE place <= 3"
+QUERIES = {
+    "copy": "SELECT id, v FROM t",
+    "filter": "SELECT id + 100, v * 2 FROM t WHERE v > 4",
+    "groups": "SELECT g, SUM(v) FROM t GROUP BY g",
+    "having": "SELECT g, MAX(v) FROM t GROUP BY g HAVING COUNT(*) = 2",
+    "groups of groups": "SELECT n, COUNT(*) FROM (SELECT g, COUNT(*) AS n FROM t GROUP BY g) GROUP BY n",
+    "top by row": f"SELECT id, place FROM {RANKED}",
+    "top by place": f"SELECT place, id FROM {RANKED}",
+    "join": "SELECT id, n FROM t JOIN names ON t.g = names.g",
+    "left join": "SELECT id, n FROM t LEFT JOIN names ON t.g = names.g",
+    "union": "SELECT id, v FROM t WHERE v > 5 UNION ALL SELECT -id - 1, g FROM t WHERE v < 7",
+    "shared keys": "SELECT g, g * 2 FROM t",
+}
+
+
+def changes(count, seed=1, keys=10):
+    pick = random.Random(seed).randrange
+    return [{"id": pick(keys), **({"g": pick(5), "v": pick(10)} if pick(3) else {"__deleted": True})} for _ in range(count)]
+
+
+def applied(records, key):
+    return {k: row for k, row in {row[key]: row for row in records}.items() if not row.get("__deleted")}
+
+
+def table_of(records):
+    return {k: row["x"] for k, row in applied(records, "k").items()}
+
+
+def result_of(query, records):
+    db = sqlite3.connect(":memory:")
+    db.executescript("CREATE TABLE t (id, g, v); CREATE TABLE names (g, n); INSERT INTO names VALUES (1, 10), (2, 20)")
+    db.executemany("INSERT INTO t VALUES (:id, :g, :v)", applied(records, "id").values())
+    return dict(db.execute(query))
+
+
+@pytest.fixture
+def replay(bin_dir, tmp_path):
+    def run(sql, records=()):
+        """The rows that each record causes, and the errors and warnings."""
+        (tmp_path / "names.csv").write_text("1,10\n2,20\n")
+        (tmp_path / "sql").write_text(sql)
+        times = [f"2026-03-01 10:{n // 60:02}:{n % 60:02}.000" for n in range(len(records))]
+        lines = "".join(json.dumps({"at": at, "input": "t", "key": "k", "data": data}) + "\n" for at, data in zip(times, records, strict=True))
+        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], capture_output=True, text=True, input=lines)
+        rows = [json.loads(line) for line in done.stdout.splitlines()]
+        return [[row["row"] for row in rows if row["rowtime"] == at] for at in times], done.stderr
+
+    return run
+
+
+@pytest.mark.main
+@pytest.mark.parametrize("name", QUERIES)
+def test_each_change_writes_exactly_the_difference(replay, name):
+    records, written, before = changes(200), [], {}
+    caused, said = replay(f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {QUERIES[name]}", records)
+    assert "warning" not in said
+    for n, rows in enumerate(caused):
+        written += rows
+        after = result_of(QUERIES[name], records[:n + 1])
+        assert table_of(written) == after, said
+        assert sorted(row["k"] for row in rows) == sorted({k for k, _ in before.items() ^ after.items()})
+        before = after
+
+
+@pytest.mark.main
+def test_the_latest_row_of_a_key_counts(replay):
+    records = [{"id": n, "g": 1, "v": n} for n in (5, 9, 2, 7)] + [{"id": n, "__deleted": True} for n in (9, 7, 2, 5)]
+    caused, _ = replay(f"{INPUT}{OUTPUT} INSERT INTO o SELECT g, v FROM t", records)
+    assert caused[4:] == [[], [{"k": 1, "x": 2}], [{"k": 1, "x": 5}], [{"k": 1, "x": 5, "__deleted": True}]]
+
+
+@pytest.mark.main
+@pytest.mark.parametrize(("sql", "last"), [
+    (f"{INPUT} CREATE TABLE o WITH ('deletions' = 'true') AS SELECT SUM(v) AS x, g FROM t GROUP BY g", {"x": 3, "g": 2, "__deleted": True}),
+    (f"{INPUT}{OUTPUT} INSERT INTO o SELECT id, EXTRACT(SECOND FROM ROWTIME) FROM t", {"k": 1, "x": 0, "__deleted": True}),
+    (f"{INPUT}{OUTPUT.replace('x INT', '__deleted STRING')} INSERT INTO o SELECT id, 'false' FROM t", {"k": 1, "__deleted": "true"}),
+    (f"{INPUT}{OUTPUT} INSERT INTO o SELECT e, v FROM t CROSS JOIN UNNEST(ARRAY[g, g]) AS u(e)", {"k": 2, "x": 3, "__deleted": True}),
+    (f"CREATE TABLE t (id INT); {OUTPUT} INSERT INTO o (k) SELECT id FROM t", {"k": 1, "x": None}),
+    (f"CREATE TABLE t (id INT); SET 'table.exec.state.ttl' = '1 h'; {OUTPUT} INSERT INTO o SELECT id, COUNT(*) FROM t GROUP BY id HAVING COUNT(*) = 1",
+     {"k": 1, "x": 1, "__deleted": True}),
+])
+def test_other_forms(replay, sql, last):
+    caused, said = replay(sql, [{"id": 1, "g": 2, "v": 3}, {"id": 1, "__deleted": True}])
+    assert caused[1] == [last], said
+
+
+@pytest.mark.main
+@pytest.mark.parametrize("name", QUERIES)
+def test_an_output_without_the_option_warns(replay, name):
+    sql = f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {QUERIES[name]}"
+    caused, said = replay(sql.replace(", 'deletions' = 'true'", ""), changes(50))
+    assert 'stays in "o"' in said
+    assert "__deleted" not in str(caused)
+    assert replay(sql.replace("'true'", "'false'"), changes(50)) == (caused, "")
+
+
+@pytest.mark.main
+@pytest.mark.parametrize("query", ["SELECT g, v FROM t WHERE v > 1", "SELECT g, SUM(v) FROM t WHERE v > 1 GROUP BY g",
+                                   "SELECT g, v FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY g ORDER BY v) = 1"])
+def test_a_result_that_loses_no_key_does_not_warn(replay, query):
+    assert replay(f"CREATE TABLE t (g INT, v INT); CREATE TABLE o (k INT PRIMARY KEY, x INT); INSERT INTO o {query}")[1] == ""
+
+
+@pytest.mark.main
+@pytest.mark.parametrize(("old", "new", "error"), [
+    (", PRIMARY KEY (k) NOT ENFORCED", "", "needs a key"),
+    ("'stream' = 'o'", "'format' = 'csv'", "only JSON"),
+    (" WITH", " PARTITIONED BY (x) WITH", "lose their order"),
+    ("'true'", "'yes'", "is not supported"),
+    (";", ";" + OUTPUT.replace("TABLE o", "TABLE p") + "INSERT INTO p SELECT id, g FROM t;", "to this stream, too"),
+])
+def test_refusals(replay, old, new, error):
+    assert error in replay(f"{INPUT}{OUTPUT.replace(old, new)} INSERT INTO o SELECT id, v FROM t")[1]
+
+
+def test_the_output_follows_updates_and_kills(own_cluster):
+    run, records = own_cluster.run, []
+
+    def put():
+        records.extend(changes(40, seed=len(records), keys=100))
+        run("weir", "put", "t", "--key", "k", stdin="".join(json.dumps(record) + "\n" for record in records[-40:]))
+
+    def expect(query):
+        wanted = result_of(query, records)
+        wait_for(query, 90, lambda: table_of(map(json.loads, run("weir", "get", "o").stdout.splitlines())) == wanted)
+
+    own_cluster.create("t", 1)
+    own_cluster.create("o", 3)
+    run("weirctl", "sql", "create", "app", "-", "--from", "trim-horizon", stdin=f"{INPUT}{OUTPUT} INSERT INTO o {QUERIES['copy']}")
+    put()
+    expect(QUERIES["copy"])
+    for name, is_killed in {"filter": False, "groups": True, "union": False, "top by row": True, "copy": False}.items():
+        if is_killed:
+            own_cluster.local("kill", "analyst-1")
+        run("weirctl", "sql", "update", "app", "-", stdin=f"{INPUT}{OUTPUT} INSERT INTO o {QUERIES[name]}")
+        if is_killed:
+            own_cluster.local("start", "analyst-1")
+        expect(QUERIES[name])
+        put()
+        expect(QUERIES[name])
