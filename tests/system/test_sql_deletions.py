@@ -154,3 +154,15 @@ def test_the_output_follows_updates_and_kills(own_cluster):
         expect(QUERIES[name])
         put()
         expect(QUERIES[name])
+
+
+@pytest.mark.main
+@pytest.mark.parametrize(("column", "deletion"), [
+    ("__deleted BOOLEAN", {"__deleted": True}), ("`__deleted` STRING", {"__deleted": "true"}), ("__deleted STRING, w INT NOT NULL", {"__deleted": True}),
+    ("op STRING, __deleted AS op = 'd'", {"op": "d"}), ("unread INT", {"__deleted": "true", "unread": "text"})])
+def test_an_input_may_declare_its_deletions(replay, column, deletion):
+    table = INPUT.replace("g INT", column)
+    records = [{"id": 1, "v": 3, "w": 0, "__deleted": "false", "op": "c"}, {"id": 1, **deletion}]
+    assert replay(f"{table} SELECT COUNT(*) AS n FROM t", records) == ([[{"n": 1}], [{"n": 0}]], "")
+    assert replay(f"{table} SELECT id FROM t", records)[0] == [[{"id": 1}], []]
+    assert len(replay(f"{table} SELECT * FROM t", records)[0][1]) == ("__deleted" in column)

@@ -376,3 +376,91 @@ def test_old_rules_beside_a_delivery(own_cluster, tmp_path):
     own_cluster.local("start", "analyst-1")
     apps.put(20, 1)
     apps.expect("old", 105, 102, 122)  # each key's current row is corrected too
+
+
+class Readers:
+    """An application whose queries read the table e. Each writes a stream of its own name."""
+    JOIN = "FROM asks a JOIN e FOR SYSTEM_TIME AS OF PROCTIME() ON a.k = e.k"
+    BY_TIME = JOIN.replace("PROCTIME()", "a.ts")
+
+    def __init__(self, cluster, folder):
+        self.cluster, self.apps, self.queries, self.columns, self.minute = cluster, Apps(cluster, folder), {}, "v INT, w INT", 0
+        cluster.create("asks", 1)
+
+    def store(self, *words, program="weirctl", check=True, **queries):
+        for name in queries.keys() - self.queries.keys():
+            self.cluster.create(name, 1)
+        self.queries |= queries
+        sql = f"""CREATE TABLE e (k STRING PRIMARY KEY, {self.columns}, ts TIMESTAMP(3), WATERMARK FOR ts AS ts IDLE INTERVAL '1' SECOND);
+                  CREATE TABLE asks (k STRING, ts TIMESTAMP(3), WATERMARK FOR ts AS ts IDLE INTERVAL '1' SECOND);"""
+        sql += "".join(f"CREATE TABLE {name} WITH ('stream' = '{name}') AS {query};\n" for name, query in self.queries.items())
+        return self.cluster.run(program, "sql", words[0], "app", "-", *words[1:], stdin=sql, check=check)
+
+    def put(self, stream, keys=KEYS + "z", **values):
+        self.minute += 5
+        ts = str(datetime.datetime(2020, 1, 1) + datetime.timedelta(minutes=self.minute))
+        self.cluster.run("weir", "put", stream, stdin="".join(json.dumps({"k": k, "ts": ts, **values}) + "\n" for k in keys))
+
+    def fill(self):
+        self.put("e", v=0, w=0, x=0)
+        self.put("e", v=1, w=20, x=300)
+        self.put("e", "z", **{"__deleted": True})
+
+    def ask(self, **answers):
+        self.put("asks")
+        for name, sums in answers.items():
+            self.apps.expect(name, *sums)
+
+    def wait_for_last(self, name, row):
+        wait_for(f"{name} ends with {row}", 60, lambda: [json.loads(line) for line in self.cluster.run("weir", "get", name).stdout.splitlines()[-1:]] == [row])
+
+
+@pytest.mark.parametrize("first", ["JOIN", "BY_TIME"])
+def test_later_queries_see_a_table_whose_records_have_expired(own_cluster, tmp_path, monkeypatch, first):
+    app, join = Readers(own_cluster, tmp_path), getattr(Readers, first)
+    app.fill()
+    app.store("create", "--from", "trim-horizon", one=f"SELECT a.k, v AS s {join}")
+    app.ask(one=[1])
+    app.apps.let_the_input_expire(monkeypatch)
+
+    said = app.store("update", one=f"SELECT a.k, v + w AS s {join}", latest=f"SELECT a.k, w AS s {app.JOIN}", timed=f"SELECT a.k, w AS s {app.BY_TIME}",
+                     sums=f"SELECT a.k, SUM(w) AS s {app.JOIN} GROUP BY a.k", total="SELECT SUM(w) AS s FROM e",
+                     viewed=f"SELECT a.k, d AS s {app.JOIN.replace('JOIN e', 'JOIN (SELECT k, 2 * w AS d FROM e)').replace(' ON', ' AS e ON')}").stderr
+    assert "expired" not in said
+    app.ask(one=[1, 21], latest=[20], timed=[20], sums=[40], viewed=[40])
+    own_cluster.local("kill", "analyst-1")
+    own_cluster.local("start", "analyst-1")
+    app.put("e", "y", w=5, x=7)
+    app.wait_for_last("total", {"s": 125})
+
+    app.columns += ", x INT"
+    assert "finds NULL" in app.store("update", "--dry-run").stderr
+    assert "--accept-loss" in app.store("update", check=False, total="SELECT SUM(w) + SUM(x) AS s FROM e").stderr
+    app.store("update", "--accept-loss")
+    app.wait_for_last("total", {"s": 132})
+    app.ask(one=[1, 21, 21], latest=[20, 20], timed=[20, 20], sums=[40, 60], viewed=[40, 40])
+
+
+def test_the_tables_of_1_0_are_merged(bin_dir, tmp_path, monkeypatch):
+    old = programs_of("2ec14c71")
+    with Cluster(old, controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
+        app = Readers(cluster, tmp_path)
+        app.fill()
+        app.store("create", "--from", "trim-horizon", timed=f"SELECT a.k, v AS s {app.BY_TIME}", total="SELECT SUM(w) AS s FROM e",
+                  sums=f"SELECT a.k, SUM(v) AS s {app.JOIN} GROUP BY a.k")
+        app.ask(timed=[1], sums=[1])
+        cluster.bin = str(pathlib.Path(bin_dir).resolve())
+        cluster.load_env()
+        assert "workers are of an earlier release" in app.store("update", "--dry-run").stderr
+        app.apps.let_the_input_expire(monkeypatch)
+        app.ask(timed=[1, 1], sums=[1, 2])
+
+        wait_for("a new worker reports", 60, lambda: "earlier release" not in app.store("update", "--dry-run").stderr)
+        fates = json.loads(app.store("update", "--json", added=f"SELECT a.k, v + w AS s {app.JOIN}").stdout)
+        assert (fates["rebuilt"], fates["lost"], [state["operator"] for state in fates["kept"]].count("table")) == ([], [], 2)
+        app.ask(timed=[1, 1, 1], sums=[1, 2, 3], added=[21])
+
+        app.store("update", program=f"{old}/weirctl")  # each query gets its copy back
+        app.ask(timed=[1, 1, 1, 1], sums=[1, 2, 3, 4], added=[21, 21])
+        app.put("e", "a", w=21)
+        app.wait_for_last("total", {"s": 121})

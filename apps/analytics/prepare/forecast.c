@@ -186,12 +186,37 @@ static bool replaces_lost(const struct forecast *out, const struct op *op)
     return false;
 }
 
+/* Of a table that the new version holds, and that needs records which the old one has read. */
+static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *own,
+                                 struct forecast *out)
+{
+    const struct plan *old = o->diff->before.plan, *plan = o->diff->after.plan;
+    uint32_t inputs = op_diff_continues(own) && !own->lacks_columns ? 0 : own->table_inputs;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct plan_input *input = &plan->inputs[i];
+        bool has_expired = false;
+        for (size_t k = 0; (inputs >> i & 1) && k < old->input_count; k++) {
+            has_expired |=
+                bytes_equal(old->inputs[k].source, input->source) && o->inputs[k].from_ms != 0;
+        }
+        if (has_expired) {
+            sql_error_add(
+                &out->warnings, input->source_place, "put the table's rows into its stream again",
+                "warning: records of this table have expired, so the query of line %u %s",
+                own->op->line,
+                own->lacks_columns ? "finds NULL in their columns that were not kept so far"
+                                   : "lacks their rows");
+        }
+    }
+}
+
 static void list_fates(const struct outlook *o, struct forecast *out)
 {
     const struct diff_side *before = &o->diff->before, *after = &o->diff->after;
     for (size_t i = 0; i < before->plan->operator_count; i++) {
         const struct op_diff *old = &before->operators[i];
-        if (!old->op->kind->takes_any_order && !old->other && is_lost(o, old)) {
+        if (!old->op->kind->takes_any_order && !op_diff_continues(old) && !old->op->table &&
+            is_lost(o, old)) {
             add_fate(o, out, FATE_LOST, old->op);
             out->lost++;
         }
@@ -199,7 +224,8 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0;
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
-        if (own->other && (o->has_snapshots || !own->has_new_table)) {
+        warn_of_expired_rows(o, own, out);
+        if (op_diff_continues(own) && !own->rereads && (o->has_snapshots || !own->has_new_table)) {
             add_fate(o, out, FATE_KEPT, own->op);
         } else if (!own->op->kind->takes_any_order && !replaces_lost(out, own->op)) {
             add_fate(o, out, FATE_REBUILT, own->op);

@@ -66,46 +66,6 @@ static enum weir_status keep_order(const struct preparation *p, const struct pla
     return error->status = WEIR_INVALID;
 }
 
-/* `after`: the new text under some rules. */
-static enum weir_status replace_old(const struct preparation *p, struct plan *after,
-                                    struct definition_body *body, struct forecast *out,
-                                    struct weir_error *error)
-{
-    body->revision = after->rules;
-    if (p->old->sql.size == 0) {
-        return WEIR_OK;
-    }
-    const struct plan_given given = {
-        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
-    struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
-    struct plan_diff diff = {.before = definition_diff_side(p->old, before),
-                             .after = definition_diff_side(body, after)};
-    enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
-    status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
-    if (status == WEIR_OK && before && !p->starts_over) {
-        const struct handover_update update = {.before = before,
-                                               .after = after,
-                                               .now_ms = p->now_ms,
-                                               .version = p->version,
-                                               .body_before = p->old,
-                                               .body_after = body,
-                                               .restated = diff.restated,
-                                               .follows_drain = out->follows_drain,
-                                               .has_snapshots = true};
-        bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
-        body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
-        out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
-        status = is_planned && !p->plan->arena.failed
-                     ? WEIR_OK
-                     : fail(error, WEIR_NO_MEMORY, "out of memory");
-    }
-    arena_release(&diff.arena);
-    plan_free(before);
-    return status;
-}
-
-/* ---- the rules ---- */
-
 /* A list comes with the reports of all kinds of definitions, and with the workers' heartbeats. */
 static bool is_about_application(const struct weir_definitions *list,
                                  const struct weir_report *report)
@@ -144,23 +104,64 @@ static bool workers_lack_rules(const struct preparation *p, enum sql_rules rules
     return is_old;
 }
 
+/* `after`: the new text under some rules. */
+static enum weir_status replace_old(const struct preparation *p, struct plan *after,
+                                    struct definition_body *body, struct forecast *out,
+                                    struct weir_error *error)
+{
+    body->revision = after->rules;
+    if (p->old->sql.size == 0) {
+        return WEIR_OK;
+    }
+    const struct plan_given given = {
+        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
+    struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
+    struct plan_diff diff = {.before = definition_diff_side(p->old, before),
+                             .after = definition_diff_side(body, after),
+                             .forbids_heirs = workers_lack_rules(p, SQL_RULES_3)};
+    enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
+    status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
+    if (status == WEIR_OK && before && !p->starts_over) {
+        const struct handover_update update = {.before = before,
+                                               .after = after,
+                                               .now_ms = p->now_ms,
+                                               .version = p->version,
+                                               .body_before = p->old,
+                                               .body_after = body,
+                                               .restated = diff.restated,
+                                               .follows_drain = out->follows_drain,
+                                               .has_snapshots = true};
+        bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
+        body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
+        out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
+        status = is_planned && !p->plan->arena.failed
+                     ? WEIR_OK
+                     : fail(error, WEIR_NO_MEMORY, "out of memory");
+    }
+    arena_release(&diff.arena);
+    plan_free(before);
+    return status;
+}
+
+/* ---- the rules ---- */
+
 bool preparation_has_old_workers(const struct preparation *p)
 {
     return workers_lack_rules(p, SQL_RULES_USUAL);
 }
 
-/* As replace_old(). SQL_RULES_3 change the types of output columns, so no update adds or removes them. */
+/* As replace_old(). SQL_RULES_4 change the types of output columns, so no update adds or removes them. */
 static enum weir_status replace_keeping_types(const struct preparation *p,
                                               struct definition_body *body, struct forecast *out,
                                               struct weir_error *error)
 {
     bool is_newest = p->old->sql.size > 0
-                         ? definition_rules(p->old) >= SQL_RULES_3
-                         : p->plan->rules == SQL_RULES_3 && !workers_lack_rules(p, SQL_RULES_3);
-    if (is_newest == (p->plan->rules == SQL_RULES_3)) {
+                         ? definition_rules(p->old) >= SQL_RULES_4
+                         : p->plan->rules == SQL_RULES_4 && !workers_lack_rules(p, SQL_RULES_4);
+    if (is_newest == (p->plan->rules == SQL_RULES_4)) {
         return replace_old(p, p->plan, body, out, error);
     }
-    const struct plan_given given = {.rules = is_newest ? SQL_RULES_3 : SQL_RULES_USUAL};
+    const struct plan_given given = {.rules = is_newest ? SQL_RULES_4 : SQL_RULES_3};
     struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
     if (!plan || (is_newest && plan->single_field.line != 0)) {
         plan_free(plan);
@@ -175,29 +176,47 @@ static enum weir_status replace_keeping_types(const struct preparation *p,
     return status;
 }
 
-/* For a body that is complete under the newest rules. */
-static enum weir_status choose_rules(const struct preparation *p, struct definition_body *body,
-                                     struct forecast *out, struct weir_error *error)
+/* For a body that is complete under newer rules: gives it these, if the workers or its state need that.
+ * Then *out_reason says which. */
+static enum weir_status fall_back(const struct preparation *p, enum sql_rules rules,
+                                  struct definition_body *body, struct forecast *out,
+                                  const char **out_reason, struct weir_error *error)
 {
-    if (definition_rules(p->old) != SQL_RULES_1 || p->plan->has_ttl) {
-        return WEIR_OK;
-    }
-    bool waits = preparation_has_old_workers(p), loses = out->lost > 0 && !p->accepts_loss;
-    struct plan *plan = waits || loses
-                            ? plan_new(body->sql, &(struct plan_given){.rules = SQL_RULES_1},
-                                       &(struct sql_errors){0})
-                            : NULL;
+    bool waits = workers_lack_rules(p, rules + 1), loses = out->lost > 0 && !p->accepts_loss;
+    struct plan *plan = waits || loses ? plan_new(body->sql, &(struct plan_given){.rules = rules},
+                                                  &(struct sql_errors){0})
+                                       : NULL;
     struct definition_body other = *body;
     struct forecast forecast = {0};
     enum weir_status status = plan ? replace_old(p, plan, &other, &forecast, error) : WEIR_OK;
     if (plan && status == WEIR_OK && (waits || forecast.lost == 0)) {
         *body = other;
         *out = forecast;
-        out->old_rules =
+        *out_reason =
             waits ? "some workers are of an earlier release: update it again when they are upgraded"
                   : "the new rules would lose state: to get them, update it with --accept-loss";
     }
     plan_free(plan);
+    return status;
+}
+
+static enum weir_status choose_rules(const struct preparation *p, struct definition_body *body,
+                                     struct forecast *out, struct weir_error *error)
+{
+    enum weir_status status = WEIR_OK;
+    const char *reason = NULL;
+    if (body->revision == SQL_RULES_3 && definition_rules(p->old) < SQL_RULES_3) {
+        status = fall_back(p, SQL_RULES_2, body, out, &reason, error);
+    }
+    if (reason) {
+        sql_error_add(
+            &out->warnings, p->plan->keyed_input, reason,
+            "warning: as in release 1.0, each query keeps its own copy of this table, and a declared " DELETED_FIELD
+            " deletes no row");
+    }
+    if (status == WEIR_OK && definition_rules(p->old) == SQL_RULES_1 && !p->plan->has_ttl) {
+        status = fall_back(p, SQL_RULES_1, body, out, &out->old_rules, error);
+    }
     return status;
 }
 
@@ -225,7 +244,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
     status = replace_keeping_types(p, body, out, error);
     status = status == WEIR_OK ? choose_rules(p, body, out, error) : status;
-    if (plan->rules == SQL_RULES_3 && body->revision < SQL_RULES_3) {
+    if (plan->rules == SQL_RULES_4 && body->revision < SQL_RULES_4) {
         sql_error_add(
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");

@@ -325,6 +325,7 @@ bool migration_start(struct run *run)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
+        plan_diff_inherit(&m->diff);
     }
     if (m->reads_input) {
         plan_diff_isolate(&m->diff);

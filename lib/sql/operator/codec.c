@@ -246,6 +246,20 @@ void key_encode(struct encoder *out, struct type type, union cell cell, bool is_
     }
 }
 
+void key_skip(struct reader *in, struct type type)
+{
+    if (in->rest.size == 0 || in->rest.data[0] == KEY_NULL) {
+        (void)reader_u8(in);
+    } else if (type_has_bytes(type)) {
+        (void)reader_take(in, strnlen((const char *)in->rest.data + 1, in->rest.size - 1) + 2);
+    } else {
+        (void)key_decode_integer(in);
+        if (type.kind == TYPE_NUMBER) {
+            (void)key_decode_integer(in);
+        }
+    }
+}
+
 void key_reverse(struct encoder *out, size_t from)
 {
     for (size_t i = from; i < out->buf.size; i++) {

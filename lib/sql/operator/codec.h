@@ -51,6 +51,7 @@ void row_decode(struct reader *in, const struct type *types, size_t width, struc
 void key_encode(struct encoder *out, struct type type, union cell cell, bool is_null);
 void key_encode_integer(struct encoder *out, int64_t number);
 int64_t key_decode_integer(struct reader *in);
+void key_skip(struct reader *in, struct type type); /* a value of key_encode() */
 /* Sorts after all values but NULL. */
 void key_encode_end(struct encoder *out);
 /* Reverses the order of what was encoded from byte `from` on. */

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "lib/sql/operator/arrays.h"
 #include "lib/sql/operator/expiry.h"
+#include "lib/sql/operator/table.h"
 
 /* ---- hashes ---- */
 
@@ -182,6 +183,27 @@ void lineage_store(struct lineage *l, unsigned side, const struct type *types, s
     (void)lineage_read(&l->in[side], COLUMN_KEY);
 }
 
+void lineage_hold(struct lineage *l, unsigned side, const struct table_options *table)
+{
+    const struct row_lineage *in = &l->in[side];
+    struct held_lineage *held = &l->held;
+    *held = (struct held_lineage){
+        .identity = in->hash + (table->deletion ? lineage_read(in, table->deletion) : 0),
+        .time = table->time ? lineage_mix(1, lineage_read(in, table->time->index)) : 0,
+        .time_column = table->time ? table->time->index : COLUMN_TIME,
+        .columns = arena_take(l->plan->arena, table->width * sizeof(*held->columns)),
+        .side = side};
+    for (size_t i = 0; i < table->key_count; i++) {
+        held->identity = lineage_mix(held->identity, evaluate(l, in, table->keys[i]).hash);
+    }
+    for (; held->columns && held->width < table->width; held->width++) {
+        struct column_lineage column = column_at(in, held->width);
+        column.hash = lineage_mix_type(column.hash + column.shape, table->types[held->width]);
+        held->columns[held->width] = column;
+        held->all_columns = lineage_mix(held->all_columns, column.hash + column.is_absent);
+    }
+}
+
 /* ---- columns ---- */
 
 static void emit(struct lineage *l, struct column_lineage column)
@@ -330,7 +352,9 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
     }
     l->state = l->state != 0 ? l->state : l->signature;
     l->out.hash = l->out.maker = l->signature;
-    if (has_state) {
+    if (l->is_transparent) {
+        l->out = l->in[0];
+    } else if (has_state) {
         l->out.states = l->signature;
         l->out.has_retractions = l->retracts;
     }

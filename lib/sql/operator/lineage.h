@@ -12,6 +12,7 @@ struct column_lineage {
     uint64_t hash;
     uint64_t shape; /* of a nested column of an input: it does not matter to its members */
     bool is_from_table;
+    bool is_unread, is_absent;    /* of an input: no query names it; and it stays NULL */
     struct stored_column *stored; /* where the value was last stored; NULL: nowhere */
 };
 
@@ -39,6 +40,16 @@ struct stored_rows {
     size_t width;
 };
 
+/* Of op.held. */
+struct held_lineage {
+    uint64_t identity; /* of its changes, their key and what deletes a row; 0: it holds no table */
+    uint64_t time;     /* of its versions; 0: it has none */
+    uint64_t all_columns;
+    struct column_lineage *columns; /* their hashes include type and shape */
+    size_t width, time_column;
+    unsigned side;
+};
+
 /* What the operators of a plan share. */
 struct lineage_plan {
     struct arena *arena;
@@ -63,6 +74,8 @@ struct lineage {
     bool updates,
         retracts; /* the kind sets these: its rows replace earlier ones, and withdraw them */
     bool has_forwarded;
+    bool is_transparent; /* the kind sets it: its readers see its input */
+    struct held_lineage held;
 };
 
 uint64_t lineage_mix(uint64_t hash, uint64_t number);
@@ -92,6 +105,8 @@ void lineage_aggregates(struct lineage *l, const struct aggregate *aggregates, s
 void lineage_condition(struct lineage *l, const struct expression *condition);
 /* It stores the side's rows with row_encode(). Only the columns that are read later matter. */
 void lineage_store(struct lineage *l, unsigned side, const struct type *types, size_t width);
+/* Sets `held`, and counts none of the table's other columns as read. */
+void lineage_hold(struct lineage *l, unsigned side, const struct table_options *table);
 
 /* ---- the columns that it emits, in their order; its own results follow by themselves ---- */
 

@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/check.h"
 #include "lib/sql/operator/internal.h"
@@ -149,6 +150,10 @@ void operator_release(struct op *op)
     }
     for (struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
         expiry_release(expiry);
+    }
+    if (op->inherited) {
+        map_release(op->inherited);
+        free(op->inherited);
     }
     arena_release(&op->texts);
     arena_release(&op->condition_texts);

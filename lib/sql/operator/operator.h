@@ -20,6 +20,8 @@ struct pager;
 struct recoding;
 struct scratch;
 struct spool;
+struct table_entry;
+struct table_options;
 
 /* Of what depends on records of any age (docs/using/sql-time.md), so much is read again
  * without a snapshot: where the number of rows depends on it, and where only their values do. */
@@ -110,6 +112,8 @@ enum { PARTITION_COLUMNS = 4096 }; /* the size of the arrays of operator_kind.pa
 
 typedef void reader_fn(struct op *reader, unsigned side, void *context);
 
+typedef void table_entry_fn(void *context, const struct table_entry *entry);
+
 struct operator_kind {
     const char *name;      /* part of the layout of snapshots */
     bool takes_any_order;  /* what a row gives depends on no other row */
@@ -142,6 +146,9 @@ struct operator_kind {
     void (*recode)(struct op *op, const struct recoding *sides);
     /* If its results are updated: emits the current ones, in the order of their keys. */
     void (*restate)(struct op *op, int64_t time);
+    /* With op.held: lists the table's rows by key and time; adds one that it lacks, as the context. */
+    void (*each_entry)(struct op *op, table_entry_fn *visit, void *context);
+    table_entry_fn *adopt;
     /* Of a clock that holds rows: advances it to at least this event time. */
     void (*advance)(struct op *op, int64_t time);
     void (*release)(struct op *op);
@@ -196,6 +203,10 @@ struct op {
     struct expiry *expiries;
     bool refeeds, restates; /* is yet to, after an update: see plan/diff.h */
     uint32_t layout;        /* checksum of the types in its state */
+    /* Of a table that changes (table.h); each may be NULL: */
+    const struct table_options *held; /* its state is that table */
+    struct op *table;                 /* or it reads the state of this one */
+    struct map *inherited;            /* the rows of table_inherit(); owned */
     /* While an update rebuilds it: the old plan's operator of the same kind, with its last state, and
      * the time that this had reached. Results that it had closed are not opened again. NULL: none. */
     struct op *predecessor;

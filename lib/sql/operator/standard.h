@@ -125,6 +125,7 @@ struct top_options {
     bool is_updating; /* a later row may replace it */
     bool is_final;    /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
+    const struct table_options *table; /* whose latest rows it emits; NULL: it is another top */
 };
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */
 struct op *top_new(struct arena *arena, const struct top_options *options);

@@ -2,86 +2,36 @@
  * this operator keeps none of them. */
 #include "lib/sql/operator/temporal.h"
 
-#include "lib/sql/operator/internal.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/table_rows.h"
 
 enum { GRACE_MS = MS_MINUTE }; /* for which a replaced version serves rows behind the watermark */
 
 struct temporal {
     struct op op;
     struct temporal_options options;
-    struct map rows;     /* by key, and time if there are versions: the row; empty: deleted */
-    struct map recent;   /* by time and key: the versions after the horizon */
-    int64_t horizon;     /* up to it, a key has only its last version */
-    int64_t joined;      /* the latest time as of which the table was read */
-    int64_t next_expiry; /* no entry of `recent` is earlier */
+    struct table_rows own; /* with op.table, it has only a horizon */
+    int64_t joined;        /* the latest time as of which the table was read */
     struct batch *out;
     struct arena texts; /* of its rows */
 };
 
-/* ---- versions ---- */
-
-/* The nearest version of the key that is the first `key_size` bytes of rows.key. */
-static bool seek_version(struct temporal *t, size_t key_size, enum seek seek, int64_t time)
+static struct table_rows *rows_of_table(struct temporal *t)
 {
-    t->rows.key.buf.size = key_size;
-    key_encode_integer(&t->rows.key, time);
-    return map_seek(&t->rows, seek, key_size);
-}
-
-/* Whether what held for that key at `time` has been dropped for a later version. */
-static bool is_forgotten(struct temporal *t, size_t key_size, int64_t time)
-{
-    if (time >= t->horizon || !seek_version(t, key_size, SEEK_AFTER, time)) {
-        return false;
-    }
-    struct reader key = reader_of(t->rows.tree.key);
-    (void)reader_take(&key, key_size);
-    return key_decode_integer(&key) <= t->horizon;
-}
-
-/* A deletion stays, or an older row that comes late would bring its key back. */
-static void expire_versions(struct temporal *t)
-{
-    while (t->next_expiry <= t->horizon &&
-           (t->next_expiry = map_first_time(&t->recent)) <= t->horizon) {
-        struct reader key = reader_of(t->recent.tree.key);
-        int64_t time = key_decode_integer(&key);
-        raw_encode(map_key(&t->rows), key.rest);
-        if (seek_version(t, key.rest.size, SEEK_BEFORE, time)) {
-            map_delete_found(&t->rows);
-        }
-        map_delete_found(&t->recent);
-    }
+    return t->op.table ? table_rows_of(t->op.table) : &t->own;
 }
 
 static void raise_horizon(struct temporal *t, int64_t now)
 {
-    int64_t horizon = time_before(now, t->options.lag_ms + GRACE_MS);
-    t->horizon = horizon > t->horizon ? horizon : t->horizon;
-    expire_versions(t);
-}
-
-/* Of rows.key and rows.value. */
-static void put_version(struct temporal *t, int64_t time)
-{
-    size_t key_size = t->rows.key.buf.size;
-    key_encode_integer(map_key(&t->recent), time);
-    raw_encode(&t->recent.key, encoded(&t->rows.key));
-    if (is_forgotten(t, key_size, time)) {
-        return;
+    table_rows_raise_horizon(&t->own, time_before(now, t->options.lag_ms + GRACE_MS));
+    if (t->op.table) {
+        table_follow_horizons(t->op.table);
     }
-    t->rows.key.buf.size = key_size;
-    key_encode_integer(&t->rows.key, time);
-    map_put(&t->rows);
-    map_put(&t->recent);
-    t->next_expiry = time < t->next_expiry ? time : t->next_expiry;
-    expire_versions(t);
 }
 
 /* ---- rows ---- */
 
-/* A row of either side, whose key is in rows.key. */
+/* A row of either side, whose key is encoded in the table. */
 struct arrival {
     const struct batch *batch;
     size_t row;
@@ -106,15 +56,12 @@ static void change_table(struct temporal *t, const struct arrival *a)
         }
         return;
     }
-    struct encoder *value = map_value(&t->rows);
-    if (!deletes) {
-        row_encode(value, o->sides[TEMPORAL_TABLE].types, a->batch, a->row);
+    if (!t->op.table) {
+        table_rows_change(&t->own, a->batch, a->row, a->time);
     }
     if (!o->times[TEMPORAL_TABLE]) {
-        (deletes ? map_delete : map_put)(&t->rows);
         return;
     }
-    put_version(t, a->time);
     if (o->watermark) {
         int64_t waiting = watermark_oldest_arrival(o->watermark);
         raise_horizon(t, waiting < a->time ? waiting : a->time);
@@ -152,7 +99,7 @@ static void flush_pairs(struct temporal *t)
     output_flush_texts(&t->op, out, &t->texts);
 }
 
-/* `partner`: a value of `rows`. */
+/* `partner`: a row of the table; empty: none. */
 static void add_pair(struct temporal *t, const struct arrival *a, struct bytes partner)
 {
     const struct join_side *table = &t->options.sides[TEMPORAL_TABLE];
@@ -174,19 +121,14 @@ static void add_pair(struct temporal *t, const struct arrival *a, struct bytes p
 
 static void read_table(struct temporal *t, const struct arrival *a)
 {
-    size_t key_size = t->rows.key.buf.size;
-    bool is_found = false;
-    if (a->has_key && !t->options.times[TEMPORAL_STREAM]) {
-        is_found = map_get(&t->rows);
-    } else if (a->has_key) {
-        is_found = seek_version(t, key_size, SEEK_BEFORE, a->time + 1);
-        t->joined = a->time > t->joined ? a->time : t->joined;
-        if (!is_found && is_forgotten(t, key_size, a->time)) {
-            report(t, a, FAULT_LATE_ROW, "the table no longer has its row of that time");
-            return;
-        }
+    struct bytes partner = {0};
+    if (a->has_key && t->options.times[TEMPORAL_STREAM] && a->time > t->joined) {
+        t->joined = a->time;
     }
-    struct bytes partner = is_found ? t->rows.found.rest : bytes_of(NULL, 0);
+    if (a->has_key && !table_rows_find(rows_of_table(t), a->time, &partner)) {
+        report(t, a, FAULT_LATE_ROW, "the table no longer has its row of that time");
+        return;
+    }
     if (partner.size > 0 || t->options.sides[TEMPORAL_STREAM].keeps) {
         add_pair(t, a, partner);
     }
@@ -227,8 +169,7 @@ static void temporal_rows(struct op *op, unsigned side, const struct rows *given
         for (size_t i = 0; i < o->key_count; i++) {
             a.has_key &= !keys[i]->nulls[r];
         }
-        integer_encode(map_key(&t->rows), 0); /* a total over all rows has no key */
-        keys_encode(&t->rows.key, o->sides[side].keys, o->key_count, keys, r);
+        keys_encode(table_key(&rows_of_table(t)->rows), o->sides[side].keys, o->key_count, keys, r);
         if (times && (times->nulls[r] || !time_is_valid(a.time))) {
             report(t, &a, FAULT_INVALID_ARGUMENT, "the row has no time");
         } else if (side == TEMPORAL_STREAM) {
@@ -269,9 +210,8 @@ static bool temporal_partition(const struct op *op, const bool *const in[2], boo
 static void temporal_persist(struct op *op, struct archive *archive)
 {
     struct temporal *t = CONTAINER_OF(op, struct temporal, op);
-    archive_integer(archive, &t->horizon);
+    table_rows_persist(&t->own, archive);
     archive_integer(archive, &t->joined);
-    t->next_expiry = INT64_MIN;
 }
 
 /* Its state does not depend on which rows the stream has. */
@@ -285,8 +225,11 @@ static void temporal_describe(struct op *op, struct lineage *l)
     lineage_expressions(l, TEMPORAL_TABLE, table->keys, o->key_count);
     lineage_clock(l, TEMPORAL_TABLE, o->times[TEMPORAL_TABLE]);
     lineage_clock(l, TEMPORAL_STREAM, o->times[TEMPORAL_STREAM]);
-    lineage_store(l, TEMPORAL_TABLE, table->types, table->width);
-    l->state = l->signature;
+    if (op->held) {
+        lineage_hold(l, TEMPORAL_TABLE, op->held);
+        lineage_store(l, TEMPORAL_TABLE, table->types, table->width);
+    }
+    l->state = l->signature + (op->table != NULL);
     l->signature += inputs;
     lineage_expressions(l, TEMPORAL_STREAM, stream->keys, o->key_count);
     lineage_number(l, stream->keeps);
@@ -298,7 +241,7 @@ static void temporal_describe(struct op *op, struct lineage *l)
 
 static void temporal_recode(struct op *op, const struct recoding *sides)
 {
-    struct map *rows = &CONTAINER_OF(op, struct temporal, op)->rows;
+    struct map *rows = &CONTAINER_OF(op, struct temporal, op)->own.rows;
     for (bool has_more = map_first(rows); has_more; has_more = map_next(rows)) {
         if (rows->found.rest.size > 0) {
             raw_encode(map_key(rows), rows->tree.key);
@@ -306,6 +249,16 @@ static void temporal_recode(struct op *op, const struct recoding *sides)
             map_put(rows);
         }
     }
+}
+
+static void temporal_each_entry(struct op *op, table_entry_fn *visit, void *context)
+{
+    table_each_entry(&CONTAINER_OF(op, struct temporal, op)->own.rows, op->held, visit, context);
+}
+
+static void temporal_adopt(void *op, const struct table_entry *entry)
+{
+    table_rows_adopt(&((struct temporal *)op)->own, entry);
 }
 
 static void temporal_release(struct op *op)
@@ -325,22 +278,28 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
                                               .persist = temporal_persist,
                                               .describe = temporal_describe,
                                               .recode = temporal_recode,
+                                              .each_entry = temporal_each_entry,
+                                              .adopt = temporal_adopt,
                                               .release = temporal_release};
     const struct join_side *table = &options->sides[TEMPORAL_TABLE];
     struct temporal *t = arena_take(arena, sizeof(*t));
     if (!t) {
         return NULL;
     }
-    (options->times[TEMPORAL_TABLE] ? map_init : map_init_hashed)(&t->rows, &t->op);
-    map_init(&t->recent, &t->op);
-    layout_add_expressions(&t->op, table->keys, options->key_count);
-    layout_add_types(&t->op, table->types, table->width);
+    const struct table_options held = {table->types,      table->width,
+                                       table->keys,       options->key_count,
+                                       options->deletion, options->times[TEMPORAL_TABLE]};
+    table_rows_init(&t->own, &t->op, &held);
     t->op.kind = &kind;
-    t->op.is_open_ended = true;
     t->options = *options;
-    t->horizon = t->joined = t->next_expiry = INT64_MIN;
+    t->joined = INT64_MIN;
     t->out = batch_new(arena, COLUMN_FIRST + options->sides[TEMPORAL_STREAM].width + table->width);
     return t->out ? &t->op : NULL;
+}
+
+const int64_t *temporal_horizon(struct op *op)
+{
+    return &CONTAINER_OF(op, struct temporal, op)->own.horizon;
 }
 
 bool operator_is_temporal(const struct op *op)

@@ -22,6 +22,7 @@ struct temporal_options {
 /* Emits at most one row for each of the stream, at once, with the columns of join_new(). The options
  * are copied; what they point to is borrowed. */
 struct op *temporal_new(struct arena *arena, const struct temporal_options *options);
+const int64_t *temporal_horizon(struct op *op); /* for table_add_reader() */
 bool operator_is_temporal(const struct op *op);
 
 /* Says of a projection of a table's rows that its last column is their key: `column`, unless that is

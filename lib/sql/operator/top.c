@@ -6,6 +6,7 @@
 #include "lib/sql/operator/reorder.h"
 #include "lib/sql/operator/retraction.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/table_rows.h"
 
 struct top {
     struct op op;
@@ -119,18 +120,23 @@ static void emit_ranks(struct top *top)
     }
 }
 
-static void replace_only_row(struct top *top, bool has_old)
+/* Its value stays in rows.value. */
+static void put_only_row(struct top *top)
 {
     struct encoder *head = map_value(&top->heads);
+    integer_encode(head, 1);
+    bytes_encode(head, encoded(&top->rows.key));
+    raw_encode(head, encoded(encode_value(top, map_value(&top->rows))));
+    map_put(&top->heads);
+}
+
+static void replace_only_row(struct top *top, bool has_old)
+{
     if (has_old) {
         emit(top, top->heads.found.rest, 1, true);
     }
-    struct bytes value = encoded(encode_value(top, map_value(&top->rows)));
-    emit(top, value, 1, false);
-    integer_encode(head, 1);
-    bytes_encode(head, encoded(&top->rows.key));
-    raw_encode(head, value);
-    map_put(&top->heads);
+    put_only_row(top);
+    emit(top, encoded(&top->rows.value), 1, false);
 }
 
 static void append_row(struct top *top)
@@ -302,6 +308,9 @@ static void top_restate(struct op *op, int64_t time)
     struct map *map = has_only_heads(&top->options) ? &top->heads : &top->rows;
     struct encoder *last_key = map_key(map);
     int64_t rank = 0;
+    if (op->table) {
+        table_restate(op->table, op, time);
+    }
     for (bool has_more = map_first(map); has_more; has_more = map_next(map)) {
         if (map == &top->heads) {
             (void)integer_decode(&map->found);
@@ -319,6 +328,54 @@ static void top_restate(struct op *op, int64_t time)
         }
     }
     map_rehash(map);
+}
+
+/* ---- the latest rows of a table ---- */
+
+/* With op.table, it has no rows of its own. */
+static void emit_table_change(struct top *top)
+{
+    for (top->row = 0; top->row < top->batch->count; top->row++) {
+        emit(top, encoded(encode_value(top, map_value(&top->rows))), 1,
+             top->row + 1 < top->batch->count);
+    }
+    outlet_flush(&top->outlet);
+    operator_end_change(&top->op);
+}
+
+static void top_each_entry(struct op *op, table_entry_fn *visit, void *context)
+{
+    struct map *heads = &CONTAINER_OF(op, struct top, op)->heads;
+    for (bool has_more = map_first(heads); has_more; has_more = map_next(heads)) {
+        (void)integer_decode(&heads->found);
+        (void)bytes_decode(&heads->found);
+        (void)integer_decode(&heads->found);
+        (void)integer_decode(&heads->found);
+        visit(context, &(struct table_entry){.key = heads->tree.key, .row = heads->found.rest});
+    }
+}
+
+/* As the row that arrived before all others. */
+static void top_adopt(void *op, const struct table_entry *entry)
+{
+    struct top *top = op;
+    const struct top_options *o = &top->options;
+    struct reader in = reader_of(entry->row);
+    raw_encode(map_key(&top->heads), entry->key);
+    if (map_get(&top->heads)) {
+        return;
+    }
+    row_decode(&in, o->types, o->width, top->outlet.batch->columns, 0);
+    top->batch = top->outlet.batch;
+    top->row = 0;
+    top->key_size = top->tie_size = entry->key.size;
+    for (size_t i = 0; i < o->key_count; i++) {
+        top->keys[i] = &top->batch->columns[o->keys[i]->index];
+    }
+    raw_encode(map_key(&top->rows), entry->key);
+    key_encode_integer(&top->rows.key, 0);
+    put_only_row(top);
+    arena_reuse(&top->op.texts);
 }
 
 /* ---- windows ---- */
@@ -425,6 +482,10 @@ static void top_rows(struct op *op, unsigned side, const struct rows *given)
         o->changes.retracted ? expression_run(o->changes.retracted, given) : NULL;
     const struct rows rows = operator_good_rows(op, given, selection);
     top->batch = rows.batch;
+    if (op->table) {
+        emit_table_change(top);
+        return;
+    }
     for (size_t i = 0; retracted && i < rows.count; i++) { /* nothing expires within a change */
         visit_key(top, rows.selection[i]);
         expiry_write(&top->expiry);
@@ -474,6 +535,12 @@ static void top_describe(struct op *op, struct lineage *l)
     if (o->is_updating || !has_only_heads(o)) { /* else no stored row is emitted again */
         lineage_columns(l, NULL, o->width);
     }
+    if (op->held) {
+        lineage_hold(l, 0, op->held);
+    }
+    if (o->table) {
+        l->state = l->signature + l->held.all_columns;
+    }
     lineage_pass(l, 0, o->width);
     l->updates = o->is_updating;
     l->retracts = o->changes.retracts;
@@ -502,6 +569,8 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
                                                  .rows = top_rows,
                                                  .since = since_the_start,
                                                  .restate = top_restate,
+                                                 .each_entry = top_each_entry,
+                                                 .adopt = top_adopt,
                                                  .persist = top_persist,
                                                  .describe = top_describe,
                                                  .release = top_release};
@@ -526,6 +595,7 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
                                       .forget = forget_key};
         expiry_init(&top->expiry, &top->op);
     }
+    top->op.held = options->table;
     top->options = *options;
     top->keys = arena_take(arena, (options->key_count + 1) * sizeof(struct column *));
     return top->keys ? &top->op : NULL;

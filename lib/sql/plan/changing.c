@@ -1,4 +1,5 @@
 /* Tables that change: relations in which a row replaces the earlier one of its key. */
+#include "lib/sql/operator/table.h"
 #include "lib/sql/operator/temporal.h"
 #include "lib/sql/plan/query.h"
 
@@ -23,6 +24,49 @@ static struct node *made_name(struct planner *planner, struct place place, const
         planner, (struct node){.kind = NODE_NAME, .place = place, .name = bytes_of_string(name)});
 }
 
+static struct node *made_deletion(struct planner *planner, struct place place,
+                                  const struct relation *rows)
+{
+    size_t i = 0;
+    while (rows->columns[i].index != rows->retraction) {
+        i++;
+    }
+    return made_column(planner, place, rows, i);
+}
+
+/* Sets rows.retraction. Debezium's connectors write "true" and "false" as text. */
+static bool find_deletions(struct planner *planner, const struct statement *table,
+                           struct relation *rows)
+{
+    struct place place = table->name_place;
+    size_t at = 0;
+    while (at < rows->count &&
+           !is_same_in_any_case(rows->columns[at].name, bytes_of_string(DELETED_FIELD))) {
+        at++;
+    }
+    if (at == rows->count || !type_marks_deletions(rows->columns[at].type)) {
+        plan_warn(planner->plan, place, "declare it BOOLEAN or STRING",
+                  "the column " DELETED_FIELD " of this table deletes no row");
+        return true;
+    }
+    column_note_read(planner, &rows->columns[at]);
+    rows->columns[at].is_hidden = !table->declares_deletion;
+    if (rows->columns[at].type.kind != TYPE_BOOLEAN) {
+        const struct node *text =
+            made_call(planner, place, "LOWER", made_column(planner, place, rows, at), NULL);
+        const struct item item = {
+            .value = made_call(planner, place, "=", text,
+                               made_text(planner, place, bytes_of_string("true")))};
+        if (!relation_extend(planner, rows, &item)) {
+            return false;
+        }
+        at = rows->count - 1;
+        rows->columns[at].is_hidden = true;
+    }
+    rows->retraction = rows->columns[at].index;
+    return true;
+}
+
 /* ksqlDB has the key only in the partition key, and so has a tombstone. */
 static bool fall_back_on_partition_key(struct planner *planner, const struct node *name,
                                        struct relation *rows)
@@ -37,7 +81,7 @@ static bool fall_back_on_partition_key(struct planner *planner, const struct nod
         made_call(planner, place, "CAST", made_name(planner, place, "PARTITION_KEY"), NULL);
     key->type = column->type;
     if (!planner->script->is_ksqldb) {
-        key = made_call(planner, place, "CASE", made_name(planner, place, DELETED_FIELD), key);
+        key = made_call(planner, place, "CASE", made_deletion(planner, place, rows), key);
     }
     const struct item item = {.value = made_call(planner, place, "COALESCE", name, key)};
     if (!relation_extend(planner, rows, &item)) {
@@ -50,22 +94,53 @@ static bool fall_back_on_partition_key(struct planner *planner, const struct nod
     return true;
 }
 
+/* A query that selects a declared DELETED_FIELD passes the deletions on by itself. */
+static bool selects_deletions(const struct planner *planner, const struct statement *table)
+{
+    const struct select *reader = planner->demand.reader;
+    bool selects = false;
+    for (const struct item *item = reader ? reader->items : NULL; item; item = item->next) {
+        selects |= item->value->kind == NODE_STAR ||
+                   mentions_name(item->value, bytes_of_string(DELETED_FIELD));
+    }
+    return selects && table->declares_deletion && !planner->demand.retractions;
+}
+
 /* Turns the changes into an updating result. */
 static bool keep_latest(struct planner *planner, const struct statement *table,
-                        struct expression **keys, struct relation *rows)
+                        struct relation *rows)
 {
+    struct arena *arena = &planner->plan->arena;
+    struct expression **keys = plan_take(planner, rows->key_count * sizeof(struct expression *));
+    struct table_options *held = plan_take(planner, sizeof(*held));
+    for (size_t i = 0; i < rows->key_count; i++) {
+        const struct visible *column = read_column(planner, rows, table->names.list[i]);
+        if (!column || !keys) {
+            return false;
+        }
+        keys[i] = expression_column(arena, column->type, column->index);
+    }
     const struct top_options top = {.types = rows->types,
                                     .width = rows->width,
                                     .keys = keys,
                                     .key_count = rows->key_count,
                                     .limit = 1,
                                     .prefers_later = true,
-                                    .changes.retracts = planner->demand.retractions};
+                                    .changes.retracts = planner->demand.retractions,
+                                    .table = held};
+    struct op *op = arena->failed ? NULL : top_new(arena, &top);
     size_t count = rows->count;
-    if (planner->plan->arena.failed ||
-        !relation_pipe(planner, rows, top_new(&planner->plan->arena, &top))) {
+    if (!op || !held) {
         return false;
     }
+    *held = (struct table_options){rows->types,     rows->width,      keys,
+                                   rows->key_count, rows->retraction, NULL};
+    if (!relation_connect_table(planner, rows, op, 0) || !plan_add(planner, op, rows->own_time)) {
+        return false;
+    }
+    rows->feed = op;
+    rows->is_stream = false;
+    rows->stream = SIZE_MAX;
     for (size_t i = 0; i < table->names.count; i++) {
         rows->feed->filter.text =
             node_checksum(planner, rows->feed->filter.text, table->names.list[i]);
@@ -79,10 +154,11 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
         column_set_offset(planner, &rows->columns[i], (struct time_offset){0});
     }
     planner->loses_rows = rows->retraction != 0;
-    if (rows->retraction && relation_extend(planner, rows, NULL)) {
+    if (rows->retraction && !selects_deletions(planner, table) &&
+        relation_extend(planner, rows, NULL)) {
         struct place place = table->name_place;
         const struct node *is_deleted =
-            made_call(planner, place, "IS TRUE", made_name(planner, place, DELETED_FIELD), NULL);
+            made_call(planner, place, "IS TRUE", made_deletion(planner, place, rows), NULL);
         rows->feed->where = bind_node(&(struct binder){.planner = planner, .relation = rows},
                                       made_call(planner, place, "NOT", is_deleted, NULL));
     }
@@ -100,42 +176,113 @@ const struct statement *keyed_table_find(const struct planner *planner, struct b
     return s;
 }
 
-bool relation_apply_key(struct planner *planner, struct bytes name, struct relation *rows)
+static bool find_key(struct planner *planner, const struct statement *table, struct relation *rows)
 {
-    const struct statement *table = keyed_table_find(planner, name);
-    if (!table || (table->kind != STATEMENT_INPUT && planner->table_use != TABLE_CHANGES)) {
-        return true;
-    }
     const struct nodes *names = &table->names;
     if (names->count > GROUP_KEYS_MAX) {
         plan_error(planner, table->name_place, NULL, "a key has at most %d columns",
                    GROUP_KEYS_MAX);
         return false;
     }
-    if (table->format.has_tombstones) {
-        struct visible *deleted =
-            read_column(planner, rows, made_name(planner, table->name_place, DELETED_FIELD));
-        if (!deleted) {
-            return false;
-        }
-        deleted->is_hidden = true;
-        rows->retraction = deleted->index;
-        if (names->count == 1 && !fall_back_on_partition_key(planner, names->list[0], rows)) {
-            return false;
-        }
+    if ((table->format.has_tombstones || table->declares_deletion) &&
+        !find_deletions(planner, table, rows)) {
+        return false;
     }
-    struct expression **keys = plan_take(planner, names->count * sizeof(struct expression *));
+    if (table->format.has_tombstones && names->count == 1 &&
+        !fall_back_on_partition_key(planner, names->list[0], rows)) {
+        return false;
+    }
     for (size_t i = 0; i < names->count; i++) {
         struct visible *column = read_column(planner, rows, names->list[i]);
-        if (!column || !keys) {
+        if (!column) {
             return false;
         }
         column->key_part = i + 1;
-        keys[i] = expression_column(&planner->plan->arena, column->type, column->index);
     }
     rows->has_key = true;
     rows->key_count = names->count;
-    return planner->table_use == TABLE_CHANGES || keep_latest(planner, table, keys, rows);
+    return true;
+}
+
+/* ---- one table for all readers ---- */
+
+/* As find_key(), but only once for the input. All its columns are read from then on, for later queries. */
+static bool share_changes(struct planner *planner, const struct statement *table, size_t input,
+                          struct relation *rows)
+{
+    struct plan *plan = planner->plan;
+    struct relation *changes = &planner->inputs[input].changes;
+    if (!changes->feed) {
+        const struct plan_stream *stream = &plan->streams[plan->inputs[input].stream];
+        if (!find_key(planner, table, rows) ||
+            (!rows->is_stream &&
+             !relation_pipe(planner, rows, stream_op_new(&plan->arena, SIZE_MAX)))) {
+            return false;
+        }
+        rows->is_stream = true;
+        *changes = *rows;
+        for (size_t i = 0; i < stream->count; i++) {
+            stream->columns[i].is_kept = true;
+        }
+    }
+    *rows = *changes;
+    rows->columns = plan_take(planner, rows->count * sizeof(*rows->columns));
+    if (rows->columns) {
+        memcpy(rows->columns, changes->columns, rows->count * sizeof(*rows->columns));
+    }
+    return rows->columns != NULL;
+}
+
+bool relation_apply_key(struct planner *planner, struct bytes name, struct relation *rows)
+{
+    const struct plan *plan = planner->plan;
+    const struct statement *table = keyed_table_find(planner, name);
+    if (!table || (table->kind != STATEMENT_INPUT && planner->table_use != TABLE_CHANGES)) {
+        return true;
+    }
+    size_t input = 0;
+    while (input < plan->input_count && planner->inputs[input].rows.feed != rows->feed) {
+        input++;
+    }
+    bool is_shared = input < plan->input_count && plan->rules >= SQL_RULES_3 && !planner->is_trial;
+    return (is_shared ? share_changes(planner, table, input, rows)
+                      : find_key(planner, table, rows)) &&
+           (planner->table_use == TABLE_CHANGES || keep_latest(planner, table, rows));
+}
+
+/* NULL: the reader needs its own copy, since it has other rows or converts their key. */
+static struct op **shared_table_for(const struct planner *planner, const struct relation *rows,
+                                    const struct table_options *wanted)
+{
+    bool may_share = !planner->is_trial;
+    for (size_t i = 0; i < wanted->key_count; i++) {
+        may_share &= !wanted->keys[i]->run;
+    }
+    for (size_t i = 0; may_share && i < planner->plan->input_count; i++) {
+        if (planner->inputs[i].changes.feed == rows->feed) {
+            return &planner->inputs[i]
+                        .tables[!wanted->time                        ? VERSIONS_NONE
+                                : wanted->time->index == COLUMN_TIME ? VERSIONS_BY_ARRIVAL
+                                                                     : VERSIONS_BY_EVENT];
+        }
+    }
+    return NULL;
+}
+
+bool relation_connect_table(struct planner *planner, const struct relation *rows, struct op *reader,
+                            unsigned side)
+{
+    struct arena *arena = &planner->plan->arena;
+    struct op **table = shared_table_for(planner, rows, reader->held);
+    if (!table) {
+        return relation_connect(planner, rows, reader, side);
+    }
+    if (!*table && (!plan_add(planner, *table = table_new(arena, reader->held), false) ||
+                    !relation_connect(planner, rows, *table, 0))) {
+        return false;
+    }
+    return table_add_reader(arena, *table, reader, side,
+                            operator_is_temporal(reader) ? temporal_horizon(reader) : NULL);
 }
 
 /* ---- queries ---- */

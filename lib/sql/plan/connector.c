@@ -360,7 +360,7 @@ static void make_sink(const struct connector *c)
     }
 }
 
-/* Records of JSON can delete a row, unless the table has its own use for that field. */
+/* Records of JSON can delete a row. In any format, so can a column of that name. */
 static void allow_deletions(const struct connector *c)
 {
     struct statement *table = c->table;
@@ -369,7 +369,13 @@ static void allow_deletions(const struct connector *c)
     while (*end && !is_same_in_any_case((*end)->name, name)) {
         end = &(*end)->next;
     }
-    if (!*end && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
+    bool is_json = table->format.kind == RECORD_JSON;
+    if (*end) {
+        const struct definition *own = *end;
+        table->declares_deletion = c->planner->plan->rules >= SQL_RULES_3;
+        table->format.has_tombstones = table->declares_deletion && is_json && !own->computed &&
+                                       type_marks_deletions(own->type);
+    } else if (is_json && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
         **end = (struct definition){
             .place = table->name_place, .name = name, .type = type_of(TYPE_BOOLEAN)};
         table->format.has_tombstones = true;
@@ -397,13 +403,16 @@ static void make_source(const struct connector *c, bool has_queries)
     bool is_read = is_selected_from(c->planner, table->name) ||
                    statement_find(c->planner, STATEMENT_OUTPUT, table->name);
     table->has_primary_key = !c->is_file && table->names.count > 0;
-    if (table->has_primary_key && table->format.kind == RECORD_JSON && !c->is_internal) {
+    if (table->has_primary_key && !c->is_internal) {
         allow_deletions(c);
-    } else if (table->has_primary_key && table->names.count == 1 && c->planner->script->is_ksqldb) {
+        c->planner->plan->keyed_input = is_read ? table->name_place : c->planner->plan->keyed_input;
+    }
+    if (table->has_primary_key && (table->format.kind != RECORD_JSON || c->is_internal) &&
+        table->names.count == 1 && c->planner->script->is_ksqldb) {
         take_key_from_record(c);
     }
-    if (is_read && table->deletions == DELETIONS_WRITTEN &&
-        !(table->has_primary_key && table->format.kind == RECORD_JSON)) {
+    if (is_read && table->deletions == DELETIONS_WRITTEN && !table->format.has_tombstones &&
+        !table->declares_deletion) {
         plan_error(c->planner, table->name_place, "declare PRIMARY KEY (k) NOT ENFORCED",
                    "only a stream of JSON with a key has deletions");
     }

@@ -56,6 +56,7 @@ static struct row_lineage source_rows(struct traced *t, uint64_t hash,
     rows.columns = arena_take(t->lineage.arena, (COLUMN_FIRST + count) * sizeof(*rows.columns));
     for (; rows.columns && rows.count < COLUMN_FIRST + count; rows.count++) {
         uint64_t own = rows.count, shape = 0;
+        bool is_unread = false, is_absent = false;
         if (rows.count >= COLUMN_FIRST) {
             const struct record_column *c = &columns[rows.count - COLUMN_FIRST];
             if (!format || format->kind != RECORD_CSV) {
@@ -65,9 +66,14 @@ static struct row_lineage source_rows(struct traced *t, uint64_t hash,
             }
             own = lineage_mix_type(own, c->type);
             shape = shape_hash(t, c->type);
+            is_unread = c->is_unused;
+            is_absent = column_is_skipped(c);
         }
-        rows.columns[rows.count] =
-            (struct column_lineage){.hash = own, .shape = shape, .is_from_table = !format};
+        rows.columns[rows.count] = (struct column_lineage){.hash = own,
+                                                           .shape = shape,
+                                                           .is_from_table = !format,
+                                                           .is_unread = is_unread,
+                                                           .is_absent = is_absent};
     }
     return rows;
 }
@@ -355,18 +361,21 @@ static void find_restatements(const struct traced *t)
     }
     for (size_t i = 0; i < t->count; i++) {
         struct op_diff *own = diff_of(t, t->order[i]);
-        own->refeeds &= own->other && lineage_of(t, own->op)->retracts;
+        own->refeeds &= op_diff_continues(own) && lineage_of(t, own->op)->retracts;
         own->restates &= lineage_of(t, own->op)->updates;
     }
 }
 
-static void pass_reach(struct op *reader, void *context)
+static void pass_reach(struct op *reader, unsigned side, void *context)
 {
     const struct edge_walk *walk = context;
     struct op_diff *next = diff_of(walk->traced, reader);
     next->reach_ms =
         walk->writer->reach_ms > next->reach_ms ? walk->writer->reach_ms : next->reach_ms;
     next->inputs |= walk->writer->inputs;
+    if (reader->held && side == lineage_of(walk->traced, reader)->held.side) {
+        next->table_inputs |= walk->writer->inputs;
+    }
 }
 
 static void find_reaches(const struct traced *t)
@@ -389,17 +398,19 @@ static void find_reaches(const struct traced *t)
              __builtin_add_overflow(own->reach_ms, operator_reach(op, 0), &own->reach_ms))) {
             own->reach_ms = TIME_NEVER;
         }
-        if (!own->other || !lineage_of(t, op)->retracts) {
-            operator_each_reader(op, pass_reach, &(struct edge_walk){t, own});
+        if (!op_diff_continues(own) || !lineage_of(t, op)->retracts) {
+            operator_each_edge(op, pass_reach, &(struct edge_walk){t, own});
         }
     }
 }
 
+/* One that inherits rows and rereads the input counts both ways. */
 static size_t count_states(const struct diff_side *side, bool is_kept)
 {
     size_t count = 0;
     for (size_t i = 0; i < side->plan->operator_count; i++) {
-        count += has_state(side->operators[i].op) && (side->operators[i].other != NULL) == is_kept;
+        const struct op_diff *own = &side->operators[i];
+        count += has_state(own->op) && (op_diff_continues(own) == is_kept || own->rereads);
     }
     return count;
 }
@@ -418,6 +429,9 @@ bool plan_diff(struct plan_diff *diff, bool may_keep)
             break;
         }
     }
+    if (may_keep && !diff->forbids_heirs) {
+        plan_diff_find_heirs(diff);
+    }
     diff->kept = count_states(&diff->after, true);
     diff->rebuilt = count_states(&diff->after, false);
     diff->dropped = count_states(&diff->before, false);
@@ -432,7 +446,10 @@ void plan_diff_isolate(const struct plan_diff *diff)
 {
     const struct plan *plan = diff->after.plan;
     for (size_t i = 0; i < plan->operator_count; i++) {
-        if (diff->after.operators[i].refeeds) {
+        /* A join's table takes the same row twice, and what follows the join needs the history. */
+        const struct op *reader = operator_next_with_state(plan->operators[i]);
+        if (diff->after.operators[i].refeeds &&
+            !(plan->operators[i]->table && reader && reader->held)) {
             plan->operators[i]->next = NULL;
         }
     }

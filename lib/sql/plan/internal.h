@@ -92,12 +92,17 @@ struct sliding {
     struct window *named; /* the WINDOW clause */
 };
 
+enum table_versions { VERSIONS_NONE, VERSIONS_BY_ARRIVAL, VERSIONS_BY_EVENT, TABLE_VERSIONS_COUNT };
+
 /* An input as queries see it. */
 struct input_rows {
     struct relation rows; /* with its computed columns, in the order of arrival */
     struct event_time event_time;
     size_t time_column; /* in rows.columns */
     struct op *sorted;  /* the same rows behind the watermark; NULL: no query needs them yet */
+    /* With a PRIMARY KEY, from SQL_RULES_3 on: */
+    struct relation changes; /* `rows` with their key; feed NULL: no query reads them yet */
+    struct op *tables[TABLE_VERSIONS_COUNT];
 };
 
 /* What a SELECT asks of the queries in its FROM. */
@@ -145,7 +150,7 @@ struct planner {
     struct demand demand;
     enum table_use table_use;
 
-    struct { /* ROWs of one field that UNNEST has given whole, unlike SQL_RULES_3 */
+    struct { /* ROWs of one field that UNNEST has given whole, unlike SQL_RULES_4 */
         bool shapes[SQL_SHAPES_MAX];
         bool exist, are_accessed;
     } whole_rows;
@@ -335,6 +340,13 @@ bool join_columns(struct planner *planner, const struct source *source, const st
 const struct statement *keyed_table_find(const struct planner *planner, struct bytes name);
 /* `rows` are those of the stream with this name, which may have a PRIMARY KEY. */
 bool relation_apply_key(struct planner *planner, struct bytes name, struct relation *rows);
+/* As relation_connect(), for a reader with op.held. If it can, it reads the input's table instead. */
+bool relation_connect_table(struct planner *planner, const struct relation *rows, struct op *reader,
+                            unsigned side);
+static inline bool type_marks_deletions(struct type type)
+{
+    return type.kind == TYPE_BOOLEAN || (type_is_text(type) && !type_is_json(type));
+}
 /* The key of a SELECT's result is `count` columns from `first` on, and their copies before them. */
 void relation_set_key(struct relation *rows, size_t first, size_t count);
 /* Whether the right side of a join is such a table, or claims to be. */

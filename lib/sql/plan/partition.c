@@ -170,7 +170,8 @@ static bool has_shared_time(const struct op *op, bool joins_table)
 {
     if (!watermark_side_at(op, 0)) {
         return (!op->own_time || op->follows_watermark) && !op->sets_time &&
-               (!op->is_open_ended || operator_is_temporal(op));
+               (!op->is_open_ended || operator_is_temporal(op) ||
+                (op->held && op->kind->partition));
     }
     for (unsigned i = 0; !joins_table && watermark_side_at(op, i); i++) {
         if (watermark_side_at(op, i)->idle_ms > 0) {

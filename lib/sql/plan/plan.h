@@ -82,7 +82,8 @@ struct plan_table {
 struct plan {
     struct arena arena;
     enum sql_rules rules;
-    struct place single_field;       /* under SQL_RULES_3: a name whose meaning they have changed */
+    struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
+    struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;

@@ -7,7 +7,7 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
 {
     bool has_rules = given && given->rules, wants_newer = false;
     struct plan *usual =
-        plan_under(has_rules ? given->rules : SQL_RULES_USUAL, code, given, errors, &wants_newer);
+        plan_under(has_rules ? given->rules : SQL_RULES_3, code, given, errors, &wants_newer);
     if (has_rules || !wants_newer) {
         return usual;
     }

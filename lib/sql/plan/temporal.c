@@ -262,8 +262,8 @@ static bool add_operator(struct table_join *join, struct relation *out)
     const struct relation *stream = join->stream;
     join->options.deletion = join->table.retraction;
     struct op *op = out->feed = temporal_new(&planner->plan->arena, &join->options);
-    if (!plan_add(planner, op, stream->own_time) ||
-        !relation_connect(planner, &join->table, op, TEMPORAL_TABLE) ||
+    if (!op || !relation_connect_table(planner, &join->table, op, TEMPORAL_TABLE) ||
+        !plan_add(planner, op, stream->own_time) ||
         !relation_connect(planner, stream, op, TEMPORAL_STREAM)) {
         return false;
     }

@@ -31,7 +31,7 @@ static bool names_whole_row(struct planner *planner, const struct source *source
     if (field->next || bytes_equal(name->name, source->alias)) {
         return true;
     }
-    if (planner->plan->rules >= SQL_RULES_3) {
+    if (planner->plan->rules >= SQL_RULES_4) {
         planner->plan->single_field = name->place;
         return false;
     }

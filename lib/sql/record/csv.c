@@ -148,13 +148,16 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
     struct column *to = &sink->batch->columns[sink->first + i];
     size_t row = sink->batch->count, offset;
     bool takes_blanks = type_is_text(column->type) && !column_is_canonical(column);
-    if (error->name || column->is_unused || (!takes_blanks && is_blank(text))) {
+    if (error->name || column_is_skipped(column) || (!takes_blanks && is_blank(text))) {
         return;
     }
     const char *encoding =
         reader->is_lenient || utf8_is_valid(text) ? NULL : record_encoding(text, &offset);
     to->nulls[row] = 0;
-    if (encoding) {
+    if (column->is_unused) {
+        to->nulls[row] = encoding || !cell_from_text(column, text, true, sink->arena,
+                                                     &to->cells[row], &(struct record_error){0});
+    } else if (encoding) {
         malformed(error, "the text of column \"%.*s\" is %s", NAME_ARGUMENTS(column->name),
                   encoding);
     } else if (!cell_from_text(column, text, true, sink->arena, &to->cells[row], error) &&

@@ -186,13 +186,13 @@ static bool take_json(struct scan *scan, const struct record_column *column, uni
     return !is_canonical;
 }
 
-static bool take_value(struct scan *scan, size_t i)
+static bool take_cell(struct scan *scan, size_t i)
 {
     const struct record_column *column = &scan->reader->columns[i];
     struct column *to = &scan->sink->batch->columns[scan->sink->first + i];
     size_t row = scan->sink->batch->count;
     uint8_t first = peek(scan);
-    if (first == 'n' || column->is_unused) {
+    if (first == 'n' || column_is_skipped(column)) {
         bool is_null = skip(scan);
         to->nulls[row] = 1;
         if (!is_null) {
@@ -213,6 +213,28 @@ static bool take_value(struct scan *scan, size_t i)
         return take_number(scan, column, &to->cells[row]);
     }
     return take_other(scan, column, first, &to->cells[row]);
+}
+
+/* A column that is only kept fails no record. */
+static bool take_kept_cell(struct scan *scan, size_t i)
+{
+    struct scan trial = *scan;
+    if (take_cell(&trial, i)) {
+        scan->json = trial.json;
+        return true;
+    }
+    scan->sink->batch->columns[scan->sink->first + i].nulls[scan->sink->batch->count] = 1;
+    bool is_skipped = skip(scan);
+    if (!is_skipped) {
+        malformed(scan);
+    }
+    return is_skipped;
+}
+
+static bool take_value(struct scan *scan, size_t i)
+{
+    const struct record_column *column = &scan->reader->columns[i];
+    return column->is_unused && column->is_kept ? take_kept_cell(scan, i) : take_cell(scan, i);
 }
 
 bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
@@ -277,7 +299,7 @@ static bool take_indexed(struct scan *scan, const struct member *elements)
 
 static bool has_only_fields_read(const struct record_reader *reader, const struct member *member)
 {
-    return member->members && reader->columns[member->column].is_unused &&
+    return member->members && column_is_skipped(&reader->columns[member->column]) &&
            reader->twins[member->column] == SIZE_MAX;
 }
 

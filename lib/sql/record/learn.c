@@ -72,7 +72,7 @@ static bool learn_value(struct lesson *lesson, enum step_action action, size_t c
 static enum step_action action_for(const struct record_column *column)
 {
     enum type_kind kind = column->type.kind;
-    if (column->is_unused) {
+    if (column_is_skipped(column)) {
         return STEP_SKIP;
     }
     if (type_is_text(column->type) && !type_is_json(column->type)) {
@@ -93,7 +93,7 @@ static bool is_plain(const struct record_reader *reader, const struct member *me
         return member->members && !member->any_case;
     }
     return reader->twins[member->column] == SIZE_MAX && !reader->layouts->is_met[member->column] &&
-           (!member->members || reader->columns[member->column].is_unused);
+           (!member->members || column_is_skipped(&reader->columns[member->column]));
 }
 
 static bool learn_object(struct lesson *lesson, const struct member *members);

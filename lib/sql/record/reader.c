@@ -111,8 +111,11 @@ static bool is_deletion(const struct record_reader *reader, const struct record_
     size_t row = sink->batch->count;
     for (size_t i = 0; reader->format.has_tombstones && i < reader->count; i++) {
         const struct column *column = &sink->batch->columns[sink->first + i];
-        if (bytes_equal(reader->columns[i].name, bytes_of_string(DELETED_FIELD))) {
-            return !column->nulls[row] && column->cells[row].integer != 0;
+        if (is_same_in_any_case(reader->columns[i].name, bytes_of_string(DELETED_FIELD))) {
+            return !column->nulls[row] &&
+                   (type_is_text(reader->columns[i].type)
+                        ? is_same_in_any_case(column->cells[row].text, bytes_of_string("true"))
+                        : column->cells[row].integer != 0);
         }
     }
     return false;

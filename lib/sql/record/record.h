@@ -19,6 +19,7 @@ struct record_column {
     struct bytes path; /* "$.price"; {NULL, 0}: "$." and the name */
     bool any_case;     /* without a path: a member of this name in another case will do */
     bool is_unused;    /* nobody looks at it: it stays NULL, whatever records have there */
+    bool is_kept;      /* unless a table keeps it: then it is NULL only where it does not fit */
     /* The ROW column of which it is the field `spelling`; NULL: it is none. */
     const struct record_column *row;
     bool takes_epoch;            /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
@@ -26,6 +27,11 @@ struct record_column {
     enum column_reading reading; /* the same for all columns of a reader */
     const struct json_shape *shapes;
 };
+
+static inline bool column_is_skipped(const struct record_column *column)
+{
+    return column->is_unused && !column->is_kept;
+}
 
 /* Why a record, or a row of it, did not become one. */
 struct record_error {

@@ -10,6 +10,7 @@
 #include "lib/record/file/objects.h"
 #include "lib/sql/operator/archive.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/table.h"
 #include "lib/sql/store/pager.h"
 #include "lib/sql/task/output.h"
 
@@ -470,6 +471,9 @@ bool task_migrate(struct task *task, const struct task_migration *migration, str
         const struct op_diff *own = &migration->diff->after.operators[i];
         own->op->refeeds = own->refeeds || (own->other && own->other->refeeds);
         own->op->restates = own->restates || (own->other && own->other->restates);
+        if (own->is_inherited) {
+            table_adopt(own->op);
+        }
         if (own->other && own->recoding) {
             own->other->kind->recode(own->other, own->recoding);
         }

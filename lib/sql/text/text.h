@@ -301,6 +301,7 @@ struct statement {
     bool has_primary_key;       /* `names` are that of a table whose rows are in a stream */
     struct nodes partition;     /* PARTITIONED BY */
     enum deletions deletions;
+    bool declares_deletion; /* one of its own columns is DELETED_FIELD */
     struct select *select;
     struct record_format format;
     enum start start;
