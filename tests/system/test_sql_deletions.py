@@ -1,4 +1,5 @@
 """SQL outputs with deletions: applying their records gives the result of the query."""
+import collections
 import json
 import random
 import sqlite3
@@ -130,25 +131,32 @@ def test_refusals(replay, old, new, error):
 
 
 def test_the_output_follows_updates_and_kills(own_cluster):
+    """The first update adds a query that reads the output."""
     run, records = own_cluster.run, []
+    reader = "CREATE TABLE p WITH ('deletions' = 'true') AS SELECT x AS k, COUNT(*) AS x FROM o GROUP BY o.x;"
 
     def put():
-        records.extend(changes(40, seed=len(records), keys=100))
+        records.extend(changes(40, seed=len(records), keys=40))
         run("weir", "put", "t", "--key", "k", stdin="".join(json.dumps(record) + "\n" for record in records[-40:]))
 
-    def expect(query):
+    def stored(stream):
+        return table_of(map(json.loads, run("weir", "get", stream).stdout.splitlines()))
+
+    def expect(query, has_reader=True):
         wanted = result_of(query, records)
-        wait_for(query, 90, lambda: table_of(map(json.loads, run("weir", "get", "o").stdout.splitlines())) == wanted)
+        wait_for(query, 90, lambda: stored("o") == wanted and (not has_reader or stored("p") == collections.Counter(wanted.values())))
 
     own_cluster.create("t", 1)
     own_cluster.create("o", 3)
+    own_cluster.create("p", 1)
     run("weirctl", "sql", "create", "app", "-", "--from", "trim-horizon", stdin=f"{INPUT}{OUTPUT} INSERT INTO o {QUERIES['copy']}")
     put()
-    expect(QUERIES["copy"])
-    for name, is_killed in {"filter": False, "groups": True, "union": False, "top by row": True, "copy": False}.items():
+    expect(QUERIES["copy"], has_reader=False)
+    assert '"__deleted":true' in run("weirctl", "sql", "tail", "app", "o", "--until-now", "--from", "trim-horizon").stdout
+    for name, is_killed in {"copy": False, "filter": False, "groups": True, "union": False, "top by row": True}.items():
         if is_killed:
             own_cluster.local("kill", "analyst-1")
-        run("weirctl", "sql", "update", "app", "-", stdin=f"{INPUT}{OUTPUT} INSERT INTO o {QUERIES[name]}")
+        run("weirctl", "sql", "update", "app", "-", stdin=f"{INPUT}{OUTPUT}{reader} INSERT INTO o {QUERIES[name]}")
         if is_killed:
             own_cluster.local("start", "analyst-1")
         expect(QUERIES[name])

@@ -51,6 +51,11 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(body->sql, &given, &errors);
     const struct plan_stream *found = plan != NULL ? find_stream(plan, stream) : NULL;
+    if (found != NULL && found->deletion != 0 && found->outputs != NULL) {
+        plan->select = (size_t)(found - plan->streams); /* a SELECT would hide the deletions */
+        plan->output_count = 0;
+        return plan;
+    }
     struct bytes exact = found != NULL ? found->name : bytes_of_string(stream);
     struct bytes code =
         arena_format(arena, "%.*s\n;\nSELECT STREAM * FROM \"%.*s\"", (int)body->sql.size,

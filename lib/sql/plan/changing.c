@@ -237,7 +237,7 @@ bool relation_apply_key(struct planner *planner, struct bytes name, struct relat
 {
     const struct plan *plan = planner->plan;
     const struct statement *table = keyed_table_find(planner, name);
-    if (!table || (table->kind != STATEMENT_INPUT && planner->table_use != TABLE_CHANGES)) {
+    if (!table || (!is_changing_table(table) && planner->table_use != TABLE_CHANGES)) {
         return true;
     }
     size_t input = 0;

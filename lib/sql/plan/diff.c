@@ -359,6 +359,12 @@ static void find_restatements(const struct traced *t)
         operator_each_reader(t->order[i], take_needs,
                              &(struct edge_walk){t, diff_of(t, t->order[i])});
     }
+    for (size_t i = 0; i < t->side->plan->stream_count; i++) {
+        const struct op *upsert = t->side->plan->streams[i].upsert;
+        if (upsert) { /* new readers of such an output get its rows when it writes them again */
+            diff_of(t, upsert)->restates |= diff_of(t, upsert)->refeeds;
+        }
+    }
     for (size_t i = 0; i < t->count; i++) {
         struct op_diff *own = diff_of(t, t->order[i]);
         own->refeeds &= op_diff_continues(own) && lineage_of(t, own->op)->retracts;
@@ -454,6 +460,10 @@ void plan_diff_isolate(const struct plan_diff *diff)
         }
     }
     for (size_t i = 0; i < plan->stream_count; i++) {
+        struct op *upsert = plan->streams[i].upsert;
+        if (upsert && diff->after.operators[upsert->number].restates) {
+            upsert->next = NULL;
+        }
         if (diff->streams[i] != SIZE_MAX) {
             stream_op_export(plan->streams[i].op, SIZE_MAX);
         }

@@ -338,6 +338,11 @@ bool join_columns(struct planner *planner, const struct source *source, const st
 
 /* NULL: no table of this name has a PRIMARY KEY and a stream. */
 const struct statement *keyed_table_find(const struct planner *planner, struct bytes name);
+/* Of those: whether all queries read it by its key, and not only joins FOR SYSTEM_TIME. */
+static inline bool is_changing_table(const struct statement *table)
+{
+    return table->kind == STATEMENT_INPUT || table->deletions == DELETIONS_WRITTEN;
+}
 /* `rows` are those of the stream with this name, which may have a PRIMARY KEY. */
 bool relation_apply_key(struct planner *planner, struct bytes name, struct relation *rows);
 /* As relation_connect(), for a reader with op.held. If it can, it reads the input's table instead. */

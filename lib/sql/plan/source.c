@@ -47,6 +47,11 @@ bool relation_of_stream(struct planner *planner, const struct plan_stream *strea
     }
     add_column(out, "ROWTIME", time, COLUMN_TIME);
     out->columns[out->count - 1].is_rowtime = true;
+    if (stream->deletion) { /* its rows are changes, as those of an input with a key */
+        add_column(out, "", type_of(TYPE_BOOLEAN), stream->deletion);
+        out->retraction = stream->deletion;
+        out->is_updating = false;
+    }
     if (stream->kind == STREAM_INPUT) {
         add_column(out, "APPROXIMATE_ARRIVAL_TIME", time, COLUMN_TIME);
         add_column(out, "PARTITION_KEY", text, COLUMN_KEY);
@@ -144,13 +149,6 @@ static bool from_name(struct planner *planner, const struct source *source, stru
         stream ? STATUS_OK : plan_discover(planner, source->name, source->place, &stream);
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND && unknown_source(planner, source);
-    }
-    if (stream->deletion) {
-        plan_error(planner, source->place,
-                   "make its query a view, and select from that in both places",
-                   "\"%.*s\" is an output with deletions, which its own application cannot read",
-                   NAME_ARGUMENTS(stream->name));
-        return false;
     }
     bool is_good = stream->kind == STREAM_INPUT ? relation_of_input(planner, stream, out)
                                                 : relation_of_stream(planner, stream, out);

@@ -98,7 +98,9 @@ static void warn_of_columns(struct plan *plan, const struct trial *trial)
         struct bytes name = table->columns[i].name;
         if (tally->values == 0) {
             plan_warn(plan, table->place,
-                      table->format.kind == RECORD_CSV
+                      table->format.kind == RECORD_CSV && table->is_standard
+                          ? "if its lines have too few fields, check 'csv.field-delimiter'"
+                      : table->format.kind == RECORD_CSV
                           ? "if its lines have too few fields, check the COLUMN DELIMITER"
                           : "quoted names and MAPPING paths are case-sensitive",
                       "no row of %.*s has a value for column \"%.*s\"", NAME_ARGUMENTS(table->file),
@@ -138,7 +140,9 @@ static bool judge(struct plan *plan, const struct trial *trial, struct bytes tex
     if (trial->rows > 0 && values == 0) {
         sql_error_add(
             errors, table->place,
-            "name the columns after the JSON fields, or give each a MAPPING '$.name'; for rows in an array within the file, write ROW PATH '$.name[0:]'",
+            table->is_standard
+                ? "name the columns after the JSON fields, or give each a MAPPING '$.name'"
+                : "name the columns after the JSON fields, or give each a MAPPING '$.name'; for rows in an array within the file, write ROW PATH '$.name[0:]'",
             "no row of %.*s has a value for any column", NAME_ARGUMENTS(table->file));
         return false;
     }

@@ -18,7 +18,7 @@ bool source_is_changing(struct planner *planner, struct source *source, const st
     if (!source->query && !statement_find(planner, STATEMENT_VIEW, source->name)) {
         const struct statement *table = keyed_table_find(planner, source->name);
         return (source->as_of && !plan_table_find(planner->plan, source->name)) ||
-               (table && table->kind == STATEMENT_INPUT);
+               (table && is_changing_table(table));
     }
     if (!source->is_tried && planner->plan->rules >= SQL_RULES_2 &&
         (planner->is_standard || planner->script->has_standard)) {
