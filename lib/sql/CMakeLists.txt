@@ -21,7 +21,7 @@ weir_library(sql_operator
             operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/delay.c operator/frontier.c operator/overlap.c operator/temporal.c operator/upsert.c
-            operator/table.c operator/table_rows.c operator/inherit.c
+            operator/table.c operator/table_rows.c operator/inherit.c operator/top_table.c
             operator/expiry.c operator/lineage.c operator/lookup.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/outlet.c operator/aggregation.c
             operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/limit.c
@@ -37,7 +37,7 @@ weir_library(sql_plan
             plan/cast.c plan/differences.c plan/own.c plan/rules.c
             plan/statements.c plan/connector.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
-            plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/temporal.c
+            plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/settle.c plan/temporal.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
     LINK sql_text sql_record sql_operator)
 

@@ -54,10 +54,10 @@ def result_of(query, records):
 def replay(bin_dir, tmp_path):
     def run(sql, records=()):
         """The rows that each record causes, and the errors and warnings."""
-        (tmp_path / "names.csv").write_text("1,10\n2,20\n")
         (tmp_path / "sql").write_text(sql)
         times = [f"2026-03-01 10:{n // 60:02}:{n % 60:02}.000" for n in range(len(records))]
-        lines = "".join(json.dumps({"at": at, "input": "t", "key": "k", "data": data}) + "\n" for at, data in zip(times, records, strict=True))
+        lines = json.dumps({"table": "names", "data": "1,10\n2,20\n"}) + "\n" if "JOIN names" in sql else ""
+        lines += "".join(json.dumps({"at": at, "input": "t", "key": "k", "data": data}) + "\n" for at, data in zip(times, records, strict=True))
         done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], capture_output=True, text=True, input=lines)
         rows = [json.loads(line) for line in done.stdout.splitlines()]
         return [[row["row"] for row in rows if row["rowtime"] == at] for at in times], done.stderr
@@ -167,10 +167,10 @@ def test_the_output_follows_updates_and_kills(own_cluster):
 @pytest.mark.main
 @pytest.mark.parametrize(("column", "deletion"), [
     ("__deleted BOOLEAN", {"__deleted": True}), ("`__deleted` STRING", {"__deleted": "true"}), ("__deleted STRING, w INT NOT NULL", {"__deleted": True}),
-    ("op STRING, __deleted AS op = 'd'", {"op": "d"}), ("unread INT", {"__deleted": "true", "unread": "text"})])
+    ("op STRING, __deleted AS op = 'd'", {"op": "d"}), ("unread INT", {"__deleted": "true"})])
 def test_an_input_may_declare_its_deletions(replay, column, deletion):
     table = INPUT.replace("g INT", column)
-    records = [{"id": 1, "v": 3, "w": 0, "__deleted": "false", "op": "c"}, {"id": 1, **deletion}]
+    records = [{"id": 1, "v": 3, "w": 0, "__deleted": "false", "op": "c", "unread": "text"}, {"id": 1, **deletion}]
     assert replay(f"{table} SELECT COUNT(*) AS n FROM t", records) == ([[{"n": 1}], [{"n": 0}]], "")
     assert replay(f"{table} SELECT id FROM t", records)[0] == [[{"id": 1}], []]
     assert len(replay(f"{table} SELECT * FROM t", records)[0][1]) == ("__deleted" in column)

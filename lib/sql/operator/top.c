@@ -3,31 +3,10 @@
  * `rows` has them in their order: by key, terms and number of arrival. A row that has left the top
  * cannot return and is deleted, so most rows are rejected by one look at `heads`. With retractions it
  * can: then all rows are kept, and the top before a change is compared with the top after it. */
+#include "lib/sql/operator/top.h"
+
 #include "lib/sql/operator/reorder.h"
 #include "lib/sql/operator/retraction.h"
-#include "lib/sql/operator/standard.h"
-#include "lib/sql/operator/table_rows.h"
-
-struct top {
-    struct op op;
-    struct top_options options;
-    struct edge edge;
-    struct map rows; /* the value: the sizes of the key and of the key with the terms; the row */
-    /* By key: the number of its rows, and the last one's key in `rows`. Where there is only one, that
-     * row follows, and `rows` is not used. With retractions, by key and identity: the row's key there. */
-    struct map heads;
-    struct expiry expiry;
-    const size_t *identity;
-    size_t identity_count;
-    int64_t arrivals;
-    struct outlet outlet;
-    const struct column **keys;   /* of the present rows */
-    struct encoder before, after; /* keys and values of a top */
-    /* Of the present row, whose whole key is in `rows`: */
-    const struct batch *batch;
-    size_t row;
-    size_t key_size, tie_size;
-};
 
 static bool has_only_heads(const struct top_options *o)
 {
@@ -120,8 +99,7 @@ static void emit_ranks(struct top *top)
     }
 }
 
-/* Its value stays in rows.value. */
-static void put_only_row(struct top *top)
+void top_put_only_row(struct top *top)
 {
     struct encoder *head = map_value(&top->heads);
     integer_encode(head, 1);
@@ -135,7 +113,7 @@ static void replace_only_row(struct top *top, bool has_old)
     if (has_old) {
         emit(top, top->heads.found.rest, 1, true);
     }
-    put_only_row(top);
+    top_put_only_row(top);
     emit(top, encoded(&top->rows.value), 1, false);
 }
 
@@ -341,41 +319,6 @@ static void emit_table_change(struct top *top)
     }
     outlet_flush(&top->outlet);
     operator_end_change(&top->op);
-}
-
-static void top_each_entry(struct op *op, table_entry_fn *visit, void *context)
-{
-    struct map *heads = &CONTAINER_OF(op, struct top, op)->heads;
-    for (bool has_more = map_first(heads); has_more; has_more = map_next(heads)) {
-        (void)integer_decode(&heads->found);
-        (void)bytes_decode(&heads->found);
-        (void)integer_decode(&heads->found);
-        (void)integer_decode(&heads->found);
-        visit(context, &(struct table_entry){.key = heads->tree.key, .row = heads->found.rest});
-    }
-}
-
-/* As the row that arrived before all others. */
-static void top_adopt(void *op, const struct table_entry *entry)
-{
-    struct top *top = op;
-    const struct top_options *o = &top->options;
-    struct reader in = reader_of(entry->row);
-    raw_encode(map_key(&top->heads), entry->key);
-    if (map_get(&top->heads)) {
-        return;
-    }
-    row_decode(&in, o->types, o->width, top->outlet.batch->columns, 0);
-    top->batch = top->outlet.batch;
-    top->row = 0;
-    top->key_size = top->tie_size = entry->key.size;
-    for (size_t i = 0; i < o->key_count; i++) {
-        top->keys[i] = &top->batch->columns[o->keys[i]->index];
-    }
-    raw_encode(map_key(&top->rows), entry->key);
-    key_encode_integer(&top->rows.key, 0);
-    put_only_row(top);
-    arena_reuse(&top->op.texts);
 }
 
 /* ---- windows ---- */

@@ -401,6 +401,8 @@ bool plan_window_source(struct planner *planner, const struct source *source,
 
 /* ---- statements ---- */
 
+/* Applies OR REPLACE and DROP. */
+struct statement *statements_settle(struct planner *planner, struct statement *all);
 /* Turns each CREATE TABLE into an input, a reference table, or a stream and its output. */
 void resolve_connectors(struct planner *planner, struct statement *statements);
 /* Reports a format that this input, table or output cannot have. */

@@ -8,62 +8,6 @@
 #include "lib/sql/plan/differences.h"
 #include "lib/sql/scratch/scratch.h"
 
-/* ---- what there is in the end ---- */
-
-static bool is_table_like(enum statement_kind kind)
-{
-    return kind == STATEMENT_CONNECTOR || kind == STATEMENT_VIEW || kind == STATEMENT_STREAM ||
-           kind == STATEMENT_INPUT || kind == STATEMENT_TABLE;
-}
-
-static bool is_same_thing(const struct statement *a, const struct statement *b)
-{
-    enum statement_kind kind = b->kind == STATEMENT_DROP ? b->dropped : b->kind;
-    if (a->dialect == DIALECT_STANDARD || b->dialect == DIALECT_STANDARD) {
-        return is_table_like(a->kind) && is_table_like(kind) &&
-               is_same_in_any_case(a->name, b->name);
-    }
-    if (a->kind == STATEMENT_SELECT || a->kind != kind || !bytes_equal(a->name, b->name)) {
-        return false;
-    }
-    /* a stream may go out to several streams of the cluster */
-    return kind != STATEMENT_OUTPUT || b->kind == STATEMENT_DROP ||
-           bytes_equal(a->target, b->target);
-}
-
-/* Applies OR REPLACE and DROP. */
-static struct statement *settle(struct planner *planner, struct statement *all)
-{
-    struct statement *first = NULL, **end = &first;
-    while (all) {
-        struct statement *now = all, **old = &first;
-        all = all->next;
-        now->next = NULL;
-        while (*old && !is_same_thing(*old, now)) {
-            old = &(*old)->next;
-        }
-        if (now->is_conditional && (*old == NULL) == (now->kind == STATEMENT_DROP)) {
-            continue;
-        }
-        if (*old && !now->replace && now->kind != STATEMENT_DROP) {
-            plan_error(planner, now->name_place, "CREATE OR REPLACE …", "\"%.*s\" already exists",
-                       NAME_ARGUMENTS(now->name));
-        } else if (!*old && now->kind == STATEMENT_DROP) {
-            plan_error(planner, now->name_place, NULL, "there is no \"%.*s\"",
-                       NAME_ARGUMENTS(now->name));
-        }
-        if (*old) {
-            end = end == &(*old)->next ? old : end;
-            *old = (*old)->next;
-        }
-        if (now->kind != STATEMENT_DROP) {
-            *end = now;
-            end = &now->next;
-        }
-    }
-    return first;
-}
-
 /* ---- streams, inputs, tables, outputs ---- */
 
 static struct record_column *columns_of(struct planner *planner, const struct statement *s,
@@ -563,7 +507,7 @@ struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct pl
         !planner.failed && kept.data ? sql_parse(kept, plan->rules, &plan->arena, errors) : NULL;
     planner.failed |= !planner.script;
     if (planner.script) {
-        struct statement *statements = settle(&planner, planner.script->statements);
+        struct statement *statements = statements_settle(&planner, planner.script->statements);
         planner.statements = statements;
         plan->shapes = planner.script->shapes;
         resolve_connectors(&planner, statements);

@@ -1,6 +1,8 @@
 /* What the files of lib/sql/record share. */
 #pragma once
 
+#include <stdlib.h>
+
 #include "base/json_reader.h"
 #include "lib/record/csv.h"
 #include "lib/sql/record/nested.h"
@@ -93,3 +95,18 @@ void coercion_with(const struct record_column *column, struct bytes value, const
 /* Whether all that must not be NULL is not. */
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
                        struct record_error *error);
+
+static inline double decimal_as_double(const struct json_decimal *number, struct bytes text)
+{
+    if (number->digits < UINT64_C(1) << 53 && number->exponent >= -18 && number->exponent <= 18) {
+        double digits = (double)number->digits;
+        double value = number->exponent < 0 ? digits / (double)power_of_ten(-number->exponent)
+                                            : digits * (double)power_of_ten(number->exponent);
+        return number->negative ? -value : value;
+    }
+    char copy[512];
+    size_t size = text.size < sizeof(copy) ? text.size : sizeof(copy) - 1;
+    memcpy(copy, text.data, size);
+    copy[size] = '\0';
+    return strtod(copy, NULL);
+}

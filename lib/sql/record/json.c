@@ -1,6 +1,5 @@
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/text.h"
 #include "lib/record/duplicates.h"
@@ -72,21 +71,6 @@ static bool take_name(struct scan *scan, struct bytes *out)
 
 /* ---- values ---- */
 
-static double number_of(const struct json_decimal *number, struct bytes text)
-{
-    if (number->digits < UINT64_C(1) << 53 && number->exponent >= -18 && number->exponent <= 18) {
-        double digits = (double)number->digits;
-        double value = number->exponent < 0 ? digits / (double)power_of_ten(-number->exponent)
-                                            : digits * (double)power_of_ten(number->exponent);
-        return number->negative ? -value : value;
-    }
-    char copy[512];
-    size_t size = text.size < sizeof(copy) ? text.size : sizeof(copy) - 1;
-    memcpy(copy, text.data, size);
-    copy[size] = '\0';
-    return strtod(copy, NULL);
-}
-
 /* true, false, NaN, Infinity, or a container as its source text. */
 static bool take_other(struct scan *scan, const struct record_column *column, uint8_t first,
                        union cell *out)
@@ -128,7 +112,7 @@ static bool take_number(struct scan *scan, const struct record_column *column, u
     }
     struct bytes text = bytes_of(from, (size_t)(scan->json.at - from));
     if (type_is_double(column->type) && (column->type.kind != TYPE_NUMBER || text.size < 16)) {
-        *out = (union cell){.exact = {number_of(&number, text), 0}};
+        *out = (union cell){.exact = {decimal_as_double(&number, text), 0}};
         bool is_exact = column->type.kind != TYPE_NUMBER || fabs(out->number) < 0x1p53;
         if (isfinite(out->number) && is_exact) {
             return true;
@@ -186,7 +170,7 @@ static bool take_json(struct scan *scan, const struct record_column *column, uni
     return !is_canonical;
 }
 
-static bool take_cell(struct scan *scan, size_t i)
+static bool take_value(struct scan *scan, size_t i)
 {
     const struct record_column *column = &scan->reader->columns[i];
     struct column *to = &scan->sink->batch->columns[scan->sink->first + i];
@@ -215,28 +199,6 @@ static bool take_cell(struct scan *scan, size_t i)
     return take_other(scan, column, first, &to->cells[row]);
 }
 
-/* A column that is only kept fails no record. */
-static bool take_kept_cell(struct scan *scan, size_t i)
-{
-    struct scan trial = *scan;
-    if (take_cell(&trial, i)) {
-        scan->json = trial.json;
-        return true;
-    }
-    scan->sink->batch->columns[scan->sink->first + i].nulls[scan->sink->batch->count] = 1;
-    bool is_skipped = skip(scan);
-    if (!is_skipped) {
-        malformed(scan);
-    }
-    return is_skipped;
-}
-
-static bool take_value(struct scan *scan, size_t i)
-{
-    const struct record_column *column = &scan->reader->columns[i];
-    return column->is_unused && column->is_kept ? take_kept_cell(scan, i) : take_cell(scan, i);
-}
-
 bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
                       const struct record_sink *sink)
 {
@@ -252,14 +214,28 @@ bool json_read_column(struct record_reader *reader, size_t column, struct json_r
     return is_read;
 }
 
+/* A value that is only kept may fail its column, but must be JSON. */
+static bool take_or_skip(struct scan *scan, size_t i)
+{
+    const struct record_column *column = &scan->reader->columns[i];
+    struct json_reader json = scan->json;
+    if (column->is_kept && column->is_unused && skip(scan)) {
+        bool fits = json_read_column(scan->reader, i, &json, scan->sink);
+        scan->sink->batch->columns[scan->sink->first + i].nulls[scan->sink->batch->count] |= !fits;
+        return true;
+    }
+    scan->json = json;
+    return take_value(scan, i);
+}
+
 /* For all columns that are mapped to it. */
 static bool take_values(struct scan *scan, size_t column)
 {
     const uint8_t *before = scan->json.at;
-    bool is_good = take_value(scan, column);
+    bool is_good = take_or_skip(scan, column);
     while ((column = scan->reader->twins[column]) != SIZE_MAX) {
         scan->json.at = before;
-        is_good &= take_value(scan, column);
+        is_good &= take_or_skip(scan, column);
     }
     return is_good;
 }
