@@ -21,6 +21,16 @@ void gateway_list_targets(struct gateway_request *r, gateway_reply *on_reply)
     }
 }
 
+const Weir__Definition *gateway_find_target(const Weir__DefinitionReply *targets, const char *name)
+{
+    for (size_t i = 0; i < targets->n_definitions; i++) {
+        if (strcmp(targets->definitions[i]->name, name) == 0) {
+            return targets->definitions[i];
+        }
+    }
+    return NULL;
+}
+
 /* NULL: none. A target of a newer release counts by its name, and is left to the workers. */
 static const char *choose(const Weir__DefinitionReply *targets, struct target_query query)
 {

@@ -14,6 +14,9 @@
 /* `on_reply` gets the `targets` of the functions below. A failure goes to gateway_fail(). */
 void gateway_list_targets(struct gateway_request *r, gateway_reply *on_reply);
 
+/* By its exact name. NULL: there is none. */
+const Weir__Definition *gateway_find_target(const Weir__DefinitionReply *targets, const char *name);
+
 /* Replaces the name of a role with that of its target for this bucket. False: there is none. */
 bool gateway_choose_store(const Weir__DefinitionReply *targets, char name[SPEC_NAME_BYTES],
                           const char *bucket);

@@ -176,6 +176,18 @@ static bool allows_delivery(const struct asking *a)
 
 /* ---- targets ---- */
 
+/* Whether a->spec delivers to a catalog whose files are in the target `store`. */
+static bool has_tables_in(const struct asking *a, const char *store)
+{
+    if (a->spec->own_target || a->spec->table[0] == '\0') {
+        return false;
+    }
+    struct target catalog;
+    struct bytes body = definition_body(a->j->c, TARGET_KIND, a->spec->target, a->j->arena, NULL);
+    return a->j->arena->failed || (target_parse(body, &catalog, &(struct error){0}) == STATUS_OK &&
+                                   strcmp(catalog.store, store) == 0);
+}
+
 /* Whoever defines a target gets the records of the deliveries that name it. */
 static bool allows_receiving(const struct asking *a, const struct target *target,
                              bool is_new_server)
@@ -190,7 +202,7 @@ static bool allows_receiving(const struct asking *a, const struct target *target
             spec_parse(buf_bytes(&body), a->spec, &error) == STATUS_OK) {
             bool is_main = !a->spec->own_target && strcmp(a->spec->target, name) == 0;
             bool is_named = is_main || strcmp(a->spec->backup, name) == 0 ||
-                            strcmp(a->spec->function, name) == 0;
+                            strcmp(a->spec->function, name) == 0 || has_tables_in(a, name);
             is_allowed = !is_named || (allows_source(a) &&
                                        (!is_main || allows_staging(a, target, is_new_server)));
         } else {
@@ -278,6 +290,26 @@ static bool allows_credentials(const struct asking *a, const struct target *targ
             judge_also(a->j, ACCESS_weir_ShareTarget, own, "It changes the target's --share-with"));
 }
 
+/* A catalog tells workers which of its store's objects to read, write and delete. */
+static bool allows_store(const struct asking *a, const struct target *catalog,
+                         const struct target *before)
+{
+    const struct access_resource store = {.kind = ARN_TARGET, .name = catalog->store};
+    bool is_same = strcmp(catalog->url, before->url) == 0 &&
+                   strcmp(catalog->store, before->store) == 0 &&
+                   strcmp(catalog->warehouse, before->warehouse) == 0;
+    if (is_same || catalog->store[0] == '\0') {
+        return allows_using(a, catalog->store);
+    }
+    const Weir__ArchiveSettings *archive = watch_settings(a->j->c->watch)->archive;
+    return allows_using(a, catalog->store) &&
+           judge_also(a->j, ACCESS_weir_ShareTarget, store,
+                      "A catalog decides where the credentials of its --store are used") &&
+           (archive == NULL || strcmp(archive->target, catalog->store) != 0 ||
+            judge_also(a->j, ACCESS_weir_OperateCluster, access_cluster,
+                       "The catalog's --store holds the archive"));
+}
+
 static bool allows_target(const struct asking *a, bool is_update)
 {
     struct target before;
@@ -292,7 +324,8 @@ static bool allows_target(const struct asking *a, bool is_update)
         is_update && a->stored.size > 0 && a->body.size > 0 && !bytes_equal(a->body, a->stored);
     bool is_new_server =
         target->type != before.type || !sharing_is_same_server(target->url, before.url);
-    return allows_using(a, target->role) && (!moves || replaces_secrets(a)) &&
+    return allows_store(a, target, &before) && allows_using(a, target->role) &&
+           (!moves || replaces_secrets(a)) &&
            allows_credentials(a, target, &before, is_new_server) &&
            allows_receiving(a, target, is_new_server) && allows_moving_archive(a, moves) &&
            allows_patterns(a, target, &before, moves || !is_update);

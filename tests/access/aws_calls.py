@@ -154,6 +154,10 @@ def firehose():
                          RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging}))
     yield aws("firehose_CreateDeliveryStream", "new_delivery TARGET=sharing_store STAGING=sharing_role", is_released=False,
               RedshiftDestinationConfiguration=redshift | {"S3Configuration": staging | {"RoleARN": "{sharing_role.arn}"}})
+    yield aws("firehose_CreateDeliveryStream", f"new_delivery {target} TARGET=catalog STAGING=catalog_role", is_released=False,
+              IcebergDestinationConfiguration={
+                  "RoleARN": "{target_role.arn}", "S3Configuration": s3, "CatalogConfiguration": {"CatalogARN": "arn:aws:glue:::catalog/{catalog}"},
+                  "DestinationTableConfigurationList": [{"DestinationDatabaseName": "db", "DestinationTableName": "t"}]})
     encrypted = {"DeliveryStreamEncryptionConfigurationInput": lambda scene: scene.encryption}
     yield aws("firehose_CreateDeliveryStream", f"new_encrypted {target}", ExtendedS3DestinationConfiguration=s3, **encrypted)
     yield aws("firehose_StartDeliveryStreamEncryption", "to_encrypt", **encrypted)

@@ -150,6 +150,10 @@ def deliveries():
     yield change(f"{create} {staged}; weir_ShareTarget store",
                  "weirctl delivery create {new_delivery} --stream {stream} --target {redshift} --table t --backup {store} "
                  "--backup-bucket raw", lookups=DESCRIBE)
+    for target in "postgres", "catalog":
+        yield change(f"{create} SOURCE=stream TARGET={target}",
+                     f"POST /deliveries name={{new_delivery}} stream={{stream}} target={{{target}}} table=db.t columns='id int' unique_keys=id",
+                     lookups=DESCRIBE, is_released=False)
     yield change(f"{update} staged_delivery {staged}", "PUT /deliveries/{staged_delivery} interval=7s", lookups=DESCRIBE)
     yield look("firehose_DescribeDeliveryStream delivery", "weirctl delivery list", "GET /deliveries", "GET /search q={delivery}", shows="{delivery}")
     yield look("firehose_DescribeDeliveryStream delivery", "weirctl delivery describe {delivery}", "GET /deliveries/{delivery}")
@@ -171,6 +175,16 @@ def targets():
     yield change("weir_UpdateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target update {redshift} --redshift postgresql://localhost:{site.server.server_port}/other --user u",
                  given="staged_delivery")
+    yield change("weir_CreateTarget new_target TARGET=store; weir_ShareTarget store",
+                 "POST /targets name={new_target} iceberg=http://{address} store={store}", lookups=DESCRIBE, is_released=False)
+    yield change("weir_CreateTarget new_target TARGET=archive; weir_ShareTarget archive; weir_OperateCluster",
+                 "weirctl delivery target create {new_target} --iceberg {url} --store {archive}", lookups=DESCRIBE, is_released=False)
+    yield change("weir_UpdateTarget catalog SOURCE=stream TARGET=target; weir_ShareTarget target",
+                 "weirctl delivery target update {catalog} --iceberg {url} --store {target}", given="table_delivery", lookups=DESCRIBE,
+                 is_released=False)
+    yield change("weir_UpdateTarget target SOURCE=stream", "weirctl delivery target update {target} --folder {folder}/tables",
+                 given="table_delivery", is_released=False)
+    yield look("weir_DescribeTarget catalog", "weirctl delivery target list --json", shows="{catalog}", is_released=False)
     yield change("weir_UpdateTarget archive AFFECTED=cluster", "weirctl delivery target update {archive} --folder {folder}")
     yield change("weir_CreateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target create {redshift} --redshift postgresql://{address}/db --user u",

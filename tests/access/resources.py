@@ -103,7 +103,8 @@ class Scene(contextlib.ExitStack):
         return template(self) if callable(template) else template
 
     def run(self, line):
-        return self.site.cluster.run(*self.fill(line).split()).stdout
+        token = {"WEIR_ENDPOINT_KEY": "token"} if "--auth" in line else {}
+        return self.site.cluster.run(*self.fill(line).split(), env=self.site.cluster.env | token).stdout
 
     def listed(self, line):
         """The one list in the command's JSON."""
@@ -333,6 +334,9 @@ class Scene(contextlib.ExitStack):
     sharing_store = resource("TARGET", lambda self: self.create_target("--s3 http://{address} --share-with {address}"))
     sharing_role = resource("ROLE", lambda self: Resource(arn=arn("iam", f"role/{self.sharing_store}")))
     redshift = resource("TARGET", lambda self: self.create_target("--redshift postgresql://{address}/db --user u"))
+    postgres = resource("TARGET", lambda self: self.create_target("--postgres postgresql://{address}/db --user u"))
+    catalog = resource("TARGET", lambda self: self.create_target("--iceberg http://{address} --store {target} --auth bearer"))
+    catalog_role = resource("ROLE", lambda self: Resource(arn=arn("iam", f"role/{self.catalog}")))
     invoked = resource("TARGET", lambda self: self.create_target("--function {url}"))
     function = resource("FUNCTION", lambda self: Resource(name=self.invoked.name, arn=arn("lambda", f"function:{self.invoked}")))
     bucket = value(lambda self: f"failed-{self.invoked}")
@@ -364,6 +368,7 @@ class Scene(contextlib.ExitStack):
     queue_delivery = resource("DELIVERY", lambda self: self.create_delivery("--queue {queue} --invoke {invoked}"))
     staged_delivery = resource("DELIVERY", lambda self: self.create_delivery(
         "--stream {stream} --target {redshift} --table t --backup {store} --backup-bucket raw"))
+    table_delivery = resource("DELIVERY", lambda self: self.create_delivery("--stream {stream} --target {catalog} --table db.t"))
     from_stream = value(lambda self: {"KinesisStreamARN": self.stream.arn, "RoleARN": self.target_role.arn})
 
     def create_firehose(self, **source):

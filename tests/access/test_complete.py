@@ -12,7 +12,6 @@ pytestmark = pytest.mark.main
 
 UNREACHED_NEEDS = {
     "* SOURCE STREAM_QUEUE": "no client creates a delivery from a queue over a stream",
-    "weir_*Target TARGET TARGET": "no client gives a target a role",
     "kinesisanalytics_*InputProcessingConfiguration * STREAM": "these operations are always rejected",
     "kinesisanalytics_*ReferenceDataSource * STREAM": "the API cannot add a reference table",
     "weir_DecryptMessage OWN [ST]*": "tests/system/test_keys.py has the former keys of streams and topics",

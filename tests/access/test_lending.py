@@ -3,12 +3,15 @@
 A sequence ends with a denial, or with its mark at the user's destination. Only people.py says which is right."""
 import contextlib
 import json
+import pathlib
 import re
+import shlex
 
 import pytest
 from botocore.exceptions import ClientError
 
 from harness import Failed, Subscriber, error_of, unique, wait_for
+from harness.postgres import Postgres
 from harness.store import Store
 from harness.warehouse import Warehouse
 
@@ -63,7 +66,7 @@ class Attempt(Scene):
         return arn("lambda", f"function:{self.own}")
 
     def run_as(self, user, line):
-        result = user.run(*self.fill(line).split(), check=False)
+        result = user.run(*shlex.split(self.fill(line)), check=False)
         if result.returncode in (3, 6):  # what a user may not see does not exist
             raise PermissionError(result.stderr)
         assert result.returncode == 0, result.stderr
@@ -121,11 +124,30 @@ class Attempt(Scene):
         return {"RoleARN": arn("iam", f"role/{role}"), "ClusterEndpoint": self.server.url, "IndexName": "log", "S3Configuration": s3("own", "failed"),
                 **AT_ONCE}
 
+    @value
+    def tables(self):
+        self.run("weirctl delivery target create {own} --iceberg {folder}")
+        return self.own
+
+    def iceberg(self, table):
+        return {"RoleARN": arn("iam", "role/own"), "CatalogConfiguration": {"CatalogARN": arn("glue", f"catalog/{self.tables}")}, **AT_ONCE,
+                "DestinationTableConfigurationList": [{"DestinationDatabaseName": "db", "DestinationTableName": table}],
+                "TableCreationConfiguration": {"Enabled": True}, "S3Configuration": s3("own", "failed")}
+
+    @value
+    def database(self):
+        database = self.enter_context(contextlib.closing(Postgres()))
+        database.run("CREATE TABLE t (word text PRIMARY KEY)")
+        self.run(f"weirctl delivery target create {self.own} --postgres {database.url}")
+        return database
+
     def arrived(self):
         made = vars(self)
         return str([self.site.store.bodies(self.own),
                     "server" in made and [(str(request.headers), request.body) for request in self.server.requests],
                     "warehouse" in made and self.warehouse.received,
+                    "database" in made and self.database.ask("TABLE t"),
+                    "tables" in made and [file.read_bytes() for file in pathlib.Path(self.folder, "db", self.own).rglob("*.parquet")],
                     "sink" in made and self.records(self.sink.name),
                     "dead" in made and self.messages(self.dead.name)])
 
@@ -146,6 +168,30 @@ def firehose_from_a_stream(a, user):
     a.create(user, DeliveryStreamType="KinesisStreamAsSource", ExtendedS3DestinationConfiguration=s3("own", a.own),
              KinesisStreamSourceConfiguration={"KinesisStreamARN": a.stream.arn, "RoleARN": arn("iam", "role/own")})
     wait_for("a record after its start", 60, lambda: a.put() and marks_in(a.arrived()))
+
+
+@sequence("records")
+def upserts_into_postgres(a, user):
+    assert a.database
+    a.deliver(user, "--stream {source} --target {own} --table t --columns 'word string' --unique-keys word --interval 0s")
+
+
+@sequence("records")
+def native_iceberg_table(a, user):
+    a.deliver(user, "--stream {source} --target {tables} --table db.{own} --unique-keys word --interval 0s")
+
+
+@sequence("records")
+def firehose_into_iceberg(a, user):
+    a.create(user, DeliveryStreamType="KinesisStreamAsSource", IcebergDestinationConfiguration=a.iceberg(a.own),
+             KinesisStreamSourceConfiguration={"KinesisStreamARN": a.stream.arn, "RoleARN": arn("iam", "role/own")})
+    wait_for("a record after its start", 60, lambda: a.put() and marks_in(a.arrived()))
+
+
+@sequence("credentials")
+def signing_for_an_iceberg_catalog(a, user):
+    a.run_as(user, "weirctl delivery target create {own} --iceberg {server.url} --store own --auth sigv4 --signing-name glue")
+    a.deliver(user, "--stream {source} --target {own} --table db.t --interval 0s")
 
 
 @sequence("messages")
@@ -212,6 +258,14 @@ def redirecting_a_native_delivery(a, user):
     assert a.source
     a.run_as(user, "weirctl delivery update {delivery} --target own --bucket {own} --interval 0s")
     a.run_as(user, "weirctl delivery rewind {delivery} --from trim-horizon")
+
+
+@sequence("records")
+def redirecting_to_another_iceberg_table(a, user):
+    with contextlib.suppress(a.admin.firehose.exceptions.ResourceInUseException):
+        a.create(a.admin, IcebergDestinationConfiguration=a.iceberg("private"), DeliveryStreamEncryptionConfigurationInput=a.encryption)
+    a.update(user, IcebergDestinationUpdate=a.iceberg(a.own))
+    wait_for("a record after the update", 60, lambda: a.feed(marked("records")) or marks_in(a.arrived()))
 
 
 @sequence("messages")

@@ -58,6 +58,14 @@ def first_hour(page):
     lines = [line for path in lake.glob("*/*/*/*/visits-raw-*") for line in path.read_text().splitlines()]
     expect(sorted(lines) == [CART, LOGIN, PAY], f"delivered: {lines}")
 
+    page.go("/deliveries")
+    page.change("Create target", {"Name": "tables", "Type": "Iceberg catalog", "URL or path": str(lake)})
+    page.change("Create delivery", {"Name": "pages", "Stream": "visits", "Target": "tables", "Namespace.table": "web.pages", "Unique keys": "page",
+                                    "Buffer for at most": "1s"})
+    page.see("\n3\n", "region", "Records delivered")
+    page.see("Unique keys", "region", "Settings")
+    expect((lake / "web/pages/metadata/version-hint.text").exists(), "there is no Iceberg table")
+
 
 def main():
     arguments = arguments_of(__doc__)

@@ -2,6 +2,7 @@
 import datetime
 import decimal
 import json
+import os
 import sys
 import traceback
 
@@ -43,6 +44,7 @@ def append(request):
 
 
 def main():
+    os.chdir("/")  # ClickHouse reads only below its working directory
     actions = {action.__name__: action for action in (clickhouse, pyiceberg, append)}
     for request in map(json.loads, sys.stdin):
         try:

@@ -58,6 +58,7 @@ def tests_of(cluster, program, provider):
     module, lake = os.path.join(cluster.dir, "module"), Folder(cluster)
     shutil.copytree(os.path.join(TREE, "tests", "integration", "terraform"), module)
     cluster.run("weirctl", "iam", "attach", "admin", "AdministratorAccess")
+    cluster.run("weirctl", "delivery", "target", "create", "catalog", "--iceberg", module)
 
     def tofu(command, *words, size=1):
         return cluster.run(program, f"-chdir={module}", command, "-no-color", *words, timeout=600,

@@ -200,6 +200,12 @@ static enum status take_options(const struct program *program, struct spec *out,
     if (status == STATUS_OK && given->partition != NULL) {
         status = spec_parse_keys(given->partition, out, error);
     }
+    if (status == STATUS_OK && out->key_count > 0 && out->table[0] != '\0' &&
+        out->prefix[0] == '\0') {
+        status = error_set(
+            error, STATUS_INVALID,
+            "--partition applies only to targets that store objects; Iceberg tables have --partition-by");
+    }
     if (status == STATUS_OK && out->error_prefix[0] == '\0') {
         (void)snprintf(out->error_prefix, sizeof(out->error_prefix), "errors/");
     }

@@ -227,9 +227,15 @@ static void print_objects(const struct weir_definition *row, const struct view *
     char size[TEXT_SIZE_BYTES], mean[TEXT_SIZE_BYTES];
     text_size(spec->size, size);
     text_size(sum->objects == 0 ? 0 : sum->object_bytes / sum->objects, mean);
-    (void)printf("  stream      %s\n  target      %s%s%s\n  prefix      %s\n", spec->source,
-                 spec->target, spec->bucket[0] != '\0' ? ", bucket " : "", spec->bucket,
-                 spec->prefix);
+    (void)printf("  stream      %s\n  target      %s%s%s\n", spec->source, spec->target,
+                 spec->bucket[0] != '\0' ? ", bucket " : "", spec->bucket);
+    if (spec->table[0] != '\0') {
+        (void)printf("  table       %s%s%s\n", spec->table,
+                     spec->unique_keys[0] != '\0' ? ", by the keys " : "", spec->unique_keys);
+    }
+    if (spec->table[0] == '\0' || spec->prefix[0] != '\0') {
+        (void)printf("  prefix      %s\n", spec->prefix);
+    }
     (void)printf("  an object   %s, or after %.1f s; %s\n", size, (double)spec->interval_ms / 1000,
                  format_name(spec->format));
     (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,

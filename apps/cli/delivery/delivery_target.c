@@ -245,14 +245,21 @@ static bool has_secret(const struct target *target)
     return target->secret[0] != '\0' || target->session_token[0] != '\0';
 }
 
-/* An update without a secret keeps the old ones, unless workers now have their own.
+static bool needs_no_secret(const struct target *target)
+{
+    return target->worker_credentials ||
+           (target->type == TARGET_ICEBERG &&
+            (target->auth == TARGET_AUTH_NONE || target->auth == TARGET_AUTH_SIGV4));
+}
+
+/* An update without a secret keeps the old ones, unless the target now needs none.
  * One with a secret removes what is left of an
  * earlier session token, by parts without bytes. Returns their number. */
 static size_t list_secrets(const struct target *target, enum weir_define what,
                            struct weir_secret out[1 + TARGET_TOKEN_PARTS])
 {
     size_t count = 0;
-    if (!has_secret(target) && !(target->worker_credentials && what == WEIR_DEFINE_UPDATE)) {
+    if (!has_secret(target) && !(needs_no_secret(target) && what == WEIR_DEFINE_UPDATE)) {
         return 0;
     }
     if (target->secret[0] != '\0' || what == WEIR_DEFINE_UPDATE) {
@@ -297,8 +304,7 @@ static int check_catalog(struct program *program, const struct target *catalog,
 {
     static struct target store;
     bool signs = catalog->auth == TARGET_AUTH_SIGV4;
-    if (what == WEIR_DEFINE_CREATE && catalog->auth != TARGET_AUTH_NONE && !signs &&
-        !has_secret(catalog)) {
+    if (what == WEIR_DEFINE_CREATE && !needs_no_secret(catalog) && !has_secret(catalog)) {
         return program_fail(program, WEIR_INVALID,
                             "set WEIR_ENDPOINT_KEY to the catalog's token or client secret");
     }

@@ -131,8 +131,31 @@ static bool create_listed_streams(struct weir_client *client)
     return good || fail(variable, "expected NAME:SHARDS,NAME:SHARDS");
 }
 
-/* Where Firehose delivers for every role. It is set anew at each start. */
-static bool set_default_target(const struct dev *dev, struct weir_client *client)
+static bool set_target(const struct dev *dev, struct weir_client *client, const char *name,
+                       const struct target *target)
+{
+    AUTO(json_release) struct json json = {0};
+    target_write(target, &json);
+    const struct weir_secret secret = {TARGET_SECRET, dev->secret_key, strlen(dev->secret_key)};
+    struct weir_define_options options = {
+        .what = WEIR_DEFINE_CREATE,
+        .definition = {.kind = TARGET_KIND,
+                       .name = name,
+                       .body = json.out.data,
+                       .body_size = json.out.size,
+                       .secrets = &secret,
+                       .secret_count = target->type == TARGET_S3}};
+    struct weir_error error;
+    enum weir_status status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+    if (status == WEIR_EXISTS) {
+        options.what = WEIR_DEFINE_UPDATE;
+        status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+    }
+    return status == WEIR_OK || fail("creating the target for buckets", error.text);
+}
+
+/* Where Firehose delivers for every role and catalog. They are set anew at each start. */
+static bool set_default_targets(const struct dev *dev, struct weir_client *client)
 {
     struct target target = {.type = dev->forward[0] != '\0' ? TARGET_S3 : TARGET_FOLDER,
                             .buckets = "*"};
@@ -148,23 +171,10 @@ static bool set_default_target(const struct dev *dev, struct weir_client *client
         }
         (void)snprintf(target.path, sizeof(target.path), "%s", path);
     }
-    AUTO(json_release) struct json json = {0};
-    target_write(&target, &json);
-    const struct weir_secret secret = {TARGET_SECRET, dev->secret_key, strlen(dev->secret_key)};
-    struct weir_define_options options = {.what = WEIR_DEFINE_CREATE,
-                                          .definition = {.kind = TARGET_KIND,
-                                                         .name = "weir-dev",
-                                                         .body = json.out.data,
-                                                         .body_size = json.out.size,
-                                                         .secrets = &secret,
-                                                         .secret_count = target.type == TARGET_S3}};
-    struct weir_error error;
-    enum weir_status status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
-    if (status == WEIR_EXISTS) {
-        options.what = WEIR_DEFINE_UPDATE;
-        status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
-    }
-    return status == WEIR_OK || fail("creating the target for buckets", error.text);
+    struct target catalog = {.type = TARGET_ICEBERG};
+    memcpy(catalog.path, target.path, sizeof(catalog.path));
+    return set_target(dev, client, "weir-dev", &target) &&
+           (target.type == TARGET_S3 || set_target(dev, client, TARGET_DEV_CATALOG, &catalog));
 }
 
 static bool create_queue(struct weir_client *client, const char *name)
@@ -202,7 +212,7 @@ bool dev_create_resources(const struct dev *dev)
     AUTO(close_client) struct weir_client *client = NULL;
     bool good = open_client(dev, &client) &&
                 call_iam(client, "Action=CreateUser&UserName=" DEV_USER) &&
-                set_default_target(dev, client) && wait_for_brokers(dev, client) &&
+                set_default_targets(dev, client) && wait_for_brokers(dev, client) &&
                 create_listed_streams(client);
     for (size_t i = 0; good && i < dev->options->stream_count; i++) {
         good = create_stream(client, dev->options->streams[i]);

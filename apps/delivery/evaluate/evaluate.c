@@ -251,9 +251,6 @@ static bool receive_one(const struct evaluator *e, struct arena *arena, struct e
         if (!receive_text(e, arena, &out->values[i])) {
             return false;
         }
-        if (out->values[i].size == 0) {
-            out->why = "partitionKeys values must not be null or empty";
-        }
     }
     return true;
 }

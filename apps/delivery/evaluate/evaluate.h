@@ -28,7 +28,7 @@ struct evaluator_input {
 
 /* Of one record, in the arena. */
 struct evaluated {
-    const char *why;                    /* NULL: all keys have values */
+    const char *why;                    /* NULL: evaluated; a null value is empty */
     struct bytes values[SPEC_KEYS_MAX]; /* of the definition's keys; paths are left out */
 };
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/route.h"
 #include "apps/delivery/record/unpack.h"
 #include "base/cleanup.h"
 #include "base/json_reader.h"
@@ -105,6 +106,36 @@ static struct group *group_of_partition_key(const struct arrival *a)
     return bundle_group(a->bundle, NULL, &value, 1, a->item->arrival_ms);
 }
 
+/* All records stay in one group, in their order. The function's value of a key beats the query's. */
+static enum status add_routed(const struct arrival *a, struct bytes data, struct arena *arena)
+{
+    AUTO(buf_release) struct buf deletion = {0};
+    struct bytes values[SPEC_KEYS_MAX] = {0};
+    struct error why;
+    for (size_t i = 0; i < a->spec->key_count; i++) {
+        const struct spec_key *key = &a->spec->keys[i];
+        struct bytes value;
+        enum status status = find_given(a->keys, key->name, &value);
+        if (status != STATUS_OK && key->path[0] != '\0' && !key->is_expression) {
+            status = path_find(key->path, scan_trimmed(data), arena, &value);
+        }
+        if (status == STATUS_OK) {
+            values[i] = value;
+        } else if (status != STATUS_NOT_FOUND) {
+            return status == STATUS_NO_MEMORY ? status : fail_key(a, data, status);
+        }
+    }
+    enum status status = route_record(a->spec, values, data, &deletion, &why);
+    if (status != STATUS_OK) {
+        return status == STATUS_INVALID ? fail(a, data, ROUTE_FAILED, why.text) : status;
+    }
+    struct group *group = bundle_group(a->bundle, NULL, NULL, 0, a->item->arrival_ms);
+    return group == NULL
+               ? STATUS_NO_MEMORY
+               : bundle_add(a->bundle, group, deletion.size > 0 ? buf_bytes(&deletion) : data,
+                            bytes_of("", 0), a->item);
+}
+
 /* Into the group of its keys; with expressions it waits for their values first. */
 static enum status add_sorted(const struct arrival *a, struct bytes data)
 {
@@ -113,6 +144,9 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
     struct bytes values[SPEC_KEYS_MAX];
     if (spec->has_expressions && a->keys == NULL) {
         return add_passing(a, data);
+    }
+    if (spec->routes && spec->key_count > 0) {
+        return add_routed(a, data, &arena);
     }
     for (size_t i = 0; i < spec->key_count; i++) {
         const struct spec_key *key = &spec->keys[i];
@@ -163,7 +197,7 @@ static enum status add_one(const struct arrival *a, struct bytes data)
     }
     bool reads_json = false;
     for (size_t i = 0; i < spec->key_count; i++) {
-        reads_json = reads_json || spec->keys[i].path[0] != '\0';
+        reads_json = reads_json || spec->routes || spec->keys[i].path[0] != '\0';
     }
     bool is_evaluated = spec->has_expressions && a->keys != NULL; /* jq has read it as one value */
     return reads_json && !is_evaluated ? add_values(a, data) : add_sorted(a, data);

@@ -13,12 +13,13 @@ static void name_facts(const struct plan *plan, const struct group *group, struc
                        struct prefix_facts *out)
 {
     bool is_source = group->error_type != NULL && strcmp(group->error_type, GROUP_SOURCE) == 0;
-    *out = (struct prefix_facts){.zone = plan->zone,
-                                 .first_ms = group->first_ms,
-                                 .error_type = is_source ? NULL : group->error_type,
-                                 .keys = keys,
-                                 .keys_are_folders = plan->spec.keys_are_folders,
-                                 .key_count = group->error_type == NULL ? plan->spec.key_count : 0};
+    *out = (struct prefix_facts){
+        .zone = plan->zone,
+        .first_ms = group->first_ms,
+        .error_type = is_source ? NULL : group->error_type,
+        .keys = keys,
+        .keys_are_folders = plan->spec.keys_are_folders,
+        .key_count = group->error_type == NULL && !plan->spec.routes ? plan->spec.key_count : 0};
     for (size_t i = 0; i < out->key_count; i++) {
         keys[i] = (struct prefix_key){.name = plan->spec.keys[i].name, .value = group->values[i]};
     }

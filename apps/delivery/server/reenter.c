@@ -6,17 +6,18 @@
 
 #include "apps/delivery/format/format.h"
 #include "apps/delivery/record/record.h"
+#include "apps/delivery/record/route.h"
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 
 /* How far a record has come. */
-enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_OBJECT, STAGE_PASSED };
+enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_OBJECT, STAGE_PASSED, STAGE_ROUTED };
 
 struct entering {
     struct transfer *transfer;
     const struct reentry *from;
     struct spec *spec; /* the transfer's, without the steps that the present record has behind it */
-    bool takes_passed; /* those of STAGE_PASSED enter now; else all others */
+    bool takes_passed; /* those from STAGE_PASSED on enter now; else all others */
     bool keeps_errors; /* they stay errors */
 };
 
@@ -34,7 +35,9 @@ static enum stage stage_of(const struct spec *old, const char *code)
     bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
     if (is_read && old->function[0] != '\0' && !begins_with(code, "RecordDeAggregation.") &&
         !begins_with(code, "Lambda.")) {
-        return STAGE_PASSED;
+        bool needs_route =
+            strcmp(code, ROUTE_FAILED) == 0 || begins_with(code, "DynamicPartitioning.");
+        return old->routes && !needs_route ? STAGE_ROUTED : STAGE_PASSED;
     }
     if (is_read && old->input != INPUT_RAW) {
         return STAGE_OBJECT;
@@ -42,13 +45,27 @@ static enum stage stage_of(const struct spec *old, const char *code)
     return old->unpack == SPEC_UNPACK_NOTHING ? STAGE_RAW : STAGE_UNPACKED;
 }
 
+/* Its operation is in its data by now. The function might drop its own output, so it is not asked. */
+static enum status enter_routed(const struct entering *e, struct bytes record,
+                                const struct item *item)
+{
+    static const struct record_keys none;
+    e->spec->key_count = 0;
+    enum status status = record_add_passed(e->spec, record, item, &none, e->transfer->bundle);
+    e->spec->key_count = e->transfer->plan->spec.key_count;
+    return status;
+}
+
 static enum status enter(const struct entering *e, enum stage stage, struct bytes record,
                          struct bytes partition_key, const struct item *item)
 {
     AUTO(buf_release) struct buf packed = {0};
     enum spec_unpack wanted = e->transfer->plan->spec.unpack;
-    if ((stage == STAGE_PASSED) != e->takes_passed) {
+    if ((stage >= STAGE_PASSED) != e->takes_passed) {
         return STATUS_OK;
+    }
+    if (stage == STAGE_ROUTED) {
+        return enter_routed(e, record, item);
     }
     enum input_format input = e->transfer->plan->spec.input;
     bool is_event =
@@ -124,7 +141,7 @@ static enum status enter_group(const struct entering *e, size_t number)
 
 static bool has_keys_of_function(const struct spec *spec)
 {
-    bool has = false;
+    bool has = spec->routes;
     for (size_t i = 0; i < spec->key_count; i++) {
         has = has || spec->keys[i].path[0] == '\0';
     }

@@ -126,7 +126,8 @@ static void put_key(const struct spec *spec, struct bytes name, struct bytes val
 {
     for (size_t i = 0; i < spec->key_count; i++) {
         const struct spec_key *key = &spec->keys[i];
-        if (key->path[0] == '\0' && bytes_equal(name, bytes_of_string(key->name))) {
+        if ((key->path[0] == '\0' || spec->routes) &&
+            bytes_equal(name, bytes_of_string(key->name))) {
             size_t at = 0;
             while (at < out->count && out->keys[at].name != key->name) {
                 at++;
@@ -152,7 +153,7 @@ static enum status read_scalar(struct json_reader *json, struct bytes *out)
     return status;
 }
 
-/* {"partitionKeys": {"user": "ann", ...}} */
+/* {"partitionKeys": {"user": "ann", ...}}, or {"otfMetadata": {"operation": "delete", ...}} */
 /* NOLINTNEXTLINE(misc-no-recursion): once */
 static enum status read_keys(struct json_reader *json, const struct spec *spec, bool is_outer,
                              struct record_keys *out)
@@ -164,7 +165,7 @@ static enum status read_keys(struct json_reader *json, const struct spec *spec, 
         struct bytes name, value;
         enum status status = json_read_name(json, &name);
         if (status == STATUS_OK && is_outer && json_peek(json) == '{' &&
-            bytes_equal(name, bytes_of_string("partitionKeys"))) {
+            bytes_equal(name, bytes_of_string(spec->routes ? "otfMetadata" : "partitionKeys"))) {
             status = read_keys(json, spec, false, out);
         } else if (status == STATUS_OK) {
             status = read_scalar(json, &value);

@@ -127,8 +127,7 @@ static bool check_tags(struct call *call, const struct value *tags)
 /* The one that is given; NULL: answered. */
 static const struct value *find_destination(struct call *call)
 {
-    static const char *const others[] = {"IcebergDestinationConfiguration",
-                                         "SnowflakeDestinationConfiguration",
+    static const char *const others[] = {"SnowflakeDestinationConfiguration",
                                          "AmazonOpenSearchServerlessDestinationConfiguration"};
     const struct value *found = value_get(call->in, "S3DestinationConfiguration");
     bool both = found != NULL && value_has(call->in, "ExtendedS3DestinationConfiguration");

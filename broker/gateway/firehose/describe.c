@@ -106,6 +106,9 @@ static void write_endpoint(struct json *json, enum destination kind, const struc
     if (!value_has(config, "BufferingHints") && kind != DESTINATION_REDSHIFT) {
         write_member(json, config, "BufferingHints");
     }
+    if (!value_has(config, "S3BackupMode") && kind == DESTINATION_ICEBERG) {
+        json_string(json, "S3BackupMode", "FailedDataOnly");
+    }
     json_object_end(json);
 }
 

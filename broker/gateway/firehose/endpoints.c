@@ -16,6 +16,7 @@ static const char *const names[DESTINATION_COUNT] = {
     [DESTINATION_ELASTICSEARCH] = "Elasticsearch",
     [DESTINATION_OPENSEARCH] = "Amazonopensearchservice",
     [DESTINATION_REDSHIFT] = "Redshift",
+    [DESTINATION_ICEBERG] = "Iceberg",
 };
 
 const char *destination_name(enum destination kind)
@@ -260,6 +261,14 @@ static enum status read_redshift(const struct value *config, struct config *out,
                                : status;
 }
 
+/* ---- Iceberg ---- */
+
+static enum status read_iceberg(const struct value *config, struct config *out, struct error *error)
+{
+    enum status status = take_backup(config, RETRY_DEFAULT_S, "AllData", out->spec, error);
+    return status == STATUS_OK ? config_iceberg(config, out->spec, error) : status;
+}
+
 enum status config_read_endpoint(enum destination kind, const struct value *config,
                                  struct config *out, struct error *error)
 {
@@ -274,6 +283,7 @@ enum status config_read_endpoint(enum destination kind, const struct value *conf
     enum status status = kind == DESTINATION_HTTP       ? read_http(config, out, error)
                          : kind == DESTINATION_SPLUNK   ? read_splunk(config, out, error)
                          : kind == DESTINATION_REDSHIFT ? read_redshift(config, out, error)
+                         : kind == DESTINATION_ICEBERG  ? read_iceberg(config, out, error)
                                                         : read_search(config, out, error);
     out->spec->own_target = out->own.url[0] != '\0';
     return status == STATUS_OK ? config_processors(config, out->spec, error) : status;

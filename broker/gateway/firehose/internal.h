@@ -19,6 +19,7 @@ enum destination {
     DESTINATION_ELASTICSEARCH,
     DESTINATION_OPENSEARCH,
     DESTINATION_REDSHIFT,
+    DESTINATION_ICEBERG,
     DESTINATION_COUNT,
 };
 
@@ -124,6 +125,9 @@ NODISCARD enum status config_conversion(const struct value *config, struct confi
 /* processors.c */
 NODISCARD enum status config_processors(const struct value *config, struct spec *out,
                                         struct error *error);
+/* iceberg.c */
+NODISCARD enum status config_iceberg(const struct value *config, struct spec *out,
+                                     struct error *error);
 /* endpoints.c */
 NODISCARD enum status config_read_endpoint(enum destination kind, const struct value *config,
                                            struct config *out, struct error *error);

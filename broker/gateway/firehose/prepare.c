@@ -2,9 +2,11 @@
  * the schema of a conversion, and the delivery stream's own target with its secret. One after
  * another, each a call to the controllers. The name of a new delivery stream is looked at first: its
  * own target would replace that of the one which has the name. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "broker/gateway/dev.h"
 #include "broker/gateway/firehose/internal.h"
 #include "broker/gateway/targets.h"
 #include "lib/delivery/spec/match.h"
@@ -33,6 +35,11 @@ static void refuse_missing(struct call *call, enum step step, const char *name)
         call_refuse(call, INVALID_ARGUMENT,
                     "The schema %s is not there: weirctl delivery schema create %s --columns '...'",
                     name, name);
+    } else if (step == TARGET && call->kind == DESTINATION_ICEBERG) {
+        call_refuse(
+            call, INVALID_ARGUMENT,
+            "The catalog has no target: weirctl delivery target create %s --iceberg URL --store TARGET",
+            name);
     } else {
         call_refuse(call, INVALID_ARGUMENT,
                     "The target %s is not there: weirctl delivery target create %s ...", name,
@@ -67,6 +74,11 @@ static bool check_target(struct call *call, enum step step, struct bytes body)
     if (target != NULL && target_parse(body, target, &error) == STATUS_OK) {
         status = step == TARGET ? spec_check_target(&call->spec, target->type, &error)
                                 : spec_check_backup(&call->spec, target->type, &error);
+        bool is_catalog = target->type == TARGET_ICEBERG;
+        if (step == TARGET && is_catalog != (call->kind == DESTINATION_ICEBERG)) {
+            status = error_set(&error, STATUS_INVALID, "The target %.128s is %s Iceberg catalog.",
+                               call->spec.target, is_catalog ? "an" : "not an");
+        }
         if (status == STATUS_OK && call->kind == DESTINATION_REDSHIFT) {
             status = target_check_staging(target, &error);
         }
@@ -162,11 +174,28 @@ static void go(struct call *call)
 
 /* ---- first of all: which targets, and whether the caller may use them ---- */
 
+/* A catalog's credentials can delete rows of all its tables, so their use needs an Allow, as staging
+ * does. */
+static bool authorize_catalog(struct call *call)
+{
+    struct gateway_request *r = call->r;
+    char role[SPEC_NAME_BYTES];
+    struct bytes given = arn_name(value_bytes(call->merged, "RoleARN"), ":role/");
+    (void)snprintf(role, sizeof(role), "%.*s", PRINT_BYTES(given));
+    return gateway_authorize(r, ACCESS_TARGET, gateway_resource(r, ARN_ROLE, role, NULL)) &&
+           gateway_authorize(r, ACCESS_STAGING,
+                             gateway_resource(r, ARN_ROLE, call->spec.target, NULL));
+}
+
 static bool authorize_targets(struct call *call)
 {
     struct gateway_request *r = call->r;
     const struct spec *spec = &call->spec;
-    if (call->kind != DESTINATION_REDSHIFT) {
+    if (call->kind == DESTINATION_ICEBERG) {
+        if (!authorize_catalog(call)) {
+            return false;
+        }
+    } else if (call->kind != DESTINATION_REDSHIFT) {
         gateway_skip_role(r, ACCESS_STAGING);
     } else if (!gateway_authorize(r, ACCESS_STAGING,
                                   gateway_resource(r, ARN_ROLE, spec->backup, NULL))) {
@@ -198,6 +227,11 @@ static void on_targets(struct gateway_request *r, const void *targets)
     struct spec *spec = &call->spec;
     struct bytes missing = {0};
     call->targets = targets;
+    if (call->kind == DESTINATION_ICEBERG && gateway_is_dev(r->gateway) &&
+        gateway_find_target(targets, spec->target) == NULL &&
+        gateway_find_target(targets, TARGET_DEV_CATALOG) != NULL) {
+        (void)snprintf(spec->target, sizeof(spec->target), TARGET_DEV_CATALOG);
+    }
     if (spec->function[0] != '\0' &&
         !gateway_authorize(r, ACCESS_TARGET,
                            gateway_resource(r, ARN_FUNCTION, spec->function, NULL))) {

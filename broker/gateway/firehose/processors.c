@@ -175,6 +175,28 @@ static enum status take_query(const struct value *processor, struct spec *out, s
                                : status;
 }
 
+/* For Iceberg. What the query's members leave open comes from its result, or from the function. */
+static enum status take_route_keys(struct spec *out, struct error *error)
+{
+    static const char *const paths[SPEC_ROUTE_KEYS] = {
+        "." SPEC_ROUTE_DATABASE, "." SPEC_ROUTE_TABLE, "." SPEC_ROUTE_OPERATION};
+    size_t known = 0;
+    for (size_t i = 0; i < SPEC_ROUTE_KEYS; i++) {
+        struct bytes name = bytes_of_string(paths[i] + 1);
+        if (find_key(out, name) != NULL) {
+            known++;
+        } else if (out->query[0] != '\0' || out->function[0] != '\0') {
+            known += put_key(out, name, bytes_of_string(out->query[0] != '\0' ? paths[i] : ""));
+        }
+    }
+    return known == out->key_count
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_INVALID,
+                     "For Iceberg, MetadataExtractionQuery may have only the members %s, %s and %s.",
+                     SPEC_ROUTE_DATABASE, SPEC_ROUTE_TABLE, SPEC_ROUTE_OPERATION);
+}
+
 /* ---- the other processors ---- */
 
 /* Tools write a line end as the two characters \n. */
@@ -310,6 +332,9 @@ enum status config_processors(const struct value *config, struct spec *out, stru
         if (status != STATUS_OK) {
             return status;
         }
+    }
+    if (out->routes) {
+        return take_route_keys(out, error);
     }
     enum status status = take_prefix_keys("!{partitionKeyFromLambda:", false, out, error);
     out->keys_are_folders = out->key_count > 0;

@@ -31,12 +31,8 @@ static bool authorize_sharing(struct call *call, const char *target, const char 
 /* Redshift gets a store's secret key. A search service gets only its session token, if it has one. */
 static bool authorize_store(struct call *call, const char *name)
 {
-    const Weir__Definition *row = NULL;
+    const Weir__Definition *row = gateway_find_target(call->targets, name);
     struct error error;
-    for (size_t i = 0; i < call->targets->n_definitions; i++) {
-        row = strcmp(call->targets->definitions[i]->name, name) == 0 ? call->targets->definitions[i]
-                                                                     : row;
-    }
     const struct target *store = read_target(call, row);
     if (store == NULL) {
         return false;

@@ -86,6 +86,7 @@ static const struct field fields[] = {
     TEXT(unique_keys),
     TEXT(partition_by),
     FLAG(no_create),
+    FLAG(routes),
     TEXT(backup),
     TEXT(backup_bucket),
     TEXT(backup_prefix),
@@ -136,7 +137,7 @@ void spec_init(struct spec *spec)
 
 static enum status check_prefixes(const struct spec *spec, struct error *error)
 {
-    const struct prefix_rules own = {.partitions = spec->key_count > 0},
+    const struct prefix_rules own = {.partitions = spec->key_count > 0 && !spec->routes},
                               errors = {.is_error = true};
     if (prefix_has_expressions(spec->prefix) && spec->error_prefix[0] == '\0') {
         return error_set(error, STATUS_INVALID,
@@ -269,6 +270,10 @@ enum status spec_check(const struct spec *spec, struct error *error)
     }
     if (check_splitting(spec, error) != STATUS_OK) {
         return STATUS_INVALID;
+    }
+    if (spec->routes && (strchr(spec->table, '.') == NULL || spec->key_count > SPEC_ROUTE_KEYS)) {
+        return error_set(error, STATUS_INVALID,
+                         "routing records requires an Iceberg table, and has up to three keys");
     }
     if (spec->backup_all && spec->backup[0] == '\0') {
         return error_set(error, STATUS_INVALID,

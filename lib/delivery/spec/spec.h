@@ -16,12 +16,18 @@
 #define SPEC_RELEASE_KIND "delivery-release" /* of its name: struct release_order */
 #define SPEC_APPLICATION  "delivery."        /* and its name: the consumer application */
 
+/* The keys of a definition with `routes`. */
+#define SPEC_ROUTE_DATABASE  "destinationDatabaseName"
+#define SPEC_ROUTE_TABLE     "destinationTableName"
+#define SPEC_ROUTE_OPERATION "operation"
+
 enum {
     SPEC_NAME_BYTES = 129,
     SPEC_BUCKET_BYTES = 256,
     SPEC_EXTENSION_BYTES = 129,
     SPEC_DELIMITER_BYTES = 65,
     SPEC_KEYS_MAX = 50,
+    SPEC_ROUTE_KEYS = 3,
     SPEC_UNIQUE_KEYS_MAX = 32,
     SPEC_QUERY_BYTES = 5121,
     SPEC_PATH_BYTES = 1025,
@@ -126,6 +132,8 @@ struct spec {
      * are inferred if there are none, and partitioned by "day(ts),bucket(16,id),region". */
     char partition_by[SPEC_PATH_BYTES];
     bool no_create; /* a missing table is an error */
+    bool
+        routes; /* of Firehose: `keys` name the table and operation of a record, and no partition */
 
     /* Where errors go when the target is no store of objects, Redshift's files, and, if wanted, all
      * records as they came. */

@@ -93,7 +93,7 @@ static enum status check_database(const char *url, struct error *error)
 
 static bool is_http_url(const char *url)
 {
-    return check_url(url, true, &(struct error){0}) == STATUS_OK;
+    return check_url(url, true, &(struct error){0}) == STATUS_OK && strpbrk(url, "?#") == NULL;
 }
 
 /* NULL: none. */
@@ -111,7 +111,7 @@ static const char *catalog_problem(const struct target *t)
                    ? "--store, --warehouse and --auth are for an Iceberg REST catalog"
                    : NULL;
     }
-    if (!is_http_url(t->url) || strpbrk(t->url, "?#") != NULL || t->path[0] != '\0') {
+    if (!is_http_url(t->url) || t->path[0] != '\0') {
         return "a catalog's address must be https://HOST:PORT (or http://), with an optional path";
     }
     if (t->store[0] == '\0') {
@@ -121,7 +121,7 @@ static const char *catalog_problem(const struct target *t)
         return "--auth oauth2 and --user, the client ID, need each other";
     }
     if (t->oauth_url[0] != '\0' && !is_http_url(t->oauth_url)) {
-        return "--oauth-url must begin with https:// or http://";
+        return "--oauth-url must begin with https:// or http://, and have no query";
     }
     if (t->signing_name[strspn(t->signing_name, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0') {
         return "--signing-name is the name of a service, such as glue or s3tables";

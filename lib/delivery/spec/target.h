@@ -6,8 +6,9 @@
 
 #define TARGET_KIND "target"
 #define TARGET_OWN_KIND \
-    "delivery-target"              /* of a delivery of its name: not made by an administrator */
-#define TARGET_SECRET "secret-key" /* a secret of the definition: of the access key */
+    "delivery-target" /* of a delivery of its name: not made by an administrator */
+#define TARGET_SECRET      "secret-key"       /* a secret of the definition: of the access key */
+#define TARGET_DEV_CATALOG "weir-dev-iceberg" /* of `weir dev`, for catalogs without a target */
 
 enum {
     TARGET_PATH_BYTES = 1025,

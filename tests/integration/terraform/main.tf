@@ -244,3 +244,22 @@ output "key" {
   value     = [aws_iam_access_key.shop.id, aws_iam_access_key.shop.secret]
   sensitive = true
 }
+
+resource "aws_kinesis_firehose_delivery_stream" "customers" {
+  name        = "customers"
+  destination = "iceberg"
+  iceberg_configuration {
+    role_arn       = local.lake
+    catalog_arn    = "arn:aws:glue:us-east-1:000000000000:catalog"
+    buffering_size = var.size
+    destination_table_configuration {
+      database_name = "shop"
+      table_name    = "customers"
+      unique_keys   = ["id"]
+    }
+    s3_configuration {
+      role_arn   = local.lake
+      bucket_arn = "arn:aws:s3:::failed"
+    }
+  }
+}

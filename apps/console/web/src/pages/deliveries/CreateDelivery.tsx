@@ -27,6 +27,8 @@ const BLANK = {
   columns: "",
   table: "",
   index: "",
+  unique_keys: "",
+  partition_by: "",
 };
 type Values = typeof BLANK;
 type FormProps = { form: Form<keyof Values> };
@@ -34,12 +36,14 @@ type FormProps = { form: Form<keyof Values> };
 const COMPRESSIONS = { "": "Default", none: "None", gzip: "gzip", zstd: "zstd", snappy: "Snappy", zip: "ZIP" };
 
 const storesObjects = (type: string) => type === "folder" || type === "s3";
+const hasKeys = (type: string) => type === "postgres" || type === "iceberg";
 
 /** The field that names the place within a target of each type. */
 const PLACES: Record<string, ["bucket" | "table" | "index", string]> = {
   s3: ["bucket", "Bucket"],
   postgres: ["table", "Table"],
   redshift: ["table", "Table"],
+  iceberg: ["table", "Namespace.table"],
   search: ["index", "Index"],
 };
 
@@ -66,6 +70,8 @@ function argsOf(type: string, values: Values) {
     ...(type === "function" ? { invoke: target } : { target, through }),
     ...(place && { [place]: values[place] }),
     ...(storesObjects(type) ? { prefix, compression, partition, columns } : { backup, backup_bucket }),
+    ...(hasKeys(type) && { columns, unique_keys: values.unique_keys }),
+    ...(type === "iceberg" && { partition_by: values.partition_by }),
     from,
     interval,
   };
@@ -102,6 +108,29 @@ function ObjectFields({ form: { bind } }: FormProps) {
   );
 }
 
+function TableFields({ form: { bind }, type }: FormProps & { type: string }) {
+  const iceberg = type === "iceberg";
+  return (
+    <>
+      <Field
+        label="Columns"
+        placeholder="NAME TYPE, …"
+        hint={iceberg ? "Of a new table. Inferred from the records if empty" : undefined}
+        {...bind("columns")}
+      />
+      <div className="fields">
+        <Field
+          label="Unique keys"
+          placeholder="none"
+          hint="Records replace and delete rows by these columns"
+          {...bind("unique_keys")}
+        />
+        {iceberg && <Field label="Partition by" placeholder="day(ts), region" {...bind("partition_by")} />}
+      </div>
+    </>
+  );
+}
+
 function Fields({ form, type, targets }: FormProps & { type: string; targets: Target[] }) {
   const { bind } = form;
   const named = (wanted: (type: string) => boolean) =>
@@ -115,6 +144,7 @@ function Fields({ form, type, targets }: FormProps & { type: string; targets: Ta
         <Field label="Target" required suggestions={named(() => true)} {...bind("target")} />
         {place && <Field label={place[1]} required {...bind(place[0])} />}
       </div>
+      {hasKeys(type) && <TableFields form={form} type={type} />}
       <div className="fields">
         <Field label="Start at" placeholder="trim-horizon" title={POSITION_HINT} {...bind("from")} />
         <Field label="Buffer for at most" placeholder="1m" {...bind("interval")} />

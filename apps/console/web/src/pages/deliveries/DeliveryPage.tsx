@@ -94,6 +94,8 @@ function Settings({ delivery: { name, definition } }: { delivery: Delivery }) {
           "Buffer size": bytes(definition.size),
           Bucket: definition.bucket ?? false,
           Table: definition.table ?? false,
+          "Unique keys": definition.unique_keys ?? false,
+          Partitions: definition.partition_by ?? false,
           Prefix: definition.prefix ?? false,
           "Error prefix": definition.error_prefix ?? false,
           "Time zone": definition.time_zone ?? false,

@@ -9,6 +9,7 @@ const TYPES: Record<string, string> = {
   s3: "S3-compatible store",
   postgres: "PostgreSQL",
   redshift: "Redshift",
+  iceberg: "Iceberg catalog",
   search: "Elasticsearch or OpenSearch",
   splunk: "Splunk",
   http: "HTTP endpoint",
@@ -17,10 +18,41 @@ const TYPES: Record<string, string> = {
 
 export const typeOf = ({ target }: Target) => target.type ?? "folder";
 
-const BLANK = { name: "", type: "folder", location: "", region: "", addressing: "", user: "", secret: "" };
+const BLANK = {
+  name: "",
+  type: "folder",
+  location: "",
+  region: "",
+  addressing: "",
+  user: "",
+  secret: "",
+  store: "",
+  warehouse: "",
+  auth: "",
+  oauth_url: "",
+  oauth_scope: "",
+  signing_name: "",
+};
 const WITH_USER = ["postgres", "redshift", "search"];
+const AUTHENTICATIONS = { "": "None", bearer: "Bearer token", oauth2: "OAuth2", sigv4: "AWS Signature Version 4" };
 
-function argsOf({ name, type, location, region, addressing, user, secret }: typeof BLANK) {
+const isDirectory = (location: string) => location.startsWith("/");
+
+function restCatalogArgs(values: typeof BLANK) {
+  const { store, warehouse, auth, user, secret, oauth_url, oauth_scope, signing_name } = values;
+  return {
+    store,
+    warehouse,
+    auth,
+    ...(auth === "bearer" && { password: secret }),
+    ...(auth === "oauth2" && { user, password: secret, oauth_url, oauth_scope }),
+    ...(auth === "sigv4" && { signing_name }),
+  };
+}
+
+function argsOf(values: typeof BLANK) {
+  const { name, type, location, region, addressing, user, secret } = values;
+  if (type === "iceberg") return { name, iceberg: location, ...(!isDirectory(location) && restCatalogArgs(values)) };
   if (type === "folder") return { name, folder: location };
   if (type === "s3")
     return {
@@ -34,14 +66,64 @@ function argsOf({ name, type, location, region, addressing, user, secret }: type
   return { name, [type]: location, user: WITH_USER.includes(type) ? user : "", password: secret };
 }
 
-function Fields({
-  form: {
-    values: { type },
-    bind,
-  },
-}: {
-  form: Form<keyof typeof BLANK>;
-}) {
+type FormProps = { form: Form<keyof typeof BLANK> };
+
+function SecretField({ form, label }: FormProps & { label: string }) {
+  return (
+    <Field
+      label={label}
+      type="password"
+      autoComplete="new-password"
+      hint="Can be replaced, but never read"
+      {...form.bind("secret")}
+    />
+  );
+}
+
+function RestCatalogFields({ form }: FormProps) {
+  const { values, bind } = form;
+  return (
+    <>
+      <div className="fields">
+        <Field label="Store" required hint="The target that has the tables' files" {...bind("store")} />
+        <Field label="Warehouse" {...bind("warehouse")} />
+      </div>
+      <Field label="Authentication" options={AUTHENTICATIONS} {...bind("auth")} />
+      {values.auth === "bearer" && <SecretField form={form} label="Token" />}
+      {values.auth === "sigv4" && (
+        <Field label="Signing name" required hint="Such as glue or s3tables" {...bind("signing_name")} />
+      )}
+      {values.auth === "oauth2" && (
+        <>
+          <div className="fields">
+            <Field label="Client ID" required {...bind("user")} />
+            <SecretField form={form} label="Client secret" />
+          </div>
+          <div className="fields">
+            <Field label="Token endpoint" placeholder="the catalog's" {...bind("oauth_url")} />
+            <Field label="Scope" placeholder="catalog" {...bind("oauth_scope")} />
+          </div>
+        </>
+      )}
+    </>
+  );
+}
+
+function Fields({ form }: FormProps) {
+  const { bind } = form;
+  const { type, location } = form.values;
+  if (type === "iceberg")
+    return (
+      <>
+        <Field
+          label="URL or path"
+          required
+          hint="A REST catalog, or a directory of the delivery workers"
+          {...bind("location")}
+        />
+        {!isDirectory(location) && <RestCatalogFields form={form} />}
+      </>
+    );
   if (type === "folder")
     return <Field label="Path" required hint="On the machines of the delivery workers" {...bind("location")} />;
   const s3 = type === "s3";
@@ -60,13 +142,7 @@ function Fields({
       )}
       <div className="fields">
         {(s3 || WITH_USER.includes(type)) && <Field label={s3 ? "Access key ID" : "User"} {...bind("user")} />}
-        <Field
-          label={s3 ? "Secret access key" : "Password or token"}
-          type="password"
-          autoComplete="new-password"
-          hint="Can be replaced, but never read"
-          {...bind("secret")}
-        />
+        <SecretField form={form} label={s3 ? "Secret access key" : "Password or token"} />
       </div>
     </>
   );
@@ -99,6 +175,12 @@ function TargetActions({ row }: { row: Target }) {
     region: target.region ?? "",
     addressing: target.path_style ? "path" : "",
     user: target.access_key ?? "",
+    store: target.store ?? "",
+    warehouse: target.warehouse ?? "",
+    auth: target.auth ?? "",
+    oauth_url: target.oauth_url ?? "",
+    oauth_scope: target.oauth_scope ?? "",
+    signing_name: target.signing_name ?? "",
   };
   return (
     <>

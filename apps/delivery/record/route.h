@@ -1,0 +1,13 @@
+/* Applies the table and operation that Firehose's jq query or function gives a record for Iceberg.
+ * Pure, any thread. */
+#pragma once
+
+#include "lib/delivery/spec/spec.h"
+
+#define ROUTE_FAILED "Iceberg.InvalidRouting" /* the error code */
+
+/* `values` are those of the spec's keys, empty where the record has none. For a deletion, appends the
+ * record in the form of lib/record/change.h to `out`; otherwise the record stays as it is.
+ * INVALID with a message: it names another table, or an operation that cannot be applied. NO_MEMORY. */
+NODISCARD enum status route_record(const struct spec *spec, const struct bytes *values,
+                                   struct bytes record, struct buf *out, struct error *error);

@@ -1,0 +1,110 @@
+/* From an Iceberg destination to a delivery into one table of an operator's catalog target. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "broker/gateway/firehose/internal.h"
+
+/* arn:aws:glue:REGION:ACCOUNT:catalog[/s3tablescatalog/BUCKET]: its last part names the target. */
+static enum status take_catalog(const struct value *config, struct spec *out, struct error *error)
+{
+    const struct value *catalog = value_get(config, "CatalogConfiguration");
+    struct bytes arn = value_bytes(catalog, "CatalogARN"), name = arn_name(arn, ":catalog");
+    if (catalog == NULL ||
+        (arn.size > 0 && (name.data == NULL || arn_name(arn, ":glue:").size == 0))) {
+        return error_set(
+            error, STATUS_INVALID,
+            "CatalogConfiguration needs a CatalogARN such as arn:aws:glue:REGION:ACCOUNT:catalog.");
+    }
+    if (value_bytes(catalog, "WarehouseLocation").size > 0) {
+        return error_set(
+            error, STATUS_INVALID,
+            "WarehouseLocation is not supported: omit it, and the catalog chooses the location of a new table.");
+    }
+    return config_text(name.size > 0 ? name : bytes_of_string("catalog"), "CatalogARN", out->target,
+                       sizeof(out->target), error);
+}
+
+/* Joins a list's strings with commas, or the `member` of each of its structures. */
+static enum status join_columns(const struct value *list, const char *member,
+                                char out[SPEC_PATH_BYTES], struct error *error)
+{
+    bool is_valid = list == NULL || list->kind == VALUE_LIST;
+    VALUE_FOR_EACH(item, is_valid ? list : NULL)
+    {
+        struct bytes name = member == NULL ? value_own_bytes(item) : value_bytes(item, member);
+        size_t used = strlen(out), start = used + (used > 0);
+        is_valid = is_valid && name.size > 0 && start + name.size < SPEC_PATH_BYTES;
+        if (is_valid) {
+            (void)snprintf(out + used, SPEC_PATH_BYTES - used, "%s%.*s", used > 0 ? "," : "",
+                           PRINT_BYTES(name));
+            is_valid = strcspn(out + start, ",()") == name.size;
+        }
+    }
+    return is_valid
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_INVALID,
+                     "%.*s must list column names without commas or parentheses, in up to %d characters.",
+                     PRINT_BYTES(list->name), SPEC_PATH_BYTES - 1);
+}
+
+static enum status take_table(const struct value *table, struct spec *out, struct error *error)
+{
+    struct bytes database = value_bytes(table, "DestinationDatabaseName");
+    struct bytes name = value_bytes(table, "DestinationTableName");
+    if (database.size > 0 && name.size > 0 && memchr(name.data, '.', name.size) == NULL) {
+        (void)snprintf(out->table, sizeof(out->table), "%.*s.%.*s", PRINT_BYTES(database),
+                       PRINT_BYTES(name));
+    }
+    if (strlen(out->table) != database.size + 1 + name.size) {
+        return error_set(
+            error, STATUS_INVALID,
+            "DestinationDatabaseName and DestinationTableName must have 1 to 255 characters, and the table's name no dot.");
+    }
+    enum status status =
+        join_columns(value_get(table, "UniqueKeys"), NULL, out->unique_keys, error);
+    if (status == STATUS_OK) {
+        status = join_columns(value_get(value_get(table, "PartitionSpec"), "Identity"),
+                              "SourceName", out->partition_by, error);
+    }
+    return status == STATUS_OK
+               ? config_text(value_bytes(table, "S3ErrorOutputPrefix"), "S3ErrorOutputPrefix",
+                             out->error_prefix, sizeof(out->error_prefix), error)
+               : status;
+}
+
+enum status config_iceberg(const struct value *config, struct spec *out, struct error *error)
+{
+    const struct value *tables = value_get(config, "DestinationTableConfigurationList");
+    if (arn_name(value_bytes(config, "RoleARN"), ":role/").size == 0) {
+        return error_set(error, STATUS_INVALID, "Invalid role ARN.");
+    }
+    if (value_count(tables) != 1) {
+        return error_set(
+            error, STATUS_INVALID,
+            "DestinationTableConfigurationList must have exactly one table: create a Firehose stream for each.");
+    }
+    if (value_bool(value_get(config, "SchemaEvolutionConfiguration"), "Enabled", false)) {
+        return error_set(
+            error, STATUS_INVALID,
+            "SchemaEvolutionConfiguration is not supported: add columns to the table in its catalog.");
+    }
+    out->format = FORMAT_SNAPPY;
+    out->routes = true;
+    out->no_create = !value_bool(value_get(config, "TableCreationConfiguration"), "Enabled", false);
+    enum status status = take_catalog(config, out, error);
+    VALUE_FOR_EACH(table, tables)
+    {
+        status = status == STATUS_OK ? take_table(table, out, error) : status;
+    }
+    if (status == STATUS_OK && out->unique_keys[0] != '\0' &&
+        value_bool(config, "AppendOnly", false)) {
+        return error_set(error, STATUS_INVALID, "AppendOnly and UniqueKeys exclude each other.");
+    }
+    if (out->unique_keys[0] != '\0' &&
+        !value_has(value_get(config, "RetryOptions"), "DurationInSeconds")) {
+        out->retry_ms = 0; /* changes in the backup cannot be redriven */
+    }
+    return status;
+}
