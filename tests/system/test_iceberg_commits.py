@@ -143,6 +143,24 @@ def test_shards_commit_together_and_keys_stay_unique(delivery, kind, partitions)
     assert read(delivery.table) == [{"n": n, "region": "b" if n == 1 else "a"} for n in range(1, 5)]
 
 
+def test_columns_come_from_more_than_the_first_window(delivery):
+    delivery.define("directory", shards=2)
+    delivery.put(*[{"price": 10, "count": None}] * 20, {"price": 10.5, "count": 1, "late": True})
+    delivery.start(*windows_of(1))
+    delivery.settles(21)
+    assert [field["type"] for field in delivery.metadata()["schemas"][0]["fields"]] == ["double", "long", "boolean"]
+
+
+def test_a_rewind_delivers_again(delivery):
+    delivery.define("directory")
+    delivery.start(*windows_of(2))
+    delivery.put_more(6)
+    delivery.has_each_once()
+    delivery.ctl("rewind", delivery.name, "--from", "trim-horizon")
+    delivery.settles(12)
+    assert sorted(row["n"] for row in delivery.lake.rows(delivery.table)) == sorted([*range(6)] * 2)
+
+
 def test_a_new_column_is_filled_and_a_dropped_table_returns(delivery):
     delivery.define()
     delivery.start()
@@ -302,7 +320,7 @@ def test_kills_a_reshard_and_another_writer(delivery, kind, keys):
             delivery.cluster.run("weirctl", "stream", "reshard", delivery.name, "6")
         if kind == "rest" and lake.append(delivery.table, [{"n": -1 - turn}]):
             others.append(-1 - turn)
-        done |= {job for job in (lake.compact, lake.rewrite_manifests, lake.expire) if job(delivery.table)}
+        done.update(job for job in (lake.compact, lake.rewrite_manifests, lake.expire) if job(delivery.table))
     assert len(done) == 3
     delivery.has_each_once(others=others)
 
@@ -325,7 +343,9 @@ def test_snapshots_and_their_files_are_bounded(delivery, kind):
         metadata["properties"] |= properties
         metadata["refs"]["first"] = tag
         pathlib.Path(delivery.table, "metadata", "v3.metadata.json").write_text(json.dumps(metadata, indent=1) + "\n")
-    delivery.put_more(300)
+    for _ in range(6):
+        delivery.put_more(20)
+        delivery.settles(delivery.count)
     delivery.has_each_once()
     assert tagged in delivery.metadata()["snapshots"] and set(needed) <= set(delivery.files(".avro"))
     assert len(delivery.metadata()["snapshots"]) <= 16
@@ -339,6 +359,7 @@ def test_a_table_of_somebody_else_keeps_its_snapshots(delivery):
     delivery.put_more(20)
     delivery.has_each_once()
     assert len(delivery.metadata()["snapshots"]) == 20
+    wait_for("describe has them", 30, lambda: "snapshots   20\n" in delivery.ctl("describe", delivery.name).stdout)
 
 
 def test_marks_of_finished_shards_and_deleted_deliveries_are_removed(delivery):
@@ -390,7 +411,8 @@ def test_oauth2_tokens_are_reused_and_replaced(delivery, subscribers):
     valid = []
 
     def issue(request):
-        if dict(urllib.parse.parse_qsl(request.body.decode())) != {"grant_type": "client_credentials", "client_id": "me", "client_secret": "a&b=c", "scope": "catalog"}:
+        form = dict(urllib.parse.parse_qsl(request.body.decode()))
+        if form != {"grant_type": "client_credentials", "client_id": "me", "client_secret": "a&b=c", "scope": "catalog"}:
             return 400, {"error": "invalid_client"}
         valid.append(unique("token"))
         return 200, {"access_token": valid[-1], "token_type": "bearer", "expires_in": 3600}
@@ -445,6 +467,20 @@ def test_a_catalog_cannot_lead_elsewhere(delivery, subscribers):
     wait_for("the table is created again", 30, delivery.metadata)
     refuses(f"{store}2/t", f"file://{store}/../t", f"file:{delivery.folder}/t", "s3://lake/t")
     assert (other.requests, list(delivery.folder.rglob("*"))) == ([], [store])
+
+
+def test_a_location_cannot_be_in_another_bucket_or_in_the_archive(delivery):
+    delivery.define()
+    uuid = delivery.cluster.json("weirctl", "cluster", "status")["cluster"]
+    delivery.lake.create(delivery.table, {"n": "long"}, location=f"s3://lake/warehouse/{delivery.name}/{uuid}/{0:016}")
+    delivery.start()
+    delivery.put_more(1)
+    delivery.waits_because("reserved for the archive")
+    keys = {"AWS_ACCESS_KEY_ID": iceberg.KEY, "AWS_SECRET_ACCESS_KEY": iceberg.SECRET, "AWS_SESSION_TOKEN": ""}
+    delivery.ctl("target", "update", f"{delivery.name}-store", "--s3", delivery.lake.store_url, "--buckets", "other-*", env=delivery.cluster.env | keys)
+    delivery.ctl("update", delivery.name, "--table", delivery.table + "2")
+    delivery.waits_because("--buckets")
+    assert delivery.files(".parquet") == []
 
 
 def test_a_copied_directory_is_refused(delivery):

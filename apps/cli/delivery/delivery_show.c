@@ -37,6 +37,10 @@ static void add_report(const struct weir_report *from, struct view *to)
     to->sum.object_bytes += one.object_bytes;
     to->sum.gaps += one.gaps;
     to->sum.rounded += one.rounded;
+    if (one.snapshots > to->sum.snapshots) {
+        to->sum.snapshots = one.snapshots;
+        to->sum.manifests = one.manifests;
+    }
     to->sum.behind_records += one.behind_records;
     to->sum.behind_bytes += one.behind_bytes;
     to->sum.behind_ms = one.behind_ms > to->sum.behind_ms ? one.behind_ms : to->sum.behind_ms;
@@ -143,6 +147,10 @@ static void write_view(const struct weir_definition *row, const struct view *vie
     flow_counts_write(&view->counts, json);
     json_number(json, "gaps", view->sum.gaps);
     json_number(json, "rounded", view->sum.rounded);
+    if (view->sum.snapshots > 0) {
+        json_number(json, "snapshots", view->sum.snapshots);
+        json_number(json, "manifests", view->sum.manifests);
+    }
     unmatched_write(&view->unmatched, "unmatched", json);
     json_object_end(json);
 }
@@ -220,6 +228,21 @@ static void print_unmatched(const struct unmatched *unmatched)
     }
 }
 
+static void print_table_history(const struct report *sum)
+{
+    enum { MANY_SNAPSHOTS = 1500, MANY_MANIFESTS = 1000 };
+    if (sum->snapshots > 0) {
+        (void)printf(
+            "  snapshots   %llu%s\n  manifests   %llu%s\n", (unsigned long long)sum->snapshots,
+            sum->snapshots > MANY_SNAPSHOTS
+                ? ", which slow down every commit: expire the table's snapshots"
+                : "",
+            (unsigned long long)sum->manifests,
+            sum->manifests > MANY_MANIFESTS ? ", which slow down every commit: compact the table"
+                                            : "");
+    }
+}
+
 static void print_objects(const struct weir_definition *row, const struct view *view)
 {
     const struct spec *spec = &view->spec;
@@ -283,6 +306,7 @@ static void print_view(const struct weir_definition *row, const struct view *vie
         (void)printf("  behind      ?\n");
     }
     print_unmatched(&view->unmatched);
+    print_table_history(sum);
     if (sum->rounded > 0) {
         (void)printf("  rounded     %llu values, by the table's columns\n",
                      (unsigned long long)sum->rounded);

@@ -13,7 +13,7 @@ enum { COMMIT_ATTEMPTS = 20, CONFLICT_PAUSE_MS_MAX = 1000 };
 #define STATUS_UNDECIDED STATUS_MORE
 
 struct commit_attempt {
-    const struct commit *commit;
+    struct commit *commit;
     struct iceberg_metadata table;
     struct commit_window **windows; /* that the table lacks */
     size_t count;
@@ -164,6 +164,7 @@ static enum status commit_chosen(struct commit_attempt *a, struct iceberg_metada
     }
     snapshot.timestamp_ms = (int64_t)max_u64(clock_unix_ms(), (uint64_t)table->last_updated_ms + 1);
     a->is_sent = true;
+    a->commit->manifests = list.count;
     return catalog_commit(a->commit->catalog, table, &change, out, error);
 }
 
@@ -209,6 +210,7 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
         }
         status = commit_chosen(a, &committed, error);
         if (status == STATUS_OK) {
+            a->commit->snapshots = committed.snapshot_count;
             status = expire_snapshots(catalog, &committed, error);
             if (status != STATUS_OK && status != STATUS_STALE) { /* the next commit tries again */
                 trace(TRACE_WARNING, "delivery", "cannot expire snapshots of %s: %s",
@@ -226,7 +228,7 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
     }
 }
 
-void commit_run(const struct commit *commit)
+void commit_run(struct commit *commit)
 {
     AUTO(commit_attempt_release) struct commit_attempt a = {.commit = commit};
     struct error error = {0};

@@ -32,8 +32,10 @@ struct commit {
      * can need again to the front, and returns their count. */
     size_t (*find_obsolete)(void *context, struct table_mark *marks, size_t count);
     void *context;
+
+    uint64_t snapshots, manifests; /* set to those of the table if it gets a snapshot */
 };
 
 /* Sets the results of all windows. Conflicts are retried for a while. After a commit it expires
  * snapshots, if that is due. */
-void commit_run(const struct commit *commit);
+void commit_run(struct commit *commit);

@@ -78,15 +78,17 @@ size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
     const struct node *branch = node_get(node_get(table->root, "refs"), "main");
     int64_t kept = iceberg_integer(table->properties, "history.expire.min-snapshots-to-keep",
                                    EXPIRE_KEPT_DEFAULT);
-    int64_t age_ms = iceberg_integer(table->properties, "history.expire.max-snapshot-age-ms",
-                                     EXPIRE_AGE_DEFAULT_MS);
+    int64_t age_ms = iceberg_integer(table->properties, "history.expire.max-snapshot-age-ms", -1);
     kept = iceberg_integer(branch, "min-snapshots-to-keep", kept);
     age_ms = iceberg_integer(branch, "max-snapshot-age-ms", age_ms);
     int64_t first_kept = table->current->sequence_number, depth = 0;
     for (const struct iceberg_snapshot *at = table->current; at != NULL;
          at = find_parent(table, at)) {
         is_in_main[at - table->snapshots] = true;
-        if (depth++ < kept || age_ms < 0 || at->timestamp_ms > now_ms - age_ms) {
+        bool is_young = age_ms >= 0 ? at->timestamp_ms > now_ms - age_ms
+                                    : at->timestamp_ms > now_ms - EXPIRE_AGE_DEFAULT_MS &&
+                                          depth < EXPIRE_YOUNG_MAX;
+        if (depth++ < kept || is_young) {
             first_kept = at->sequence_number;
         }
     }

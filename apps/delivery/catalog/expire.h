@@ -5,8 +5,9 @@
 #include "apps/delivery/catalog/catalog.h"
 
 enum {
-    EXPIRE_KEPT_DEFAULT = 100,         /* history.expire.min-snapshots-to-keep */
-    EXPIRE_AGE_DEFAULT_MS = 60 * 1000, /* history.expire.max-snapshot-age-ms */
+    EXPIRE_KEPT_DEFAULT = 100,                  /* history.expire.min-snapshots-to-keep */
+    EXPIRE_AGE_DEFAULT_MS = 6 * 60 * 60 * 1000, /* history.expire.max-snapshot-age-ms */
+    EXPIRE_YOUNG_MAX = 1000,                    /* that the default age keeps */
     EXPIRE_BATCH_MIN = 10,
     EXPIRE_BATCH_MAX = 100,
 };

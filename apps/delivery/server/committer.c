@@ -155,8 +155,35 @@ void committer_announce(const struct transfer *t)
     (void)pthread_mutex_unlock(&delivery->lock);
 }
 
-/* The functions below are called with delivery->lock. */
+bool committer_lock(const struct transfer *t)
+{
+    if (t->lane == NULL) {
+        return true;
+    }
+    struct delivery *delivery = t->lane->delivery;
+    struct committer *c = &delivery->committer;
+    (void)pthread_mutex_lock(&delivery->lock);
+    while (c->is_creating && !atomic_load(t->stop)) {
+        (void)clock_wait(&c->changed, &delivery->lock, clock_after_ms(STOP_CHECK_MS));
+    }
+    bool was_free = !c->is_creating;
+    c->is_creating = true;
+    (void)pthread_mutex_unlock(&delivery->lock);
+    return was_free;
+}
 
+void committer_unlock(const struct transfer *t)
+{
+    if (t->lane != NULL) {
+        struct delivery *delivery = t->lane->delivery;
+        (void)pthread_mutex_lock(&delivery->lock);
+        delivery->committer.is_creating = false;
+        (void)pthread_cond_broadcast(&delivery->committer.changed);
+        (void)pthread_mutex_unlock(&delivery->lock);
+    }
+}
+
+/* Called with delivery->lock. */
 static bool expects_more(struct delivery *delivery)
 {
     size_t expected = 0, waiting = 0;
@@ -180,6 +207,7 @@ static bool can_share_commit(const struct submission *a, const struct submission
            strcmp(a->spec->unique_keys, b->spec->unique_keys) == 0;
 }
 
+/* Called with delivery->lock, which is free meanwhile. */
 static void commit_for_all(struct transfer *t, const struct submission *own, struct commit *commit)
 {
     struct delivery *delivery = t->lane->delivery;
@@ -203,6 +231,10 @@ static void commit_for_all(struct transfer *t, const struct submission *own, str
     (void)pthread_mutex_unlock(&delivery->lock);
     commit_run(commit);
     (void)pthread_mutex_lock(&delivery->lock);
+    if (commit->snapshots > 0) {
+        c->snapshots = commit->snapshots;
+        c->manifests = commit->manifests;
+    }
     LIST_FOR_EACH_SAFE (node, &c->waiting) {
         struct submission *other = CONTAINER_OF(node, struct submission, node);
         /* If this lane was stopped, another one tries for the rest. */

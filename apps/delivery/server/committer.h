@@ -11,6 +11,10 @@ struct table_mark committer_mark(const struct transfer *transfer, const struct p
 /* Before a window's files are written. If its interval has passed, the other shards' windows are cut. */
 void committer_announce(const struct transfer *transfer);
 
+/* Keeps the delivery's other lanes from creating the table. Blocks. False: the transfer is stopped. */
+NODISCARD bool committer_lock(const struct transfer *transfer);
+void committer_unlock(const struct transfer *transfer);
+
 /* Sets the window's result, as commit_run(). Blocks. */
 void committer_submit(const struct sending *s, const struct catalog *catalog,
                       struct commit_window *window);

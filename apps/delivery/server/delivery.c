@@ -307,6 +307,7 @@ void delivery_update(struct delivery *delivery, struct plan *plan, uint32_t run)
     plan_drop(delivery->plan);
     delivery->plan = plan;
     delivery->run = run;
+    delivery->committer.snapshots = delivery->committer.manifests = 0;
     LIST_FOR_EACH (node, &delivery->lanes) {
         lane_update(CONTAINER_OF(node, struct lane, node), plan, run);
     }
@@ -391,6 +392,8 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     (void)pthread_mutex_lock(&delivery->lock);
     sum.behind_records = delivery->behind_records;
     sum.behind_bytes = delivery->behind_bytes;
+    sum.snapshots = delivery->committer.snapshots;
+    sum.manifests = delivery->committer.manifests;
     (void)snprintf(sum.trouble, sizeof(sum.trouble), "%.*s", REPORT_TROUBLE_BYTES - 1,
                    delivery->trouble[0] != '\0' ? delivery->trouble : source.text);
     LIST_FOR_EACH (node, &delivery->lanes) {

@@ -4,12 +4,11 @@
 #include <inttypes.h>
 
 #include "apps/delivery/server/committer.h"
+#include "apps/delivery/server/sample.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
 #include "lib/delivery/spec/usable.h"
-#include "lib/record/change.h"
-#include "lib/record/infer.h"
 
 enum {
     STAGED_MS_MAX = 60 * 60 * 1000, /* older files may have been removed as orphans */
@@ -116,44 +115,16 @@ static enum status prepare_writer(struct open_table *table, struct iceberg_write
 
 /* ---- a new table ---- */
 
-static bool adds_no_row(const struct spec *spec, struct bytes record)
-{
-    return record_is_blank(record) || (spec->unique_keys[0] != '\0' && change_is_deletion(record));
-}
-
-/* *out stays empty if no record has a member that can be a column. */
-static enum status infer_columns(const struct spec *spec, const struct group *group,
-                                 struct columns *out, struct error *error)
-{
-    AUTO(buf_release) struct buf text = {0};
-    struct infer *infer = infer_new();
-    struct group_reader in = group_reader_at(group, 0);
-    struct bytes record;
-    enum status status = infer == NULL ? STATUS_NO_MEMORY : STATUS_OK;
-    while (status == STATUS_OK && group_next(&in, &record) != NULL) {
-        status = adds_no_row(spec, record) ? STATUS_OK : infer_add(infer, record);
-    }
-    if (status == STATUS_OK && spec->unique_keys[0] != '\0') {
-        infer_leave_out(infer, CHANGE_DELETED);
-    }
-    status = status == STATUS_OK ? infer_write(infer, &text) : status;
-    infer_free(infer);
-    if (status != STATUS_OK || buf_append(&text, "", 1) != STATUS_OK) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    return text.size == 1 ? STATUS_OK : columns_parse((const char *)text.data, out, error);
-}
-
 /* Loads it, too. MORE: the records give no columns. */
-static enum status create_table(struct open_table *table, const struct group *group,
-                                struct error *error)
+static enum status create_table(const struct sending *s, struct open_table *table,
+                                const struct group *group, struct error *error)
 {
     AUTO(columns_release) struct columns inferred = {0};
     AUTO(iceberg_creation_release) struct iceberg_creation creation = {0};
     const struct spec *spec = &table->plan->spec;
     const struct columns *columns = spec->columns[0] != '\0' ? &table->plan->columns : &inferred;
     enum status status =
-        columns == &inferred ? infer_columns(spec, group, &inferred, error) : STATUS_OK;
+        columns == &inferred ? sample_columns(s, group, &inferred, error) : STATUS_OK;
     if (status == STATUS_OK && columns->count == 0) {
         return STATUS_MORE;
     }
@@ -167,6 +138,19 @@ static enum status create_table(struct open_table *table, const struct group *gr
     return status == STATUS_OK || loaded == STATUS_OK ? loaded : status;
 }
 
+/* Lanes take turns, so that only one of them samples the stream. */
+static enum status create_table_once(const struct sending *s, struct open_table *table,
+                                     const struct group *group, struct error *error)
+{
+    if (!committer_lock(s->transfer)) {
+        return error_set(error, STATUS_CANCELLED, "the shard's lease has ended");
+    }
+    enum status status = catalog_load(&table->catalog, &table->metadata, error);
+    status = status == STATUS_NOT_FOUND ? create_table(s, table, group, error) : status;
+    committer_unlock(s->transfer);
+    return status;
+}
+
 /* There is no table, and so nothing to delete either. */
 static enum status refuse_without_columns(const struct spec *spec, struct progress *p,
                                           struct error *error)
@@ -174,7 +158,7 @@ static enum status refuse_without_columns(const struct spec *spec, struct progre
     struct group_reader in = group_reader_at(p->group, 0);
     struct bytes record;
     for (size_t i = 0; group_next(&in, &record) != NULL; i++) {
-        receipt_settle(&p->receipt, i, adds_no_row(spec, record) ? 1 : 0, RECORD_DELIVERED);
+        receipt_settle(&p->receipt, i, sample_skips(spec, record) ? 1 : 0, RECORD_DELIVERED);
     }
     return progress_refuse(
                p, 0, p->group->records,
@@ -278,7 +262,7 @@ enum status iceberg_stage(const struct sending *s, const struct place *place, st
     status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
     p->receipt.is_absent = status == STATUS_NOT_FOUND && !p->may_be_committed;
     if (status == STATUS_NOT_FOUND && !s->plan->spec.no_create) {
-        status = create_table(&table, p->group, error);
+        status = create_table_once(s, &table, p->group, error);
     }
     if (status != STATUS_OK) {
         return status == STATUS_MORE ? refuse_without_columns(&s->plan->spec, p, error) : status;

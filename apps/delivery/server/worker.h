@@ -110,8 +110,10 @@ enum { TROUBLE_BYTES = REPORT_TROUBLE_BYTES };
 struct committer {
     struct list waiting; /* windows whose files are written */
     pthread_cond_t changed;
-    bool is_busy; /* a lane commits */
+    bool is_busy;     /* a lane commits */
+    bool is_creating; /* a lane creates the table */
     uint64_t cut_ms, gather_until_ms;
+    uint64_t snapshots, manifests; /* of the table, at the last commit */
 };
 
 struct delivery {

@@ -22,6 +22,7 @@ struct report {
     uint64_t rounded;    /* values that a table stored with fewer digits */
     uint64_t skipped;    /* records that a mapping has given up in windows that have not ended */
     uint64_t skipped_ms; /* since the last of them */
+    uint64_t snapshots, manifests;      /* of an Iceberg table, at the worker's last commit */
     char trouble[REPORT_TROUBLE_BYTES]; /* what is tried again, and why; "" */
     char worker[REPORT_WORKER_BYTES];   /* the id of its process */
 };
