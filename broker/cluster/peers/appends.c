@@ -298,6 +298,10 @@ static void send_install(struct peer *peer, struct shard_peer *to,
 {
     AUTO(buf_release) struct buf table = {0};
     enum status status = shard_producers_at(to->shard, append->prev.end, &table);
+    if (status == STATUS_BUSY || status == STATUS_NO_MEMORY) {
+        wait_behind(peer, to); /* until the next ping */
+        return;
+    }
     if (status != STATUS_OK) {
         table.size = 0; /* whoever wrote last before it begins anew */
     }

@@ -66,13 +66,24 @@ void resume_prepare(struct shard *shard, const struct shard_resume *resume)
 }
 
 /* The snapshot may be missing: it is not synced, and the first followers of a resumed log are
- * installed before it is written. */
+ * installed before it is written. A rebuild that has stopped at damage is not waited for, since the
+ * shard may need the new replica for a majority. */
 enum status shard_producers_at(struct shard *shard, uint64_t base, struct buf *out)
 {
     enum status status = shard_log_producers_at(shard->log, base, out);
-    if (status != STATUS_OK && shard->producers_built) {
-        out->size = 0;
-        status = producer_table_encode(shard->producers, base, out);
+    if (status == STATUS_OK) {
+        return producer_snapshot_shorten(out);
     }
+    if (!shard->producers_built) {
+        if (shard->is_rebuilding || !list_empty(&shard->job)) {
+            rebuild_queue(shard, true);
+            return STATUS_BUSY;
+        }
+        if (shard->producers_upto <= base) {
+            return status;
+        }
+    }
+    out->size = 0;
+    status = producer_table_encode(shard->producers, base, out);
     return status == STATUS_OK ? producer_snapshot_shorten(out) : status;
 }

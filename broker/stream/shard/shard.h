@@ -348,8 +348,8 @@ NODISCARD enum status shard_append_roll(struct shard *shard);
 
 struct shard_retention shard_retention(const struct shard *shard);
 
-/* The producer table that a copy which begins at `base` takes along. Errors as
- * shard_log_producers_at(). */
+/* The producer table that a copy which begins at `base` takes along. BUSY, NO_MEMORY: ask again
+ * later, as the table may still be rebuilding. Other errors: there is none. */
 NODISCARD enum status shard_producers_at(struct shard *shard, uint64_t base, struct buf *out);
 
 /* ---- watching ---- */

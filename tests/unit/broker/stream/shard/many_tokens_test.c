@@ -114,6 +114,15 @@ TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
     w.wall_ms += TOKEN_EXPIRY_MS;
     shard_archive_refresh(leader);
     assert_true(leader->archive->copy_start > CALLS - 20000);
+
+    world_restart(&w, 1);
+    leader = world_shard(&w, 1);
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_BUSY);
+    while (!leader->producers_built) {
+        world_settle(&w);
+    }
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
+    assert_calls_are_in(&sent, start - 1);
     world_close(&w);
 }
 
