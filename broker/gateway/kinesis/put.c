@@ -16,6 +16,9 @@ enum {
     REQUEST_BYTES_MAX = 10 * 1024 * 1024,
     NEW_ROUTE_MS = 200,
     CACHE_LINE_BYTES = 64,
+    /* In a request of many records, small batches share their allocations. */
+    MANY_RECORDS = 32,
+    SMALL_BATCH_BYTES = 2048,
     /* All of a request: the Kinesis Producer Library gives up after 6 s, and puts the records anew. */
     PUT_MS = 5500,
     /* Kinesis's first sequence numbers were shorter, and lower than all of ours. Programs begin
@@ -28,7 +31,7 @@ struct group {
     struct leader_call call;
     struct put *put;
     Weir__Put message;
-    struct batch_builder batch;
+    struct buf batch;        /* empty if it is in put->batches */
     struct kept_batch *kept; /* has the batch's memory, if it may come back; else NULL */
     struct put_entry *first;
     struct put_outcome outcome;
@@ -168,6 +171,7 @@ static void settle(struct put *put, bool has_sent)
 {
     struct gateway_request *r = put->r;
     bool left = false;
+    arena_release(&put->batches);
     settle_entries(put);
     for (uint32_t i = 0; i < put->count; i++) {
         left = left || put->entries[i].state == PUT_WAITING;
@@ -222,7 +226,7 @@ static void group_done(struct leader_call *call, const struct leader_reply *repl
         }
         kept_let_go(group->kept);
     }
-    batch_builder_release(&group->batch);
+    buf_release(&group->batch);
     put->calls--;
     if (put->calls == 0) {
         settle(put, true);
@@ -239,8 +243,32 @@ static uint64_t number_before(const struct put *put, uint64_t shard)
     return same ? put->ordering.offset : 0;
 }
 
+/* *out is valid until the group is done. */
+NODISCARD static enum status build_batch(struct group *group, struct batch_builder *builder,
+                                         struct bytes *out)
+{
+    struct put *put = group->put;
+    batch_builder_reset(builder);
+    enum status status = put_entries_batch(group->first, builder);
+    if (status == STATUS_OK) {
+        *out = batch_builder_finish(builder, 0, 0, 0);
+        status = mark(put, group->first, *out);
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (put->count >= MANY_RECORDS && out->size <= SMALL_BATCH_BYTES) {
+        *out = arena_copy(&put->batches, *out);
+        return out->data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
+    }
+    group->batch = builder->buf;
+    builder->buf = (struct buf){0};
+    return STATUS_OK;
+}
+
 /* Sends the batch that begins with `first`. */
-NODISCARD static enum status send_group(struct put *put, struct put_entry *first)
+NODISCARD static enum status send_group(struct put *put, struct put_entry *first,
+                                        struct batch_builder *builder)
 {
     struct gateway_request *r = put->r;
     struct group *group = arena_take(&r->arena, sizeof(*group));
@@ -249,20 +277,14 @@ NODISCARD static enum status send_group(struct put *put, struct put_entry *first
     }
     group->first = first;
     group->put = put;
-    enum status status = put_entries_batch(first, &group->batch);
+    struct bytes batch = {0};
+    enum status status = build_batch(group, builder, &batch);
     if (status != STATUS_OK) {
-        batch_builder_release(&group->batch);
-        return status;
-    }
-    struct bytes batch = batch_builder_finish(&group->batch, 0, 0, 0);
-    status = mark(put, first, batch);
-    if (status != STATUS_OK) {
-        batch_builder_release(&group->batch);
         return status;
     }
     if (batch.size >= KEPT_PAYLOAD_MIN && r->options->keeps_batches && !put->encrypted &&
         route_is_follower(route_shard(r->options->route, first->shard), r->options->broker)) {
-        group->kept = kept_new(&group->batch.buf);
+        group->kept = kept_new(&group->batch);
         batch = group->kept == NULL ? batch : buf_bytes(&group->kept->buf);
     }
     weir__put__init(&group->message);
@@ -293,15 +315,17 @@ static void send_all(struct put *put)
     }
     put->encrypted = stream->attributes->encrypted;
     bool has_sent = put_entries_route(put->entries, put->count, stream, gateway_put_began_ms(r));
+    struct batch_builder builder = {0};
     put->calls++; /* until all are sent */
     for (uint32_t i = 0; i < put->count; i++) {
         if (put->entries[i].state == PUT_ROUTED) {
-            enum status status = send_group(put, &put->entries[i]);
+            enum status status = send_group(put, &put->entries[i], &builder);
             if (status != STATUS_OK) {
                 put_entries_settle(&put->entries[i], &(struct put_outcome){.status = status});
             }
         }
     }
+    batch_builder_release(&builder);
     put->calls--;
     if (put->calls == 0) {
         settle(put, has_sent);

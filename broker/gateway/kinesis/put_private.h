@@ -8,6 +8,7 @@ struct put {
     struct gateway_request *r;
     struct put_entry *entries;
     struct group *replied; /* batches of this round whose entries are not settled yet */
+    struct arena batches;  /* the small ones of this round */
     uint32_t count, calls; /* calls under way */
     bool single, is_retry;
     uint32_t attempt;    /* as struct call_attempt has it */

@@ -49,8 +49,21 @@ static bool is_gone(const struct routed_call *call)
     return shard == NULL || shard->phase == WEIR__SHARD_PHASE__SHARD_DELETED;
 }
 
+static void stop_checking(struct routed_call *call)
+{
+    if (call->check_ms == 0) {
+        return;
+    }
+    call->check_ms = 0;
+    list_remove(&call->node);
+    if (list_empty(&call->router->checked)) {
+        net_timer_stop(loop_of(call), &call->router->check_timer);
+    }
+}
+
 static void finish(struct routed_call *call, const struct leader_reply *reply)
 {
+    CHECK(call->check_ms == 0);
     net_timer_stop(loop_of(call), &call->timer);
     stop_waiting(call);
     leave_window(call, reply);
@@ -118,11 +131,23 @@ static struct attempt attempt_of(const struct routed_call *call)
 
 static void on_check_timer(struct net_timer *timer);
 
+static void start_check_timer(struct router *router, uint64_t at_ms)
+{
+    status_ignore(
+        net_timer_start(router->options.loop, &router->check_timer, at_ms, on_check_timer),
+        "without it the attempts end at their own limits");
+}
+
+/* All wait equally long, so a list and one timer serve any number of attempts. */
 static void check_later(struct routed_call *call)
 {
-    status_ignore(net_timer_start(loop_of(call), &call->timer,
-                                  net_now_ms(loop_of(call)) + ATTEMPT_LOOK_MS, on_check_timer),
-                  "without it the attempt ends at its own limit");
+    struct router *router = call->router;
+    CHECK(call->check_ms == 0);
+    call->check_ms = net_now_ms(loop_of(call)) + ATTEMPT_LOOK_MS;
+    list_push(&router->checked, &call->node);
+    if (!net_timer_is_set(&router->check_timer)) {
+        start_check_timer(router, call->check_ms);
+    }
 }
 
 static void cancel_attempt(struct routed_call *call)
@@ -156,9 +181,8 @@ void routed_call_check(struct routed_call *call)
     (void)cancel_stale_attempt(call, attempt_judge(&attempt));
 }
 
-static void on_check_timer(struct net_timer *timer)
+static void check_attempt(struct routed_call *call)
 {
-    struct routed_call *call = CONTAINER_OF(timer, struct routed_call, timer);
     const struct attempt attempt = attempt_of(call);
     enum attempt_next next = attempt_judge(&attempt);
     if (call->is_local && next == ATTEMPT_OVER &&
@@ -168,6 +192,21 @@ static void on_check_timer(struct net_timer *timer)
                       &(struct leader_reply){.status = STATUS_UNAVAILABLE, .text = cut_off_text});
     } else if (!cancel_stale_attempt(call, next)) {
         check_later(call);
+    }
+}
+
+static void on_check_timer(struct net_timer *timer)
+{
+    struct router *router = CONTAINER_OF(timer, struct router, check_timer);
+    uint64_t now_ms = net_now_ms(router->options.loop);
+    while (!list_empty(&router->checked)) {
+        struct routed_call *call = CONTAINER_OF(router->checked.next, struct routed_call, node);
+        if (call->check_ms > now_ms) {
+            start_check_timer(router, call->check_ms);
+            return;
+        }
+        stop_checking(call);
+        check_attempt(call);
     }
 }
 
@@ -295,7 +334,7 @@ static void on_reply(void *context, const struct session_reply *reply)
     call->is_remote = call->is_local = false;
     call->hop = NULL;
     call->next = ATTEMPT_WAIT;
-    net_timer_stop(loop_of(call), &call->timer);
+    stop_checking(call);
     if (next == ATTEMPT_AGAIN && reply->status != STATUS_OK) {
         leave_window(call, &(struct leader_reply){.status = reply->status});
         call->leader = 0; /* the image knows better than an older hint */
@@ -379,7 +418,7 @@ static void on_local_reply(struct session_call *local, const struct session_payl
 {
     struct routed_call *call = CONTAINER_OF(local, struct routed_call, local);
     call->is_local = false;
-    net_timer_stop(loop_of(call), &call->timer);
+    stop_checking(call);
     if (error != NULL) {
         retry_or_fail(call, error->status, error->text, hint);
         return;
@@ -521,6 +560,7 @@ void router_init(struct router *router, const struct router_options *options)
 {
     *router = (struct router){.options = *options};
     list_init(&router->pausing);
+    list_init(&router->checked);
 }
 
 void router_close(struct router *router)

@@ -45,8 +45,10 @@ struct router_options {
 /* Embedded in its owner. */
 struct router {
     struct router_options options;
-    struct list pausing;  /* routed_call.node: those between two attempts */
-    struct idmap windows; /* of put_window */
+    struct list pausing;          /* routed_call.node: those between two attempts */
+    struct list checked;          /* routed_call.node: attempts under way, by rising check_ms */
+    struct net_timer check_timer; /* set while there are any */
+    struct idmap windows;         /* of put_window */
     bool closing;
 };
 
@@ -97,9 +99,10 @@ struct routed_call {
     struct bytes body, attachment;
     struct session_call local;
     struct session_request remote;
-    struct hop *hop; /* the attempt is made by another loop */
-    struct net_timer timer;
-    struct list node;           /* while it pauses */
+    struct hop *hop;            /* the attempt is made by another loop */
+    struct net_timer timer;     /* ends a pause */
+    uint64_t check_ms;          /* when the attempt is checked next; 0: never */
+    struct list node;           /* while it pauses, or has a check_ms */
     struct put_window *awaited; /* it pauses until this has room; or NULL */
     struct list turn;           /* on awaited->waiting */
     struct put_flight flight;
