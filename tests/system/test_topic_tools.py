@@ -104,6 +104,21 @@ def test_a_queue_in_several_parts_has_one_sample_a_minute(cluster, admin):
     assert "AccessDenied" in error_of(cloudwatch.list_metrics, **of)
 
 
+def test_the_backlog_of_an_idle_queue_follows_its_retention(admin):
+    queue = unique("idle")
+    of = subject("Queue", queue)
+    admin.sqs.create_queue(QueueName=queue, Attributes={"MessageRetentionPeriod": "100"})
+    admin.sqs.send_message(QueueUrl=queue, MessageBody="m")
+    cloudwatch = admin.user(policy("cloudwatch:Get*")).client("cloudwatch")
+
+    def sums(metric):
+        return [point["Sum"] for point in cloudwatch.get_metric_statistics(**of, **span(), MetricName=metric, Period=60, Statistics=["Sum"])["Datapoints"]]
+
+    wait_for("a growing age", 120, lambda: max(sums("ApproximateAgeOfOldestMessage"), default=0) > 80)
+    wait_for("the expiry", 60, lambda: sums(VISIBLE)[-1] == 0)
+    assert set(sums(VISIBLE)) == {0, 1}
+
+
 def test_publishing_goes_on_without_a_broker(cluster):
     name = unique("ordered") + ".fifo"
     for kind in "topic", "queue":

@@ -297,6 +297,9 @@ static void attend(struct part *part)
 {
     struct ledger *ledger = part->ledger;
     const Weir__QueueRow *row = part_refresh(part);
+    if (ledger->hooks.on_activity != NULL) {
+        ledger->hooks.on_activity(ledger->hooks.context, part->queue);
+    }
     uint64_t next_ms = upkeep_attend(part);
     if (row != NULL && !has_failed(ledger)) {
         next_ms = min_u64(next_ms, clock_attend(part));

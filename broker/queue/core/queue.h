@@ -117,6 +117,8 @@ struct ledger_hooks {
     /* A queue's row by id, and that of a standard or FIFO queue by name; NULL: there is none. */
     const Weir__QueueRow *(*row)(void *context, uint64_t queue);
     const Weir__QueueRow *(*row_named)(void *context, const char *name);
+    /* A part of the queue has had an input or a timer, so its counts may differ. May be NULL. */
+    void (*on_activity)(void *context, uint64_t queue);
 
     /* Appends one record of less than 5 MiB at the next offset. Any prefix of the records is a
      * valid ledger, so batches may end anywhere, except as the next two hooks demand. */

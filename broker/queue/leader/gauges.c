@@ -1,6 +1,9 @@
 /* The backlog of each queue, for the history of metrics. Autoscalers take the Sum of a minute for the
  * backlog, so a queue has one sample a minute in the whole cluster: the leader of its newest first part
- * takes it, and renews it until the minute ends. */
+ * takes it, and renews it until the minute ends.
+ *
+ * An idle queue of one part is not sampled. The history holds its backlog until the queue is used, its
+ * row or leader changes, or its oldest message expires. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,25 +14,26 @@
 
 enum {
     EVERY_MS = 5000,
+    HOLD_MS_MAX = 24 * 3600 * 1000,
     ROWS_PER_TICK = 200,
     TICKS_PER_PASS_MAX = 40,
     HANDOVER_MS = 2000,   /* for which the former leader may go on */
     NEW_MS = 3600 * 1000, /* as long as an unused part stays in memory */
 };
 
-static void record(struct ledgers *set, uint64_t id, const Weir__QueueCounts *counts)
+/* A queue that is sampled here. */
+struct gauge {
+    struct idmap_node node;     /* by queue */
+    struct heap_item due;       /* in the loop's time */
+    uint64_t ledger, oldest_ms; /* at the last sample */
+    bool is_idle;               /* since then */
+    bool is_held;
+};
+
+static struct history_backlog backlog_of(const Weir__QueueCounts *counts)
 {
-    struct history *history = set->options.history;
-    const struct history_subject queue = {.resource = id};
-    uint64_t now_ms = max_u64(ledgers_cluster_ms(set), counts->oldest_ms);
-    history_set(history, queue, HISTORY_QUEUE_VISIBLE, counts->visible);
-    history_set(history, queue, HISTORY_QUEUE_IN_FLIGHT, counts->in_flight);
-    history_set(history, queue, HISTORY_QUEUE_DELAYED, counts->delayed);
-    history_set(history, queue, HISTORY_QUEUE_AGE,
-                counts->oldest_ms == 0 ? 0 : (now_ms - counts->oldest_ms) / 1000);
-    for (enum history_metric m = HISTORY_QUEUE_SENT; m <= HISTORY_QUEUE_EMPTY_RECEIVES; m++) {
-        history_touch(history, queue, m);
-    }
+    return (struct history_backlog){counts->visible, counts->in_flight, counts->delayed,
+                                    counts->oldest_ms};
 }
 
 struct counting {
@@ -45,7 +49,8 @@ static void on_counts(struct front_call *call, ProtobufCMessage *message, const 
     const Weir__QueueLookReply *reply = (const Weir__QueueLookReply *)message;
     (void)error; /* a gap is better than a part of the backlog */
     if (reply != NULL && reply->counts != NULL) {
-        record(counting->set, call->queue, reply->counts);
+        const struct history_backlog backlog = backlog_of(reply->counts);
+        history_set_backlog(counting->set->options.history, call->queue, &backlog);
     }
     arena_release(&counting->arena);
     free(counting);
@@ -78,39 +83,173 @@ static bool owns_minute(const struct leadership *l, const Weir__QueueRow *row, u
            (now_ms - HANDOVER_MS) / HISTORY_MINUTE_MS;
 }
 
-static void sample(struct ledgers *set, const Weir__QueueRow *row, uint64_t now_ms)
+static const Weir__QueuePart *first_part(const Weir__QueueRow *row)
 {
-    const Weir__QueueLayout *newest = row->layouts[row->n_layouts - 1];
-    const Weir__QueuePart *first = newest->parts[0];
-    const struct leadership *l = ledgers_serving(set, first->ledger);
+    return row->layouts[row->n_layouts - 1]->parts[0];
+}
+
+/* Until when the passing of time alone does not change the counts. */
+static uint64_t steady_until_ms(const Weir__QueueRow *row, const Weir__QueueCounts *counts)
+{
+    if (counts->in_flight > 0 || counts->delayed > 0) {
+        return 0;
+    }
+    return counts->oldest_ms == 0 ? UINT64_MAX
+                                  : counts->oldest_ms + (uint64_t)row->settings->retention_s * 1000;
+}
+
+/* Returns the milliseconds until the next sample; 0: the queue needs none here. */
+static uint64_t sample(struct ledgers *set, struct gauge *gauge)
+{
+    const Weir__QueueRow *row = catalog_get(set->options.catalog, gauge->node.key);
+    const struct leadership *l = row == NULL ? NULL : ledgers_serving(set, first_part(row)->ledger);
+    uint64_t now_ms = ledgers_cluster_ms(set);
+    if (l == NULL) {
+        return 0;
+    }
+    if (!owns_minute(l, row, now_ms)) {
+        return EVERY_MS;
+    }
+    if (row->n_layouts > 1 || row->layouts[0]->n_parts > 1 ||
+        row->kind == WEIR__QUEUE_ROW__KIND__STREAM) {
+        ask_all_parts(set, row->id);
+        return EVERY_MS;
+    }
     struct ledger_part part;
-    if (l == NULL || !owns_minute(l, row, now_ms)) {
+    uint64_t until_ms = ledger_find_part(l->core, first_part(row)->id, &part)
+                            ? now_ms + HOLD_MS_MAX
+                            : row->created_ms + NEW_MS;
+    if (until_ms <= now_ms) {
+        return 0;
+    }
+    Weir__QueueCounts counts;
+    ledger_count(l->core, now_ms, first_part(row)->id, &counts);
+    until_ms = min_u64(until_ms, steady_until_ms(row, &counts));
+    const struct history_backlog backlog = backlog_of(&counts);
+    /* The oldest time is an estimate until its page has been read. */
+    gauge->is_held = gauge->is_idle && gauge->oldest_ms == counts.oldest_ms &&
+                     until_ms > now_ms + EVERY_MS &&
+                     history_hold_backlog(set->options.history, row->id, &backlog);
+    gauge->ledger = first_part(row)->ledger;
+    gauge->oldest_ms = counts.oldest_ms;
+    gauge->is_idle = true;
+    if (gauge->is_held) {
+        return until_ms - now_ms;
+    }
+    history_set_backlog(set->options.history, row->id, &backlog);
+    return EVERY_MS;
+}
+
+/* ---- which queues are due ---- */
+
+static struct gauge *find_gauge(const struct ledgers *set, uint64_t queue)
+{
+    return (struct gauge *)idmap_find(&set->gauges.by_queue, queue);
+}
+
+static void add_gauge(struct ledgers *set, uint64_t queue)
+{
+    bool has_room = heap_room(&set->gauges.due, set->gauges.due.count + 1);
+    struct gauge *gauge = has_room ? calloc(1, sizeof(*gauge)) : NULL;
+    if (gauge == NULL) {
+        gauges_rescan(set);
         return;
     }
-    if (row->n_layouts > 1 || newest->n_parts > 1 || row->kind == WEIR__QUEUE_ROW__KIND__STREAM) {
-        ask_all_parts(set, row->id);
-    } else if (now_ms < row->created_ms + NEW_MS || ledger_find_part(l->core, first->id, &part)) {
-        Weir__QueueCounts counts;
-        ledger_count(l->core, now_ms, first->id, &counts);
-        record(set, row->id, &counts);
+    gauge->node.key = queue;
+    idmap_insert(&set->gauges.by_queue, &gauge->node);
+    heap_put(&set->gauges.due, &gauge->due, ledgers_now_ms(set));
+}
+
+static void end_hold(struct ledgers *set, struct gauge *gauge)
+{
+    if (gauge->is_held) {
+        gauge->is_held = false;
+        history_end_hold(set->options.history, gauge->node.key);
+        heap_put(&set->gauges.due, &gauge->due, ledgers_now_ms(set));
     }
+}
+
+void gauges_on_activity(struct ledgers *set, uint64_t queue)
+{
+    struct gauge *gauge = find_gauge(set, queue);
+    if (gauge != NULL) {
+        gauge->is_idle = false;
+        end_hold(set, gauge);
+    } else if (set->options.history != NULL) {
+        add_gauge(set, queue);
+    }
+}
+
+void gauges_on_row(struct ledgers *set, const Weir__QueueRow *row)
+{
+    if (find_gauge(set, row->id) != NULL || ledgers_serving(set, first_part(row)->ledger) != NULL) {
+        gauges_on_activity(set, row->id);
+    }
+}
+
+void gauges_wake(struct ledgers *set, uint64_t ledger)
+{
+    IDMAP_FOR_EACH (node, &set->gauges.by_queue) {
+        struct gauge *gauge = (struct gauge *)node;
+        if (ledger == 0 || gauge->ledger == ledger) {
+            end_hold(set, gauge);
+        }
+    }
+}
+
+void gauges_rescan(struct ledgers *set)
+{
+    set->gauges.wants_pass = true;
+}
+
+static void scan_catalog(struct ledgers *set, uint64_t rows)
+{
+    const struct catalog *catalog = set->options.catalog;
+    if (set->gauges.next[0] == '\0') {
+        if (!set->gauges.wants_pass) {
+            return;
+        }
+        set->gauges.wants_pass = false;
+    }
+    const Weir__QueueRow *row = catalog_seek(catalog, bytes_of_string(set->gauges.next));
+    for (; row != NULL && rows > 0; row = catalog_next(catalog, row), rows--) {
+        if (find_gauge(set, row->id) == NULL) {
+            gauges_on_row(set, row);
+        }
+    }
+    (void)snprintf(set->gauges.next, sizeof(set->gauges.next), "%s", row == NULL ? "" : row->name);
 }
 
 void gauges_tick(struct ledgers *set)
 {
-    const struct catalog *catalog = set->options.catalog;
-    bool begins = set->gauges.next[0] == '\0';
-    if (set->options.history == NULL || list_empty(&set->hosts) ||
-        (begins && ledgers_now_ms(set) < set->gauges.due_ms)) {
+    if (set->options.history == NULL) {
         return;
     }
-    if (begins) {
-        set->gauges.due_ms = ledgers_now_ms(set) + EVERY_MS;
+    if (set->gauges.jumps != history_jumps(set->options.history)) {
+        set->gauges.jumps = history_jumps(set->options.history);
+        gauges_wake(set, 0);
+        gauges_rescan(set);
     }
-    uint64_t left = max_u64(ROWS_PER_TICK, catalog_count(catalog) / TICKS_PER_PASS_MAX);
-    const Weir__QueueRow *row = catalog_seek(catalog, bytes_of_string(set->gauges.next));
-    for (; row != NULL && left > 0; row = catalog_next(catalog, row), left--) {
-        sample(set, row, ledgers_cluster_ms(set));
+    uint64_t left =
+        max_u64(ROWS_PER_TICK, catalog_count(set->options.catalog) / TICKS_PER_PASS_MAX);
+    scan_catalog(set, left);
+    struct heap *due = &set->gauges.due;
+    for (; left > 0 && heap_next(due) <= ledgers_now_ms(set); left--) {
+        struct gauge *gauge = CONTAINER_OF(due->items[1], struct gauge, due);
+        end_hold(set, gauge);
+        uint64_t wait_ms = sample(set, gauge);
+        if (wait_ms > 0) {
+            heap_put(due, &gauge->due, ledgers_now_ms(set) + wait_ms);
+        } else {
+            heap_remove(due, &gauge->due);
+            idmap_remove(&set->gauges.by_queue, &gauge->node);
+            free(gauge);
+        }
     }
-    (void)snprintf(set->gauges.next, sizeof(set->gauges.next), "%s", row == NULL ? "" : row->name);
+}
+
+void gauges_release(struct ledgers *set)
+{
+    idmap_free_nodes(&set->gauges.by_queue);
+    free(set->gauges.due.items);
 }

@@ -19,6 +19,8 @@
  * at once. So hooks only queue replies and requests, and ledgers_turn() sends them. */
 #pragma once
 
+#include "base/heap.h"
+#include "base/idmap.h"
 #include "broker/queue/core/salvage.h"
 #include "broker/queue/leader/cache.h"
 #include "broker/queue/leader/ledgers.h"
@@ -60,7 +62,10 @@ struct ledgers {
     uint64_t reported_ms;
     struct {
         char next[LEDGER_TEXT_MAX + 1]; /* the queue at which the pass goes on; "": it has ended */
-        uint64_t due_ms;
+        bool wants_pass;                /* over the catalog, for queues that have no gauge yet */
+        uint64_t jumps;                 /* of the history, at the last tick */
+        struct idmap by_queue;
+        struct heap due;
     } gauges;
 };
 
@@ -179,6 +184,15 @@ void host_wake(struct ledger_host *host);
 /* ---- gauges.c ---- */
 
 void gauges_tick(struct ledgers *set);
+/* The queue's counts may have changed. */
+void gauges_on_activity(struct ledgers *set, uint64_t queue);
+/* The row is new, changed or gone. */
+void gauges_on_row(struct ledgers *set, const Weir__QueueRow *row);
+/* Another ledger is served here. */
+void gauges_rescan(struct ledgers *set);
+/* Has the idle queues of a ledger sampled again; 0: of all. */
+void gauges_wake(struct ledgers *set, uint64_t ledger);
+void gauges_release(struct ledgers *set);
 
 /* ---- leadership.c ---- */
 

@@ -29,6 +29,12 @@ static const Weir__QueueRow *find_row_named(void *context, const char *name)
     return row != NULL && row->kind != WEIR__QUEUE_ROW__KIND__STREAM ? row : NULL;
 }
 
+static void on_activity(void *context, uint64_t queue)
+{
+    const struct leadership *l = context;
+    gauges_on_activity(l->set, queue);
+}
+
 static void key_label(void *context, uint64_t id, uint32_t data_key, char out[KEY_LABEL_BYTES])
 {
     const struct ledgers_options *options = &((const struct leadership *)context)->set->options;
@@ -94,6 +100,7 @@ enum status leadership_new_core(struct leadership *l, uint64_t from)
     const struct ledger_hooks hooks = {.context = l,
                                        .row = find_row,
                                        .row_named = find_row_named,
+                                       .on_activity = on_activity,
                                        .append = outbox_append,
                                        .begin_call = outbox_begin_call,
                                        .end_snapshot = outbox_end_snapshot,
@@ -255,6 +262,7 @@ void leadership_end(struct leadership *l)
         struct ledger_stats stats;
         ledger_stats(l->core, &stats);
         l->host->carried_bytes += stats.carried_bytes;
+        gauges_wake(l->set, l->host->id);
     }
     if (l->host->leadership == l) {
         l->host->leadership = NULL;

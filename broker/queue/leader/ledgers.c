@@ -340,6 +340,7 @@ void ledgers_free(struct ledgers *set)
     }
     CHECK(set->closing);
     calls_free_spares(set);
+    gauges_release(set);
     cache_release(&set->cache);
     coder_release(&set->coder);
     free(set);

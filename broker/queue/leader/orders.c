@@ -93,6 +93,7 @@ void orders_on_change(struct catalog_listener *listener, const Weir__QueueRow *b
     struct ledgers *set = CONTAINER_OF(listener, struct ledgers, listener);
     apply_to_parts(set, before);
     apply_to_parts(set, after);
+    gauges_on_row(set, after != NULL ? after : before);
 }
 
 void orders_apply(struct ledgers *set, uint64_t ledger)

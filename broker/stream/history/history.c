@@ -2,12 +2,16 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "base/idmap.h"
+#include "base/list.h"
 #include "base/minmax.h"
 
 enum {
     TICKS_PER_SWEEP = 60,
+    BUCKETS_PER_TICK_MAX = 256, /* except in the sweep after a jump */
+    JUMP_MS = 10000,
     GROWTH_MAX = 16,                      /* points */
     MARGIN_MINUTES = HISTORY_COARSE_STEP, /* kept longer, for a reader whose clock is behind */
 };
@@ -31,6 +35,15 @@ struct series {
     struct point points[]; /* oldest first */
 };
 
+/* A time in which a queue's backlog did not change. Its points are computed when they are read. */
+struct hold {
+    struct idmap_node node; /* by queue */
+    struct list link;       /* on history.ended_holds, once it has ended */
+    uint64_t begin_ms;      /* a whole minute */
+    uint64_t last_ms;       /* UINT64_MAX: it goes on */
+    struct history_backlog backlog;
+};
+
 enum { POOL_STREAMS, POOL_MESSAGES, POOLS };
 
 static size_t pool_of(uint32_t metric)
@@ -48,7 +61,9 @@ struct history {
         size_t bytes;
         uint64_t complete_since_ms;
     } pools[POOLS];
-    struct idmap series;
+    struct idmap series, holds;
+    struct list ended_holds; /* in the order of their ends */
+    uint64_t jumps, ticks_since_jump;
 };
 
 struct history *history_new(size_t bytes_max, uint64_t now_ms)
@@ -58,6 +73,8 @@ struct history *history_new(size_t bytes_max, uint64_t now_ms)
         history->bytes_max = bytes_max;
         history->pools[POOL_STREAMS].complete_since_ms = now_ms;
         history->pools[POOL_MESSAGES].complete_since_ms = now_ms;
+        history->now_ms = now_ms;
+        list_init(&history->ended_holds);
         history_tick(history, now_ms);
     }
     return history;
@@ -67,6 +84,7 @@ void history_free(struct history *history)
 {
     if (history != NULL) {
         idmap_free_nodes(&history->series);
+        idmap_free_nodes(&history->holds);
         free(history);
     }
 }
@@ -191,6 +209,135 @@ void history_touch(struct history *history, struct history_subject subject,
     (void)record_first(history, subject, metric, 0);
 }
 
+/* ---- backlogs of queues ---- */
+
+static uint64_t backlog_value(const struct history_backlog *backlog, uint32_t metric,
+                              uint64_t at_ms)
+{
+    switch (metric) {
+    case HISTORY_QUEUE_VISIBLE:
+        return backlog->visible;
+    case HISTORY_QUEUE_IN_FLIGHT:
+        return backlog->in_flight;
+    case HISTORY_QUEUE_DELAYED:
+        return backlog->delayed;
+    case HISTORY_QUEUE_AGE:
+        return backlog->oldest_ms == 0 ? 0 : (at_ms - min_u64(at_ms, backlog->oldest_ms)) / 1000;
+    default:
+        return 0;
+    }
+}
+
+static uint64_t minute_start_ms(const struct history *history)
+{
+    return (uint64_t)history->minute * HISTORY_MINUTE_MS;
+}
+
+static void free_hold(struct history *history, struct hold *hold)
+{
+    idmap_remove(&history->holds, &hold->node);
+    list_remove(&hold->link);
+    history->pools[POOL_MESSAGES].bytes -= sizeof(*hold);
+    free(hold);
+}
+
+static void cut_hold(struct history *history, struct hold *hold, uint64_t last_ms)
+{
+    if (last_ms < hold->begin_ms) {
+        free_hold(history, hold);
+    } else if (last_ms < hold->last_ms) {
+        hold->last_ms = last_ms;
+        list_remove(&hold->link);
+        list_push(&history->ended_holds, &hold->link);
+    }
+}
+
+static void cut_holds(struct history *history, uint64_t queue, uint64_t last_ms)
+{
+    struct idmap_node *node = idmap_find(&history->holds, queue);
+    while (node != NULL) {
+        if (((struct hold *)node)->last_ms > last_ms) {
+            cut_hold(history, (struct hold *)node, last_ms);
+            node = idmap_find(&history->holds, queue); /* the map may have changed */
+        } else {
+            node = idmap_match(node->next, queue);
+        }
+    }
+}
+
+void history_set_backlog(struct history *history, uint64_t queue,
+                         const struct history_backlog *backlog)
+{
+    const struct history_subject subject = {.resource = queue};
+    cut_holds(history, queue, minute_start_ms(history) - 1);
+    for (enum history_metric m = HISTORY_QUEUE_VISIBLE; m <= HISTORY_QUEUE_AGE; m++) {
+        history_set(history, subject, m, backlog_value(backlog, m, history->now_ms));
+    }
+    for (enum history_metric m = HISTORY_QUEUE_SENT; m <= HISTORY_QUEUE_EMPTY_RECEIVES; m++) {
+        history_touch(history, subject, m);
+    }
+}
+
+bool history_hold_backlog(struct history *history, uint64_t queue,
+                          const struct history_backlog *backlog)
+{
+    for (enum history_metric m = HISTORY_QUEUE_VISIBLE; m <= HISTORY_QUEUE_AGE; m++) {
+        const struct series *s = find(history, (struct history_subject){.resource = queue}, m);
+        if (s != NULL && s->points[s->count - 1].minute >= history->minute) {
+            return false;
+        }
+    }
+    struct pool *pool = &history->pools[POOL_MESSAGES];
+    struct hold *hold =
+        pool->bytes + sizeof(*hold) <= history->bytes_max ? malloc(sizeof(*hold)) : NULL;
+    if (hold == NULL) {
+        return false;
+    }
+    *hold = (struct hold){.node.key = queue,
+                          .begin_ms = minute_start_ms(history),
+                          .last_ms = UINT64_MAX,
+                          .backlog = *backlog};
+    cut_holds(history, queue, hold->begin_ms - 1);
+    idmap_insert(&history->holds, &hold->node);
+    list_init(&hold->link);
+    pool->bytes += sizeof(*hold);
+    return true;
+}
+
+void history_end_hold(struct history *history, uint64_t queue)
+{
+    cut_holds(history, queue, history->now_ms);
+}
+
+/* ---- time ---- */
+
+/* While this process stood still, another broker may have led its queues. */
+static void note_jump(struct history *history, uint64_t now_ms)
+{
+    history->jumps++;
+    history->ticks_since_jump = 0;
+    IDMAP_FOR_EACH (node, &history->holds) {
+        cut_hold(history, (struct hold *)node, min_u64(history->now_ms, now_ms));
+    }
+}
+
+uint64_t history_jumps(const struct history *history)
+{
+    return history->jumps;
+}
+
+static void expire_holds(struct history *history)
+{
+    LIST_FOR_EACH_SAFE (link, &history->ended_holds) {
+        struct hold *hold = CONTAINER_OF(link, struct hold, link);
+        if (hold->last_ms / HISTORY_MINUTE_MS + HISTORY_MINUTES + MARGIN_MINUTES >=
+            history->minute) {
+            return;
+        }
+        free_hold(history, hold);
+    }
+}
+
 /* Drops the points that have expired or that a wrong clock put into the future, and merges old
  * minutes into quarters of an hour. */
 static void compact(struct series *s, uint32_t now)
@@ -210,12 +357,20 @@ static void compact(struct series *s, uint32_t now)
 
 void history_tick(struct history *history, uint64_t now_ms)
 {
+    if (now_ms > history->now_ms + JUMP_MS || now_ms + JUMP_MS < history->now_ms) {
+        note_jump(history, now_ms);
+    }
     history->now_ms = now_ms;
     history->minute = (uint32_t)(now_ms / HISTORY_MINUTE_MS);
     for (struct pool *pool = history->pools; pool < history->pools + POOLS; pool++) {
         pool->complete_since_ms = min_u64(pool->complete_since_ms, now_ms);
     }
-    for (uint32_t i = 0; i <= history->series.capacity / TICKS_PER_SWEEP; i++) {
+    expire_holds(history);
+    uint64_t buckets = history->series.capacity / TICKS_PER_SWEEP + 1;
+    if (history->ticks_since_jump++ >= TICKS_PER_SWEEP) {
+        buckets = min_u64(buckets, BUCKETS_PER_TICK_MAX);
+    }
+    for (uint64_t i = 0; i < buckets; i++) {
         struct idmap_node *node = idmap_bucket(&history->series, history->next_bucket++);
         while (node != NULL) {
             struct series *s = (struct series *)node;
@@ -275,6 +430,55 @@ static void read_series(const struct series *s, const Weir__HistoryQuery *query,
     }
 }
 
+static bool has_holds(const struct history *history, const Weir__HistoryQuery *query)
+{
+    return query->metric >= HISTORY_QUEUE_VISIBLE &&
+           query->metric <= HISTORY_QUEUE_EMPTY_RECEIVES && query->detail == 0 &&
+           idmap_find(&history->holds, query->resource) != NULL;
+}
+
+static int by_minute(const void *a, const void *b)
+{
+    uint32_t left = ((const struct point *)a)->minute, right = ((const struct point *)b)->minute;
+    return (left > right) - (left < right);
+}
+
+/* Reads the series that samples in every minute would have left. `stored` may be NULL. */
+static void read_with_holds(const struct history *history, const struct series *stored,
+                            const Weir__HistoryQuery *query, struct arena *arena,
+                            Weir__HistorySeries *out)
+{
+    enum { HELD_MINUTES = HISTORY_MINUTES + MARGIN_MINUTES };
+    size_t count = stored == NULL ? 0 : stored->count, capacity = count + HELD_MINUTES + 1;
+    struct series *all = malloc(size_for(capacity));
+    if (all == NULL) {
+        arena->failed = true;
+        return;
+    }
+    if (stored != NULL) {
+        memcpy(all->points, stored->points, count * sizeof(struct point));
+    }
+    uint64_t first =
+        max_u64(query->start_minute, max_u64(history->minute, HELD_MINUTES) - HELD_MINUTES);
+    IDMAP_FOR_KEY (node, &history->holds, query->resource) {
+        const struct hold *hold = (const struct hold *)node;
+        uint64_t last_ms = min_u64(hold->last_ms, history->now_ms);
+        for (uint64_t minute = max_u64(first, hold->begin_ms / HISTORY_MINUTE_MS);
+             minute <= last_ms / HISTORY_MINUTE_MS; minute++) {
+            uint64_t at_ms = min_u64(last_ms, (minute + 1) * HISTORY_MINUTE_MS - 1);
+            uint64_t value = backlog_value(&hold->backlog, query->metric, at_ms);
+            CHECK(count < capacity); /* holds share no minute */
+            all->points[count++] =
+                (struct point){(uint32_t)minute, 1, value, (float)value, (float)value};
+        }
+    }
+    qsort(all->points, count, sizeof(struct point), by_minute);
+    all->count = (uint16_t)count;
+    compact(all, history->minute);
+    read_series(all, query, arena, out);
+    free(all);
+}
+
 enum status history_read(const struct history *history, const Weir__GetHistory *request,
                          struct arena *arena, Weir__History *out)
 {
@@ -295,7 +499,9 @@ enum status history_read(const struct history *history, const Weir__GetHistory *
                                          history->pools[pool_of(query->metric)].complete_since_ms);
         weir__history_series__init(&all[i]);
         out->series[out->n_series++] = &all[i];
-        if (s != NULL) {
+        if (has_holds(history, query)) {
+            read_with_holds(history, s, query, arena, &all[i]);
+        } else if (s != NULL) {
             read_series(s, query, arena, &all[i]);
         }
     }

@@ -54,8 +54,10 @@ struct history;
 struct history *history_new(size_t bytes_max, uint64_t now_ms);
 void history_free(struct history *history); /* NULL is fine */
 
-/* Once a second: sets the time of the next samples, and compacts a sixtieth of the series. */
+/* Once a second: sets the time of the next samples, and compacts some of the series. */
 void history_tick(struct history *history, uint64_t now_ms);
+/* How often the time has jumped between two ticks: the clock was set, or the process stood still. */
+uint64_t history_jumps(const struct history *history);
 
 /* Adds a sample. Allocates at most once a minute for a series. `history` may be NULL. */
 void history_record(struct history *history, struct history_subject subject,
@@ -68,6 +70,21 @@ void history_set(struct history *history, struct history_subject subject,
  * another value: idle queues must leave room for busy ones. */
 void history_touch(struct history *history, struct history_subject subject,
                    enum history_metric metric);
+
+struct history_backlog {
+    uint64_t visible, in_flight, delayed;
+    uint64_t oldest_ms; /* when the oldest message was sent; 0: there is none */
+};
+
+/* Sets a queue's gauges for this minute, and touches its counters. */
+void history_set_backlog(struct history *history, uint64_t queue,
+                         const struct history_backlog *backlog);
+/* As if history_set_backlog() were called at every tick, at no further cost in time or memory, until
+ * it is really called, or history_end_hold(), or the time jumps. False: not now, because this minute
+ * has a sample already or there is no room. */
+bool history_hold_backlog(struct history *history, uint64_t queue,
+                          const struct history_backlog *backlog);
+void history_end_hold(struct history *history, uint64_t queue);
 
 /* Answers a request, in the arena. A point counts for the period in which it begins.
  * INVALID: too many queries, or a period of 0. NO_MEMORY. */

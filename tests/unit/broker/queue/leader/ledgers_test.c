@@ -1,6 +1,7 @@
 /* Three brokers with real logs and one queue. The test decides when messages between them arrive. */
 #include "broker/queue/leader/ledgers.h"
 
+#include "broker/stream/history/history.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/queue.pb-c.h"
@@ -15,6 +16,7 @@ struct bench {
     struct route *route;
     struct catalog *catalog;
     struct ledgers *ledgers[WORLD_BROKERS + 1];
+    struct history *history; /* of broker 1 */
     struct list tips;
     bool withholds_tips;
     struct ledger_replicas replicas;
@@ -116,20 +118,23 @@ static void bench_open(struct bench *b)
     world_open(&b->world);
     list_ledger(b->route);
     list_queue(b->catalog);
+    b->history = history_new(HISTORY_BYTES, cluster_ms(b));
     for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
-        b->ledgers[id] = ledgers_new(&(struct ledgers_options){.shards = b->world.broker[id].shards,
-                                                               .route = b->route,
-                                                               .catalog = b->catalog,
-                                                               .broker = id,
-                                                               .memory_bytes = UINT32_MAX,
-                                                               .cache_bytes = 1 << 20,
-                                                               .segment_bytes = 1 << 20,
-                                                               .context = b,
-                                                               .cluster_ms = cluster_ms,
-                                                               .confirm = confirm,
-                                                               .replicas = replicas,
-                                                               .controller = controller,
-                                                               .schedule = schedule});
+        b->ledgers[id] =
+            ledgers_new(&(struct ledgers_options){.shards = b->world.broker[id].shards,
+                                                  .route = b->route,
+                                                  .catalog = b->catalog,
+                                                  .broker = id,
+                                                  .history = id == 1 ? b->history : NULL,
+                                                  .memory_bytes = UINT32_MAX,
+                                                  .cache_bytes = 1 << 20,
+                                                  .segment_bytes = 1 << 20,
+                                                  .context = b,
+                                                  .cluster_ms = cluster_ms,
+                                                  .confirm = confirm,
+                                                  .replicas = replicas,
+                                                  .controller = controller,
+                                                  .schedule = schedule});
     }
     world_elect(&b->world, 1, 1);
 }
@@ -162,6 +167,7 @@ static void bench_close(struct bench *b)
         assert_int_equal(b->calls[i].replies, 1);
         fake_call_release(&b->calls[i]);
     }
+    history_free(b->history);
     catalog_free(b->catalog);
     route_free(b->route);
     arena_release(&b->arena);
@@ -379,5 +385,52 @@ TEST(a_ledger_is_no_stream)
         assert_int_equal(call->status, STATUS_NOT_FOUND);
     }
     api_free(api);
+    bench_close(&b);
+}
+
+/* Lets time pass, and returns broker 1's figure for the last minute; -1: it has none. */
+static int visible_after(struct bench *b, uint32_t minutes)
+{
+    for (uint64_t end_ms = b->now_ms + (uint64_t)minutes * HISTORY_MINUTE_MS; b->now_ms < end_ms;) {
+        b->now_ms += 5000;
+        history_tick(b->history, cluster_ms(b));
+        fake_timers_fire(b->now_ms);
+        ledgers_turn(b->ledgers[1]);
+        world_settle(&b->world);
+    }
+    Weir__HistoryQuery query = WEIR__HISTORY_QUERY__INIT, *queries = &query;
+    Weir__GetHistory request = WEIR__GET_HISTORY__INIT;
+    Weir__History reply;
+    query.metric = HISTORY_QUEUE_VISIBLE;
+    query.resource = QUEUE;
+    query.end_minute = (uint32_t)(cluster_ms(b) / HISTORY_MINUTE_MS);
+    query.start_minute = query.end_minute - 1;
+    request.queries = &queries;
+    request.n_queries = query.period_minutes = 1;
+    assert_int_equal(history_read(b->history, &request, &b->arena, &reply), STATUS_OK);
+    return reply.series[0]->n_sum == 0 ? -1 : (int)reply.series[0]->sum[0];
+}
+
+TEST(an_idle_queue_is_not_sampled_and_its_backlog_stays_right)
+{
+    struct bench b;
+    bench_open(&b);
+    assert_true(id_of(&b, send_letter(&b, 1, 'a')) > 0);
+    assert_int_equal(visible_after(&b, 3), 1);
+    size_t bytes = history_bytes(b.history);
+    assert_int_equal(visible_after(&b, 10), 1);
+    assert_int_equal(history_bytes(b.history), bytes);
+
+    assert_true(id_of(&b, send_letter(&b, 1, 'b')) > 0);
+    assert_int_equal(visible_after(&b, 1), 2);
+    assert_int_equal(visible_after(&b, 2), 2);
+    assert_string_equal(receive_letters(&b, 1), "ab");
+    assert_int_equal(visible_after(&b, 9), 0);
+    assert_int_equal(visible_after(&b, 3), 2); /* their visibility timeout has ended */
+    b.now_ms += UINT64_C(5) * HISTORY_MINUTE_MS;
+    assert_int_equal(visible_after(&b, 2), 2);
+
+    world_elect(&b.world, 2, 2);
+    assert_int_equal(visible_after(&b, 2), -1);
     bench_close(&b);
 }

@@ -150,3 +150,69 @@ TEST(idle_queues_leave_room_for_busy_ones_and_all_of_them_for_streams)
     assert_int_equal(reply.complete_since_ms, ms_of(START));
     finish(history);
 }
+
+static struct bytes read_packed(const struct history *history, uint32_t metric, uint32_t start,
+                                uint32_t period)
+{
+    Weir__HistoryQuery query = WEIR__HISTORY_QUERY__INIT, *queries = &query;
+    Weir__GetHistory request = WEIR__GET_HISTORY__INIT;
+    query.metric = metric;
+    query.resource = orders.resource;
+    query.start_minute = start;
+    query.end_minute = UINT32_MAX;
+    query.period_minutes = period;
+    request.queries = &queries;
+    request.n_queries = 1;
+    assert_int_equal(history_read(history, &request, &arena, &reply), STATUS_OK);
+    uint8_t *packed = arena_take_bytes(&arena, protobuf_c_message_get_packed_size(&reply.base));
+    return bytes_of(packed, protobuf_c_message_pack(&reply.base, packed));
+}
+
+static void assert_same_backlogs(const struct history *a, const struct history *b, uint32_t start,
+                                 uint32_t period)
+{
+    for (uint32_t metric = HISTORY_QUEUE_VISIBLE; metric <= HISTORY_QUEUE_SENT_BYTES; metric++) {
+        struct bytes left = read_packed(a, metric, start, period),
+                     right = read_packed(b, metric, start, period);
+        assert_int_equal(left.size, right.size);
+        assert_memory_equal(left.data, right.data, left.size);
+    }
+}
+
+TEST(a_held_backlog_reads_like_one_that_is_sampled_at_every_tick)
+{
+    struct history *sampled = history_new(HISTORY_BYTES, ms_of(START));
+    struct history *held = history_new(HISTORY_BYTES, ms_of(START));
+    struct history_backlog backlog = {0};
+    bool is_held = false;
+    uint64_t now_ms = ms_of(START);
+    for (uint32_t tick = 0; now_ms < ms_of(START + 2 * HISTORY_MINUTES); tick++) {
+        bool stood_still = tick % 7001 == 7000, changes = tick % 1999 == 0 || tick % 2003 == 0;
+        now_ms += stood_still ? ms_of(5) : 5000;
+        history_tick(sampled, now_ms - 1);
+        history_tick(held, now_ms - 1);
+        if (changes) {
+            backlog = (struct history_backlog){.visible = tick, .oldest_ms = now_ms};
+            history_end_hold(held, orders.resource);
+        }
+        history_set_backlog(sampled, orders.resource, &backlog);
+        if (!is_held || changes || stood_still) {
+            is_held = !changes && history_hold_backlog(held, orders.resource, &backlog);
+        }
+        if (!is_held) {
+            history_set_backlog(held, orders.resource, &backlog);
+        }
+        if (tick % 499 == 0 || changes) {
+            uint32_t minute = (uint32_t)(now_ms / HISTORY_MINUTE_MS);
+            assert_same_backlogs(sampled, held, minute - HISTORY_FINE_MINUTES, 1);
+            assert_same_backlogs(sampled, held,
+                                 minute - minute % HISTORY_COARSE_STEP - HISTORY_MINUTES,
+                                 HISTORY_COARSE_STEP);
+        }
+    }
+    assert_true(history_bytes(held) < history_bytes(sampled) / 4);
+    go_to(held, START + 4 * HISTORY_MINUTES);
+    assert_int_equal(history_bytes(held), 0);
+    history_free(sampled);
+    finish(held);
+}
