@@ -191,7 +191,8 @@ void gauges_wake(struct ledgers *set, uint64_t ledger)
 {
     IDMAP_FOR_EACH (node, &set->gauges.by_queue) {
         struct gauge *gauge = (struct gauge *)node;
-        if (ledger == 0 || gauge->ledger == ledger) {
+        if (gauge->is_held && (ledger == 0 || gauge->ledger == ledger)) {
+            history_revoke_hold(set->options.history, node->key);
             end_hold(set, gauge);
         }
     }

@@ -309,6 +309,11 @@ void history_end_hold(struct history *history, uint64_t queue)
     cut_holds(history, queue, history->now_ms);
 }
 
+void history_revoke_hold(struct history *history, uint64_t queue)
+{
+    cut_holds(history, queue, history->now_ms - JUMP_MS);
+}
+
 /* ---- time ---- */
 
 /* While this process stood still, another broker may have led its queues. */

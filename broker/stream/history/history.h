@@ -85,6 +85,8 @@ void history_set_backlog(struct history *history, uint64_t queue,
 bool history_hold_backlog(struct history *history, uint64_t queue,
                           const struct history_backlog *backlog);
 void history_end_hold(struct history *history, uint64_t queue);
+/* Ends it some seconds ago, since another broker may have sampled the queue meanwhile. */
+void history_revoke_hold(struct history *history, uint64_t queue);
 
 /* Answers a request, in the arena. A point counts for the period in which it begins.
  * INVALID: too many queries, or a period of 0. NO_MEMORY. */

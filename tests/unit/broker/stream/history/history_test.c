@@ -216,3 +216,15 @@ TEST(a_held_backlog_reads_like_one_that_is_sampled_at_every_tick)
     history_free(sampled);
     finish(held);
 }
+
+TEST(a_revoked_hold_leaves_a_minute_that_has_just_begun_to_the_next_leader)
+{
+    struct history *history = history_new(HISTORY_BYTES, ms_of(START) - 8000);
+    assert_true(history_hold_backlog(history, orders.resource, &(struct history_backlog){0}));
+    history_tick(history, ms_of(START) + 1000);
+    history_revoke_hold(history, orders.resource);
+    (void)read_packed(history, HISTORY_QUEUE_VISIBLE, START - 1, 1);
+    assert_int_equal(reply.series[0]->n_minute, 1);
+    assert_int_equal(reply.series[0]->minute[0], START - 1);
+    finish(history);
+}
