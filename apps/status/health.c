@@ -146,6 +146,36 @@ static enum weir_status check_queues(const struct health_options *options,
     return status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without queues */
 }
 
+static bool has_unfinished_drain(const struct weir_cluster *cluster)
+{
+    bool has = false;
+    for (size_t i = 0; cluster->broker_details != NULL && i < cluster->broker_count; i++) {
+        const struct weir_broker_details *broker = &cluster->broker_details[i];
+        has = has || (broker->mode == WEIR_BROKER_DRAINING && broker->assigned_replicas > 0);
+    }
+    for (size_t i = 0; i < cluster->disk_count; i++) {
+        has = has || (cluster->disks[i].draining && cluster->disks[i].assigned_replicas > 0);
+    }
+    return has;
+}
+
+static void check_drains(const struct health_options *options, const struct weir_cluster *cluster,
+                         uint32_t timeout_ms, struct judge *judge)
+{
+    struct weir_moves *moves = NULL;
+    if (!has_unfinished_drain(cluster) ||
+        weir_moves_status(options->client, timeout_ms, &moves, NULL) != WEIR_OK) {
+        return;
+    }
+    if (moves->move_count == 0 && moves->waits_for[0] != '\0') {
+        judge_add(
+            judge, ABOUT("drain_blocked", "cluster", "", "weirctl moves list"), WARNING,
+            "add a broker or a disk in that zone, or cancel a drain: weirctl broker undrain, or disk undrain",
+            "a drain makes no progress: %s", moves->waits_for);
+    }
+    weir_moves_free(moves);
+}
+
 /* The cluster's own findings depend on whether it is being restored. Returns that. */
 static bool check_cluster(const struct health_options *options, const struct weir_cluster *cluster,
                           uint32_t timeout_ms, struct health *out)
@@ -156,6 +186,7 @@ static bool check_cluster(const struct health_options *options, const struct wei
     if (cluster->active_controller != 0) {
         enum weir_status status = weir_archive_status(options->client, timeout_ms, &archive, NULL);
         out->archive = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without one */
+        check_drains(options, cluster, timeout_ms, &out->judge);
         status = risks_get(options->client, timeout_ms, &arena, &risks, NULL);
         if (status != WEIR_OK && status != WEIR_UNSUPPORTED) {
             judge_add(&out->judge, ABOUT("risks_unknown", "cluster", ""), WARNING,

@@ -367,16 +367,29 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     }
 }
 
-static void judge_zones(struct judge *judge, const struct weir_cluster *cluster,
-                        const Weir__Risks *risks)
+static size_t count_zones(const struct weir_cluster *cluster, bool with_leaving)
 {
     size_t zones = 0;
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        bool known = false;
-        for (size_t j = 0; j < i; j++) {
-            known = known || strcmp(cluster->brokers[i].zone, cluster->brokers[j].zone) == 0;
+        bool counts = with_leaving || !is_leaving(cluster, i);
+        for (size_t j = 0; j < i && counts; j++) {
+            counts = (!with_leaving && is_leaving(cluster, j)) ||
+                     strcmp(cluster->brokers[i].zone, cluster->brokers[j].zone) != 0;
         }
-        zones += known ? 0 : 1;
+        zones += counts;
+    }
+    return zones;
+}
+
+static void judge_zones(struct judge *judge, const struct weir_cluster *cluster,
+                        const Weir__Risks *risks)
+{
+    size_t zones = count_zones(cluster, true);
+    if (zones >= REPLICAS && count_zones(cluster, false) < REPLICAS) {
+        judge_add(
+            judge, ABOUT("too_many_drained", "cluster", "", "weirctl moves list"), WARNING,
+            "add a broker in the drained zone, or cancel a drain: weirctl broker undrain",
+            "the brokers that are not drained are in fewer than three zones: new streams are rejected");
     }
     if (cluster->broker_count >= REPLICAS && zones < REPLICAS) {
         judge_add(judge, ABOUT("too_few_zones", "cluster", ""), WARNING,

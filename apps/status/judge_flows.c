@@ -328,6 +328,11 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
     } else if (strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
         judge_add(judge, ABOUT("restart_would_fail", "cluster", flow->name), PROBLEM, CORRECT_FILE,
                   "worker %s runs, but it could not start again: %s", flow->name, flow->error);
+    } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0 && flow->name[0] != '\0') {
+        judge_add(
+            judge, ABOUT("cluster_keys_differ", "controller", flow->name), WARNING,
+            "keep all lines of both files, and run every controller with the same cluster-key-file",
+            "%s", flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0) {
         judge_add(
             judge, ABOUT("former_cluster_key_needed", "cluster", "", "weirctl cluster status"),

@@ -198,6 +198,26 @@ void judge_risks(struct judge *judge, const struct weir_cluster *cluster, const 
     }
 }
 
+/* It has no vote although it runs: 'controller add' was interrupted, or it is still catching up. */
+static void judge_learners(struct judge *judge, const struct weir_cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->controller_count; i++) {
+        const struct weir_controller_status *one = &cluster->controllers[i];
+        if (!one->voter && strcmp(one->state, "unreachable") != 0) {
+            char todo[JUDGE_TEXT_BYTES];
+            (void)snprintf(
+                todo, sizeof(todo),
+                "if this persists, repeat the interrupted 'controller replace', or run: weirctl controller add %u=%s:%u",
+                one->id, one->host, (unsigned)one->port);
+            judge_add(
+                judge,
+                ABOUT("controller_not_voting", "controller", one->name, "weirctl controller list"),
+                WARNING, todo,
+                "%s does not vote yet, so it cannot stand in for a failed controller", one->name);
+        }
+    }
+}
+
 void judge_placement(struct judge *judge, const struct weir_cluster *cluster,
                      const Weir__Risks *risks)
 {
@@ -220,5 +240,7 @@ void judge_placement(struct judge *judge, const struct weir_cluster *cluster,
             judge, ABOUT("too_few_controllers", "cluster", "", "weirctl controller list"), WARNING,
             "add a third: weirctl controller add",
             "only two controllers vote: the loss of either would block all changes and failovers");
+    } else if (controllers.in_state[COPY_CURRENT] > 0) {
+        judge_learners(judge, cluster);
     }
 }

@@ -86,6 +86,9 @@ bool sealing_refuses(const struct controller *c, struct session_call *call);
 /* StateHash.cluster_key: ours, and that of another controller. Also while we are not active. */
 uint64_t reseal_first_key(const struct controller *c);
 void reseal_heard(struct controller *c, uint32_t controller, uint64_t first_key);
+/* Compares its first key with ours. Controllers before release 1.0 report none. */
+enum reseal_match { RESEAL_UNKNOWN_KEY, RESEAL_SAME_KEY, RESEAL_OTHER_KEY };
+enum reseal_match reseal_match_of(const struct controller *c, uint32_t controller);
 
 /* ---- the key ring ---- */
 

@@ -70,23 +70,49 @@ void reseal_heard(struct controller *c, uint32_t controller, uint64_t first_key)
     *slot = (struct peer){controller, first_key, controller_now(c) + HEARD_MS};
 }
 
+enum reseal_match reseal_match_of(const struct controller *c, uint32_t controller)
+{
+    if (controller == c->options.id) {
+        return RESEAL_SAME_KEY;
+    }
+    for (size_t i = 0; i < RAFT_NODE_SERVERS_MAX; i++) {
+        const struct peer *peer = &own(c)->peer[i];
+        if (peer->id == controller && controller_now(c) < peer->until_ms) {
+            return peer->first_key == reseal_first_key(c) ? RESEAL_SAME_KEY : RESEAL_OTHER_KEY;
+        }
+    }
+    return RESEAL_UNKNOWN_KEY;
+}
+
 /* One that is not known to run with our first key, or 0. */
 static uint32_t awaited_controller(const struct controller *c)
 {
-    uint64_t first_key = reseal_first_key(c);
-    for (uint32_t s = 0; s < c->options.server_count; s++) {
-        uint32_t id = c->options.servers[s].id;
-        bool agrees = id == c->options.id;
-        for (size_t i = 0; i < RAFT_NODE_SERVERS_MAX && !agrees; i++) {
-            const struct peer *peer = &own(c)->peer[i];
-            agrees = peer->id == id && peer->first_key == first_key &&
-                     controller_now(c) < peer->until_ms;
-        }
-        if (!agrees) {
-            return id;
+    const struct gate *members = controller_members(c);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (reseal_match_of(c, members->member[i].id) != RESEAL_SAME_KEY) {
+            return members->member[i].id;
         }
     }
     return 0;
+}
+
+/* A follower uses its key only after a failover, which is too late to learn that it is wrong. */
+static void sample_other_keys(struct flows *all)
+{
+    const struct gate *members = controller_members(all->c);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct gate_member *member = &members->member[i];
+        if (member->version >= COMMAND_VERSION_5 &&
+            reseal_match_of(all->c, member->id) == RESEAL_OTHER_KEY) {
+            char name[NODE_NAME_BYTES], text[ERROR_TEXT_BYTES];
+            (void)snprintf(name, sizeof(name), "controller-%u", member->id);
+            (void)snprintf(
+                text, sizeof(text),
+                "%s and the active controller-%u run with different cluster keys: access keys and encrypted streams may fail after a failover",
+                name, all->c->options.id);
+            flows_add_failure(all, FLOW_ROLE_RESEAL, name, 0, text);
+        }
+    }
 }
 
 /* ---- a batch ---- */
@@ -166,6 +192,7 @@ void flows_sample_reseal(struct flows *all)
     const struct census *census = &own(all->c)->census;
     char text[ERROR_TEXT_BYTES] = "secrets need a former cluster key";
     if (census->count == 0) {
+        sample_other_keys(all);
         return;
     }
     for (size_t i = 0; i < census->count; i++) {

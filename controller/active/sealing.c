@@ -70,7 +70,8 @@ static uint64_t begin(struct controller *c)
           "%u secrets of the cluster cannot be opened: cluster-key-file lacks the key that sealed "
           "them. Give this controller the others' file; until then it seals nothing new",
           sealing->closed);
-    return sealing->has_yielded || c->options.server_count < 2 ? 0 : controller_now(c) + EVERY_MS;
+    return sealing->has_yielded || controller_members(c)->count < 2 ? 0
+                                                                    : controller_now(c) + EVERY_MS;
 }
 
 uint32_t sealing_closed(const struct controller *c)

@@ -186,3 +186,8 @@ void command_version_reach(struct controller *c, uint32_t version)
 {
     gate_reach(&c->engine->gate, version);
 }
+
+const struct gate *controller_members(const struct controller *c)
+{
+    return &c->engine->gate;
+}

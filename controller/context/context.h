@@ -173,3 +173,7 @@ enum status rights_emit(struct controller *c, struct session_call *call, bool wa
 
 /* Whether every broker that watches here has been sent all that is committed. */
 bool watchers_have_all(const struct controller *c);
+
+/* The present members, whether they vote or not. options.servers has only those of the
+ * configuration file, which a membership change leaves as it is. */
+const struct gate *controller_members(const struct controller *c);

@@ -75,13 +75,13 @@ static void judge(struct controller *c)
     enum agreement_verdict verdict = agreement_judge(&c->node->agreement, &index);
     if (verdict == AGREEMENT_OTHER && index != c->node->differs_at) {
         c->node->differs_at = index;
-        for (uint32_t i = 0; i < c->options.server_count; i++) {
+        for (uint32_t i = 0; i < controller_members(c)->count; i++) {
+            uint32_t id = controller_members(c)->member[i].id;
             bool differs = false;
-            if (agreement_with(&c->node->agreement, c->engine->server[i].id, &differs) != 0 &&
-                differs) {
+            if (agreement_with(&c->node->agreement, id, &differs) != 0 && differs) {
                 trace(TRACE_ERROR, "state",
-                      "controller-%u has another state than we have after entry %llu",
-                      c->engine->server[i].id, (unsigned long long)index);
+                      "controller-%u has another state than we have after entry %llu", id,
+                      (unsigned long long)index);
             }
         }
     }

@@ -9,6 +9,7 @@
 #include "base/formats.h"
 #include "base/tick.h"
 #include "controller/rpc/internal.h"
+#include "proto/schema/command_version.h"
 
 enum {
     TICK_MS = 200,
@@ -105,7 +106,15 @@ static bool may_add(const struct controller *c, const struct raft_node_status *r
     return true;
 }
 
-/* A voter must be reachable, and must know where the others are. False: answered. */
+/* If our own key is missing or wrong, the new member's may be the right one. */
+static bool may_lack_key(const struct controller *c, uint32_t id)
+{
+    return c->options.secrets != NULL && sealing_closed(c) == 0 &&
+           session_commands(raft_node_peer(c->engine->raft, id).session) >= COMMAND_VERSION_6 &&
+           reseal_match_of(c, id) != RESEAL_SAME_KEY;
+}
+
+/* A voter must be reachable, have the cluster key, and know where the others are. False: answered. */
 static bool may_promote(struct controller *c, const struct raft_node_server_status *member,
                         struct session_call *call)
 {
@@ -123,6 +132,11 @@ static bool may_promote(struct controller *c, const struct raft_node_server_stat
                             "controller-%u has other metadata: start it with an empty directory "
                             "and join = true",
                             server->id);
+    } else if (may_lack_key(c, server->id)) {
+        session_reply_error(
+            call, STATUS_BUSY, NULL,
+            "controller-%u has not shown that it has the cluster key: start it with the cluster-key-file that controller-%u runs with",
+            server->id, c->options.id);
     } else if (raft_node_record_address(c->engine->raft)) {
         session_reply_error(call, STATUS_BUSY, NULL, "the members' addresses are being recorded");
     } else {
@@ -191,8 +205,11 @@ static void refuse(struct controller *c, struct session_call *call, enum status 
                    const Weir__ControllerControl *in)
 {
     bool removes = in->action == WEIR__CONTROLLER_CONTROL__ACTION__REMOVE;
-    if (status == STATUS_EXISTS || (status == STATUS_NOT_FOUND && removes)) {
-        reply_empty(call); /* it is so already */
+    bool is_repeated = status == STATUS_EXISTS || (status == STATUS_NOT_FOUND && removes);
+    if (is_repeated && raft_node_is_settled(c->engine->raft)) {
+        reply_empty(call);
+    } else if (is_repeated) {
+        session_reply_error(call, STATUS_BUSY, NULL, "a membership change is not committed yet");
     } else if (status == STATUS_NOT_FOUND) {
         session_reply_error(call, status, NULL, "there is no controller-%u", in->id);
     } else if (status == STATUS_NOT_ACTIVE) {

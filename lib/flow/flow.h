@@ -12,7 +12,7 @@
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
 #define FLOW_ROLE_RESHARD "reshard" /* a stream */
 #define FLOW_ROLE_RESTART "restart" /* a worker that could not start again */
-#define FLOW_ROLE_RESEAL  "reseal"  /* none */
+#define FLOW_ROLE_RESEAL  "reseal"  /* none, or a controller with another cluster key */
 /* `name` is such a resource, and the key for its new data cannot be used. */
 #define FLOW_ROLE_STREAM "stream"
 #define FLOW_ROLE_QUEUE  "queue"

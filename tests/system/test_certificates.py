@@ -1,4 +1,5 @@
 """weirctl certificates, as the manual types it. The /etc/weir of each machine is a directory here."""
+import json
 import os
 import re
 import shutil
@@ -93,3 +94,20 @@ def test_a_mistake_changes_nothing(office):
     assert "put it back" in office.run("mv weir-cluster/authority safe; weirctl certificates 10.0.0.1", fails=True)
     office.run("mv safe weir-cluster/authority")
     assert office.files() == before
+
+
+def test_an_interrupted_first_run_can_be_repeated(office):
+    office.run("mkdir -p other/b/ca.crt; weirctl certificates a,b,c --out other", fails=True)
+    assert "Copy each directory" in office.run("rmdir other/b/ca.crt; weirctl certificates a,b,c --out other")
+    for host in "abc":
+        assert "1=a:7301,2=b:7301,3=c:7301\n" in (office.folder / "other" / host / "controller.conf").read_text()
+
+
+def test_repeated_renumbering_keeps_the_former_settings(office):
+    office.run("for run in 1 2; do weirctl certificates 10.0.0.1,b,c --renumber; done")
+    assert "zone = a" in (office.out / HOSTS[0] / "broker.conf.old").read_text()
+
+
+def test_json_stays_valid_when_the_ca_is_renewed(office):
+    office.run("weirctl certificates 10.0.0.1 --json >issued", day=3000)
+    assert json.loads((office.folder / "issued").read_text())["issued"]

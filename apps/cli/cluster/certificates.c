@@ -92,10 +92,14 @@ static enum status write_once(struct job *job, const char *dir, const char *name
     return exists(dir, name) ? STATUS_OK : write_file(job, dir, name, text);
 }
 
-/* The former file stays as NAME.old. */
+/* The former file stays as NAME.old, also if the command is repeated. */
 static enum status replace_settings(struct job *job, const char *dir, const char *name,
                                     const char *text)
 {
+    AUTO(text_file_free) char *present = text_file_read(path_of(dir, name).text, &job->error);
+    if (present != NULL && strcmp(present, text) == 0) {
+        return STATUS_OK;
+    }
     char old[64];
     (void)snprintf(old, sizeof(old), "%s.old", name);
     if (rename(path_of(dir, name).text, path_of(dir, old).text) != 0 && errno != ENOENT) {
@@ -444,6 +448,11 @@ static enum status make_all(struct job *job, const char *hosts)
     if (status == STATUS_OK) {
         status = authority_open(dir, job->cluster, &job->authority, &job->error);
     }
+    if (status == STATUS_OK && !job->is_in_use) {
+        /* After an interruption, the remaining hosts would count as additions, and get no controller. */
+        status = machines_store(&job->machines, job->out, &job->error);
+        status = status == STATUS_OK ? write_file(job, dir, "unfinished", "") : status;
+    }
     for (size_t i = 0; status == STATUS_OK && i < job->machines.count; i++) {
         const struct machine *machine = &job->machines.all[i];
         if (machine->is_listed) {
@@ -452,7 +461,14 @@ static enum status make_all(struct job *job, const char *hosts)
         }
     }
     status = status == STATUS_OK ? machines_store(&job->machines, job->out, &job->error) : status;
-    return status == STATUS_OK ? make_client(job) : status;
+    status = status == STATUS_OK ? make_client(job) : status;
+    if (status == STATUS_OK && unlink(path_of(dir, "unfinished").text) == 0) {
+        job->is_in_use = false; /* the first run has ended only now, so all files must be copied */
+        for (size_t i = 0; i < job->machines.count; i++) {
+            job->machines.all[i].is_new = true;
+        }
+    }
+    return status;
 }
 
 static const char *files_to_copy(const struct machine *m)

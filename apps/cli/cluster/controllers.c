@@ -2,11 +2,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "apps/cli/common/program.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/random.h"
 
 enum { BACKUP_PATH_BYTES = 4096 };
 
@@ -98,6 +103,28 @@ static enum weir_status add(struct program *program, const struct controller_wor
     return status;
 }
 
+/* Removing a non-member succeeds, so that the command can be repeated. But it may be a typing error. */
+static enum weir_status remove_member(struct program *program, const struct controller_word *who,
+                                      struct weir_error *error)
+{
+    struct weir_cluster *cluster = NULL;
+    enum weir_status status =
+        weir_cluster_status(program->client, program->timeout_ms, &cluster, error);
+    if (status != WEIR_OK) {
+        return status;
+    }
+    bool is_member = false;
+    for (size_t i = 0; i < cluster->controller_count; i++) {
+        is_member = is_member || cluster->controllers[i].id == who->id;
+    }
+    weir_cluster_free(cluster);
+    status = change(program, WEIR_CONTROLLER_REMOVE, who, error);
+    if (status == WEIR_OK) {
+        tell(program, who->id, is_member ? "was removed" : "is not a member: nothing to remove");
+    }
+    return status;
+}
+
 int run_controller_add(struct program *program, const char *const *words)
 {
     struct controller_word who;
@@ -120,10 +147,9 @@ int run_controller_remove(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID,
                             "a controller is named like controller-2, or just 2");
     }
-    if (change(program, WEIR_CONTROLLER_REMOVE, &who, &error) != WEIR_OK) {
+    if (remove_member(program, &who, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    tell(program, who.id, "was removed");
     return done(program, 0, who.id);
 }
 
@@ -142,11 +168,9 @@ int run_controller_replace(struct program *program, const char *const *words)
             program, WEIR_INVALID,
             "the new controller needs a new ID. To keep the ID, start it with an empty directory: it rejoins by itself");
     }
-    if (add(program, &new, &error) != WEIR_OK ||
-        change(program, WEIR_CONTROLLER_REMOVE, &old, &error) != WEIR_OK) {
+    if (add(program, &new, &error) != WEIR_OK || remove_member(program, &old, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    tell(program, old.id, "was removed");
     return done(program, new.id, old.id);
 }
 
@@ -167,21 +191,52 @@ static bool write_piece(const void *data, size_t size, void *context)
     return true;
 }
 
-/* The file is there whole or not at all. */
+/* Begins again if another backup or a failover has discarded the controller's copy. CANCELLED: see errno. */
+static enum weir_status fetch_backup(const struct program *program, int fd, struct weir_backup *out,
+                                     struct weir_error *error)
+{
+    uint64_t until_ms = clock_steady_ms() + program->timeout_ms;
+    for (uint32_t attempt = 1;; attempt++) {
+        enum weir_status status = weir_controllers_backup(program->client, write_piece, &fd,
+                                                          program->timeout_ms, out, error);
+        if (status != WEIR_EXPIRED || clock_steady_ms() >= until_ms) {
+            return status;
+        }
+        if (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0) {
+            return WEIR_CANCELLED;
+        }
+        uint8_t jitter_ms = 0;
+        random_fill(&jitter_ms, sizeof(jitter_ms));
+        uint32_t pause_ms = attempt * jitter_ms;
+        clock_sleep_ms(pause_ms);
+    }
+}
+
+/* As far as the directory is readable and its file system can. Changes `path`. */
+static bool sync_parent(char *path)
+{
+    AUTO(close_fd) int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 || fsync(fd) == 0 || errno == EINVAL;
+}
+
+/* The file is there whole or not at all, also if several commands write it at once. */
 static int write_backup(struct program *program, const char *path, struct weir_backup *out)
 {
     char new[BACKUP_PATH_BYTES];
     struct weir_error error;
-    if (snprintf(new, sizeof(new), "%s.new", path) >= (int)sizeof(new)) {
+    if (snprintf(new, sizeof(new), "%s.new-XXXXXX", path) >= (int)sizeof(new)) {
         return program_fail(program, WEIR_INVALID, "--out: the name is too long");
     }
-    int fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    struct stat old;
+    if (stat(path, &old) == 0 && !S_ISREG(old.st_mode)) {
+        return program_fail(program, WEIR_INVALID, "--out: %s is not a regular file", path);
+    }
+    int fd = mkostemp(new, O_CLOEXEC);
     if (fd < 0) {
-        return program_fail(program, WEIR_INVALID, "%s: %s", new, strerror(errno));
+        return program_fail(program, WEIR_INVALID, "%s: %s", path, strerror(errno));
     }
     errno = 0;
-    enum weir_status status = weir_controllers_backup(program->client, write_piece, &fd,
-                                                      program->timeout_ms, out, &error);
+    enum weir_status status = fetch_backup(program, fd, out, &error);
     int code = EXIT_CODE_OK;
     if (status == WEIR_CANCELLED) {
         code = program_fail(program, WEIR_IO, "%s: %s", new, strerror(errno));
@@ -193,6 +248,8 @@ static int write_backup(struct program *program, const char *path, struct weir_b
     (void)close(fd);
     if (code != EXIT_CODE_OK) {
         (void)unlink(new);
+    } else if (!sync_parent(new)) {
+        code = program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
     }
     return code;
 }

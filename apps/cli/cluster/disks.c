@@ -133,6 +133,7 @@ static bool is_named(const struct weir_disk *disk, const char *name)
 struct selection {
     uint32_t disks, replicas; /* of the named disks */
     uint32_t others;          /* disks of the broker that take replicas */
+    bool is_undrained;        /* one of the named disks */
 };
 
 static struct selection select_disks(const struct weir_cluster *cluster, uint32_t broker,
@@ -143,6 +144,7 @@ static struct selection select_disks(const struct weir_cluster *cluster, uint32_
         const struct weir_disk *disk = &cluster->disks[i];
         if (is_in_service(disk, broker) && is_named(disk, name)) {
             selection.disks++;
+            selection.is_undrained |= !disk->draining;
             selection.replicas += disk->assigned_replicas;
         } else if (is_in_service(disk, broker) && !disk->draining) {
             selection.others++;
@@ -212,6 +214,11 @@ static int wait_until_empty(const struct program *program, uint32_t broker, cons
                 program, WEIR_NOT_FOUND,
                 "disk %s is out of service now: its replicas are rebuilt, see weirctl moves list",
                 name);
+        }
+        if (left.is_undrained) {
+            return program_fail(program, WEIR_IN_USE,
+                                "cancelled: disk %s is no longer being drained, and takes replicas",
+                                name);
         }
         if (is_reported && left.replicas != shown && !program->json && !program->quiet) {
             shown = left.replicas;

@@ -165,7 +165,7 @@ static enum status extend_authority(struct authority *authority, const char *dir
         X509_sign(own, authority->key, EVP_sha256()) == 0) {
         return error_set(error, STATUS_NO_MEMORY, "cannot renew the CA certificate");
     }
-    (void)printf("%s is renewed: clients need it too, before the old one expires\n", path);
+    (void)fprintf(stderr, "%s is renewed: clients need it too, before the old one expires\n", path);
     return write_pem(dir, "ca", own, NULL, error);
 }
 

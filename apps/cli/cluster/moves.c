@@ -130,8 +130,13 @@ static size_t left_of(const struct weir_moves *moves, uint32_t broker)
     if (plan == NULL) {
         return 0;
     }
+    size_t left = plan->replicas;
+    /* Not among its replicas: one that it is receiving, and one that votes until its move ends. */
+    for (size_t i = 0; i < moves->move_count; i++) {
+        left += (moves->moves[i].joining ? moves->moves[i].from : moves->moves[i].to) == broker;
+    }
     /* Who is dead deletes nothing before it is back, and nobody needs to wait for that. */
-    return plan->replicas + (plan->down_since_ms != 0 ? 0 : (size_t)plan->drops);
+    return left + (plan->down_since_ms != 0 ? 0 : (size_t)plan->drops);
 }
 
 static void show(const struct program *program, const struct weir_moves *moves, uint32_t broker)
@@ -160,9 +165,12 @@ static uint32_t ask_ms(const struct program *program)
 static int follow(struct program *program, uint32_t broker, struct weir_moves *moves)
 {
     size_t shown = SIZE_MAX;
+    bool was_blocked = false;
     for (;;) {
         size_t left = left_of(moves, broker), state = left * 1000 + moves->move_count;
-        if (state != shown) {
+        bool is_blocked = moves->waits_for[0] != '\0';
+        if (state != shown || is_blocked != was_blocked) {
+            was_blocked = is_blocked;
             show(program, moves, broker);
             shown = state;
         }
@@ -172,7 +180,15 @@ static int follow(struct program *program, uint32_t broker, struct weir_moves *m
             return code;
         }
         size_t moving = moves->move_count;
+        const struct weir_broker_plan *plan = plan_of(moves, broker);
+        bool is_cancelled = plan != NULL && plan->mode == WEIR_BROKER_NORMAL;
         weir_moves_free(moves);
+        if (is_cancelled) {
+            return program_fail(
+                program, WEIR_IN_USE,
+                "cancelled: broker-%u was undrained or has returned, and keeps its remaining replicas",
+                broker);
+        }
         uint32_t left_ms = program_left_ms(program);
         if (left_ms == 0) {
             return program_fail(

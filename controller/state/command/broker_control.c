@@ -8,6 +8,7 @@
 #include "controller/core/moves/plan.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/row.h"
+#include "proto/schema/command_version.h"
 
 enum { BROKERS_SEEN_MAX = 1024 };
 
@@ -40,6 +41,7 @@ struct held {
     uint32_t broker;
     const char *zone; /* the broker's, as it would be; NULL: as it is */
     uint32_t shards, most_zones, worse;
+    uint32_t joint; /* further shards, whose previous configuration still needs its vote */
 };
 
 static void add_held(const struct db_shard *shard, void *context)
@@ -57,7 +59,11 @@ static void add_held(const struct db_shard *shard, void *context)
         now[v] = broker[v].zone;
         then[v] = here && held->zone != NULL ? held->zone : broker[v].zone;
     }
-    if (shard->phase == DB_SHARD_DELETED || !holds) {
+    if (shard->phase == DB_SHARD_DELETED) {
+        return;
+    }
+    if (!holds) {
+        held->joint += db_config_find(&shard->prev_cfg, held->broker) < shard->prev_cfg.voter_count;
         return;
     }
     uint32_t zones = plan_zones(now, shard->cfg.voter_count);
@@ -126,6 +132,10 @@ static void remove_broker(struct db *db, struct db_broker *broker, struct db_res
         command_refuse(result, STATUS_IN_USE, "broker-%u has %u replicas: %s it first", broker->id,
                        held.shards + db_moves_to(db, broker->id),
                        broker->alive ? "drain" : "replace");
+    } else if (held.joint > 0 && command_has_reached(db, COMMAND_VERSION_6)) {
+        command_refuse(result, STATUS_IN_USE,
+                       "%u shards need broker-%u until their moves end: see weirctl moves list",
+                       held.joint, broker->id);
     } else if (drops > 0) {
         command_refuse(result, STATUS_IN_USE, "broker-%u still deletes %u replicas: try again soon",
                        broker->id, drops);

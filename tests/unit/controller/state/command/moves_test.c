@@ -1,6 +1,7 @@
 /* Replicas that move, as rows: docs/internals/moves.md, R14 to R16. */
 
 #include "controller/core/moves/move.h"
+#include "proto/schema/command_version.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/rows.h"
 
@@ -130,4 +131,30 @@ TEST_IN(set_up, rows_tear_down, brokers_are_drained_and_removed_if_that_is_safe)
     assert_int_equal(rows_add_broker(4, "a", 1), STATUS_STALE);
     assert_int_equal(rows_add_broker(4, "a", 2), STATUS_OK); /* an empty disk is welcome */
     assert_int_equal(rows_broker(4).mode, DB_BROKER_NORMAL);
+}
+
+static void join_and_elect(void)
+{
+    led_by_another();
+    rows_move_begin(1, 1, 4);
+    rows_move_join(rows_shard(0).epoch);
+    rows_elect(0, rows_place(2), false);
+}
+
+TEST_IN(set_up, rows_tear_down, a_broker_stays_while_a_joint_epoch_needs_it)
+{
+    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    reached.version = COMMAND_VERSION_6;
+    command.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    command.version_reached = &reached;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+    join_and_elect();
+    assert_int_equal(control(WEIR__BROKER_CONTROL__ACTION__REMOVE, 1), STATUS_IN_USE);
+}
+
+TEST_IN(set_up, rows_tear_down, a_removal_of_an_earlier_release_is_replayed_unchanged)
+{
+    join_and_elect();
+    assert_int_equal(control(WEIR__BROKER_CONTROL__ACTION__REMOVE, 1), STATUS_OK);
 }
