@@ -80,6 +80,15 @@ def test_each_change_writes_exactly_the_difference(replay, name):
 
 
 @pytest.mark.main
+def test_a_row_with_its_time_moves_between_the_parts_of_a_union(replay):
+    parts = " UNION ALL ".join(f"SELECT id, v, ROWTIME FROM t WHERE v {test} 5" for test in (">", "<="))
+    records, written = changes(100), []
+    for n, rows in enumerate(replay(f"{INPUT}{OUTPUT.replace('x INT', 'x INT, changed TIMESTAMP')} INSERT INTO o {parts}", records)[0]):
+        written += rows
+        assert table_of(written) == result_of(QUERIES["copy"], records[:n + 1])
+
+
+@pytest.mark.main
 def test_the_latest_row_of_a_key_counts(replay):
     records = [{"id": n, "g": 1, "v": n} for n in (5, 9, 2, 7)] + [{"id": n, "__deleted": True} for n in (9, 7, 2, 5)]
     caused, _ = replay(f"{INPUT}{OUTPUT} INSERT INTO o SELECT g, v FROM t", records)
@@ -123,6 +132,7 @@ def test_a_result_that_loses_no_key_does_not_warn(replay, query):
     (", PRIMARY KEY (k) NOT ENFORCED", "", "needs a key"),
     ("'stream' = 'o'", "'format' = 'csv'", "only JSON"),
     (" WITH", " PARTITIONED BY (x) WITH", "lose their order"),
+    (";", "; CREATE TABLE s (a INT); INSERT INTO o SELECT a, a FROM s;", "also rows that are final"),
     ("'true'", "'yes'", "is not supported"),
     (";", ";" + OUTPUT.replace("TABLE o", "TABLE p") + "INSERT INTO p SELECT id, g FROM t;", "to this stream, too"),
 ])
@@ -162,6 +172,10 @@ def test_the_output_follows_updates_and_kills(own_cluster):
         expect(QUERIES[name])
         put()
         expect(QUERIES[name])
+    rekeyed = f"{INPUT}{OUTPUT.replace('KEY (k)', 'KEY (x)')} INSERT INTO o {QUERIES['copy']}"
+    assert "deletes none of the keys" in run("weirctl", "sql", "update", "app", "-", "--dry-run", stdin=rekeyed).stderr
+    run("weirctl", "sql", "update", "app", "-", stdin=f"{INPUT}{OUTPUT.replace('x INT', 'x DOUBLE')} INSERT INTO o {QUERIES['filter']}")
+    expect(QUERIES["filter"], has_reader=False)
 
 
 @pytest.mark.main
@@ -173,4 +187,6 @@ def test_an_input_may_declare_its_deletions(replay, column, deletion):
     records = [{"id": 1, "v": 3, "w": 0, "__deleted": "false", "op": "c", "unread": "text"}, {"id": 1, **deletion}]
     assert replay(f"{table} SELECT COUNT(*) AS n FROM t", records) == ([[{"n": 1}], [{"n": 0}]], "")
     assert replay(f"{table} SELECT id FROM t", records)[0] == [[{"id": 1}], []]
+    assert not replay(f"{table} SELECT id FROM (SELECT * FROM t)", records)[0][1]
+    assert len(replay(f"{table} SELECT id FROM t WHERE __deleted IS NOT NULL", records)[0][1]) == ("__deleted" in column)
     assert len(replay(f"{table} SELECT * FROM t", records)[0][1]) == ("__deleted" in column)

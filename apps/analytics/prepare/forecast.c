@@ -210,6 +210,24 @@ static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *
     }
 }
 
+/* Only an operator that keeps its state knows the keys that an output has. */
+static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast *out)
+{
+    const struct plan *old = diff->before.plan, *plan = diff->after.plan;
+    for (size_t i = 0; i < plan->output_count * old->output_count; i++) {
+        const struct plan_output *a = &old->outputs[i % old->output_count];
+        const struct plan_output *b = &plan->outputs[i / old->output_count];
+        const struct op *from = old->streams[a->stream].upsert,
+                        *to = plan->streams[b->stream].upsert;
+        if (bytes_equal(a->target, b->target) && plan->streams[b->stream].deletion &&
+            (to ? !diff->after.operators[to->number].other : from != NULL)) {
+            sql_error_add(
+                &out->warnings, b->target_place, "for an exact table, write to a new stream",
+                "warning: this update deletes none of the keys that were written before it");
+        }
+    }
+}
+
 static void list_fates(const struct outlook *o, struct forecast *out)
 {
     const struct diff_side *before = &o->diff->before, *after = &o->diff->after;
@@ -322,6 +340,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
         list_fates(&o, out);
+        warn_of_undeleted_keys(diff, out);
     } else if (status == WEIR_OK) {
         status = WEIR_NO_MEMORY;
         *error = (struct weir_error){.status = status, .text = "out of memory"};

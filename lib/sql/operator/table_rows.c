@@ -91,9 +91,13 @@ static void put_change(struct table_rows *t, int64_t time)
 void table_rows_change(struct table_rows *t, const struct batch *batch, size_t row, int64_t time)
 {
     const struct table_options *o = &t->options;
+    struct map *inherited = t->rows.op->inherited;
     struct encoder *value = map_value(&t->rows);
     if (!o->deletion || !column_is_true(&batch->columns[o->deletion], row)) {
         row_encode(value, o->types, batch, row);
+    } else if (inherited && !o->time) { /* a donor with versions has ignored it if it has no time */
+        raw_encode(map_key(inherited), encoded(&t->rows.key));
+        map_delete(inherited);
     }
     put_change(t, time);
 }

@@ -14,6 +14,7 @@ struct upsert {
     struct map numbers; /* by key, row and number: nothing */
     struct expiry expiry;
     int64_t generation, last_number;
+    int64_t columns_sum; /* of the rows in `current` */
     struct op **sources;
     size_t source_count;
     /* Of the present change: */
@@ -51,7 +52,14 @@ static size_t address_hidden(struct upsert *u, struct bytes row, int64_t number)
     raw_encode(map_key(&u->hidden), encoded(&u->current.key));
     key_encode_integer(&u->hidden.key, number);
     raw_encode(map_key(&u->numbers), encoded(&u->current.key));
-    bytes_encode(&u->numbers.key, row);
+    struct reader in = reader_of(row);
+    for (size_t i = 0; i + 1 < u->options.width; i++) {
+        struct bytes rest = in.rest;
+        (void)cell_decode(&in, u->options.types[i], &(union cell){0});
+        if (!u->options.reads_time[i]) {
+            raw_encode(&u->numbers.key, bytes_of(rest.data, rest.size - in.rest.size));
+        }
+    }
     size_t prefix = u->numbers.key.buf.size;
     key_encode_integer(&u->numbers.key, number);
     return prefix;
@@ -80,7 +88,6 @@ static bool delete_hidden(struct upsert *u, struct bytes row)
     return true;
 }
 
-/* A retraction that equals no row withdraws the current one: a column may hold the time of the change. */
 static void withdraw_row(struct upsert *u, struct bytes row)
 {
     bool hides_rows = u->hidden.tree.count > 0;
@@ -208,7 +215,7 @@ void operator_end_change(struct op *op)
 
 /* ---- updates ---- */
 
-/* The other columns may have changed since, so they are NULL. */
+/* For a row with other columns: all but the key are NULL. */
 static void emit_deleted_key(struct upsert *u, struct bytes key_cells, int64_t time)
 {
     const struct upsert_options *o = &u->options;
@@ -237,15 +244,23 @@ static void upsert_restate(struct op *op, int64_t time)
     for (size_t i = 0; i < u->source_count; i++) {
         operator_restate(u->sources[i]);
     }
+    u->time = time;
+    u->origin = 0;
     for (bool has_more = map_first(current); has_more; has_more = map_next(current)) {
         if (integer_decode(&current->found) == u->generation) {
             continue;
         }
-        if (!expiry_has_passed(&u->expiry, current->tree.key)) {
-            emit_deleted_key(u, bytes_decode(&current->found), time);
+        struct bytes key_cells = bytes_decode(&current->found);
+        bool is_deleted = !expiry_has_passed(&u->expiry, current->tree.key);
+        if (is_deleted && u->columns_sum == u->options.columns_sum) {
+            emit_upserted(u, current->found.rest, true);
+        } else if (is_deleted) {
+            emit_deleted_key(u, key_cells, time);
         }
         map_delete_found(current);
     }
+    outlet_flush(&u->outlet);
+    u->columns_sum = u->options.columns_sum;
     map_rehash(current);
 }
 
@@ -256,7 +271,7 @@ static void upsert_describe(struct op *op, struct lineage *l)
     for (size_t i = 0; i < o->key_count; i++) {
         l->state = lineage_mix_type(l->state, o->keys[i]->type);
     }
-    lineage_number(l, (int64_t)l->state);
+    lineage_number(l, (int64_t)(l->state + o->columns_sum));
     lineage_pass(l, 0, o->width);
     l->updates = true;
 }
@@ -269,6 +284,7 @@ static void upsert_persist(struct op *op, struct archive *archive)
     CHECK(u->pending.buf.size == 0);
     archive_integer(archive, &u->generation);
     archive_integer(archive, &u->last_number);
+    archive_integer(archive, &u->columns_sum);
 }
 
 static void upsert_release(struct op *op)
@@ -303,6 +319,7 @@ struct op *upsert_new(struct arena *arena, const struct upsert_options *options)
     u->op.kind = &kind;
     u->op.is_open_ended = true;
     u->options = *options;
+    u->columns_sum = options->columns_sum;
     return &u->op;
 }
 

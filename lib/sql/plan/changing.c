@@ -94,16 +94,24 @@ static bool fall_back_on_partition_key(struct planner *planner, const struct nod
     return true;
 }
 
-/* A query that selects a declared DELETED_FIELD passes the deletions on by itself. */
+/* `select` may be NULL. */
+static bool names_deletions(const struct select *select, bool counts_star)
+{
+    struct bytes name = bytes_of_string(DELETED_FIELD);
+    bool names = select && mentions_name(select->where, name);
+    for (const struct item *item = select ? select->items : NULL; item; item = item->next) {
+        names |=
+            (counts_star && item->value->kind == NODE_STAR) || mentions_name(item->value, name);
+    }
+    return names;
+}
+
+/* A query that selects or tests a declared DELETED_FIELD handles the deletions by itself. */
 static bool selects_deletions(const struct planner *planner, const struct statement *table)
 {
     const struct select *reader = planner->demand.reader;
-    bool selects = false;
-    for (const struct item *item = reader ? reader->items : NULL; item; item = item->next) {
-        selects |= item->value->kind == NODE_STAR ||
-                   mentions_name(item->value, bytes_of_string(DELETED_FIELD));
-    }
-    return selects && table->declares_deletion && !planner->demand.retractions;
+    return table->declares_deletion && !planner->demand.retractions &&
+           names_deletions(reader, names_deletions(planner->outermost, true));
 }
 
 /* Turns the changes into an updating result. */

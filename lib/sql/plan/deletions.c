@@ -1,4 +1,5 @@
 /* Outputs with a key: WITH ('deletions' = 'true'), and the warning where rows would stay without it. */
+#include "base/crc32c.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/upsert.h"
 #include "lib/sql/plan/internal.h"
@@ -78,7 +79,8 @@ bool stream_allow_deletions(struct planner *planner, const struct statement *tab
     }
     size_t flag = COLUMN_FIRST + stream->count;
     struct type *types = plan_take(planner, (flag + 1) * sizeof(*types));
-    if (!types || !stream->key) {
+    stream->reads_time = plan_take(planner, (flag + 1) * sizeof(bool));
+    if (!types || !stream->key || !stream->reads_time) {
         return false;
     }
     check_deleting_table(planner, table, stream);
@@ -101,17 +103,33 @@ static struct op *upsert_of(struct planner *planner, const struct plan_stream *s
         .width = stream->width,
         .keys = plan_take(planner, stream->key_count * sizeof(struct expression *)),
         .key_count = stream->key_count,
+        .reads_time = stream->reads_time,
         .identity = lineage_mix_text(0, deleting_table_find(planner, stream->name)->target)};
     for (size_t i = 0; options.keys && i < stream->key_count; i++) {
         const struct record_column *column = &stream->columns[stream->key[i]];
         options.keys[i] = expression_column(arena, column->type, COLUMN_FIRST + stream->key[i]);
         options.identity = lineage_mix_text(options.identity, column->name);
     }
+    for (const struct record_column *c = stream->columns; c < stream->columns + stream->count;
+         c++) {
+        char type[TYPE_TEXT_BYTES];
+        type_print(c->type, type);
+        options.columns_sum = crc32c(options.columns_sum, c->name.data, c->name.size);
+        options.columns_sum =
+            crc32c(options.columns_sum, type, strlen(type) + type_is_json(c->type));
+    }
     return arena->failed ? NULL : upsert_new(arena, &options);
 }
 
 bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream)
 {
+    if (stream->deletion && stream->writers > 1 && !rows->retraction != !stream->upsert) {
+        plan_error(planner, stream->place,
+                   "give the latter's input a PRIMARY KEY, or select the latest row of each key",
+                   "\"%.*s\" gets rows that are updated later, and also rows that are final",
+                   NAME_ARGUMENTS(stream->name));
+        return false;
+    }
     if (stream->deletion && rows->retraction) {
         if (!stream->upsert &&
             !plan_add(planner, stream->upsert = upsert_of(planner, stream), false)) {

@@ -145,6 +145,7 @@ struct planner {
     bool has_event_time;   /* inputs with a WATERMARK are read behind it */
     bool loses_rows;       /* a key may leave its result, if that is updating */
     bool writes_deletions;
+    const struct select *outermost;
     int64_t ttl_ms;
     unsigned view_depth, source_depth;
     struct demand demand;

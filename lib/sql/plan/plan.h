@@ -34,6 +34,7 @@ struct plan_stream {
     size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */
     size_t *key;     /* places among the columns */
     size_t key_count;
+    bool *reads_time;  /* of all `width` columns: some query computes it from ROWTIME */
     struct op *upsert; /* NULL: no query retracts rows */
 };
 

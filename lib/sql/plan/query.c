@@ -287,10 +287,11 @@ static bool check_retractions(const struct query *query)
             reads_time(i < g->count ? g->aggregates[i].argument : g->terms.list[i - g->count]);
     }
     for (size_t i = 0; i < query->result_count; i++) {
-        const struct target *to = query->target; /* an output finds the row by its key alone */
-        bool is_compared = !to || !to->stream->deletion ||
-                           stream_has_key_column(to->stream, to->places ? to->places[i] : i);
-        reads_after |= is_compared && reads_time(query->results[i].value);
+        const struct target *to = query->target; /* with deletions, it ignores such a column */
+        size_t place = to && to->places ? to->places[i] : i;
+        bool is_compared = !to || !to->stream->deletion || stream_has_key_column(to->stream, place);
+        *(is_compared ? &reads_after : &to->stream->reads_time[COLUMN_FIRST + place]) |=
+            reads_time(query->results[i].value);
     }
     if ((query->rows.retraction && reads_before) || (query->retraction && reads_after)) {
         plan_error(query->planner, query->select->place,

@@ -166,6 +166,7 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     planner->writes_deletions =
         target ? target->stream->deletion != 0 : s->deletions == DELETIONS_WRITTEN;
     planner->loses_rows = false;
+    planner->outermost = s->select;
     planner->has_event_time = has_watermarks(planner);
     if (planner->has_event_time && planner->is_standard &&
         !(target && is_selected_from(planner, s->target))) {
