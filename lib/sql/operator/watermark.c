@@ -392,7 +392,7 @@ static void watermark_persist(struct op *op, struct archive *archive)
 static void watermark_describe(struct op *op, struct lineage *l)
 {
     const struct watermark *w = CONTAINER_OF(op, struct watermark, op);
-    lineage_delay(l, op->flow->rules);
+    lineage_delay(l, op->flow->rules >= SQL_RULES_2);
     for (unsigned i = 0; i < w->count; i++) {
         const struct watermark_side *side = &w->sources[i].side;
         lineage_clock(l, i, side->time);

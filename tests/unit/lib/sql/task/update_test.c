@@ -99,6 +99,7 @@ static void check_update(const char *before, const char *after, const char *rows
     put(&old, 1, "a", 100);
     put(&old, 8, "b", 7);
     put(&old, 9, "a", 20);
+    plan_diff_inherit(&diff);
     put(&next, 9, "a", 20);
     const struct task_migration migration = {&diff, old.task, 10 * MS_SECOND, 10 * MS_SECOND};
     assert_true(task_migrate(next.task, &migration, bytes_of("x", 1), write_bytes, &snapshot));
@@ -179,6 +180,26 @@ TEST(results_of_kept_results_are_rebuilt_from_those)
     const char *by_name =
         E O "name, SUM(s) FROM (SELECT " SUMS ") x JOIN r ON x.k = r.k GROUP BY name";
     check_update(by_name, by_name, "x,120 y,7 x,123 y,8");
+}
+
+#define KEYED(more) "CREATE TABLE e (k STRING PRIMARY KEY, v INT" more ");"
+#define DELETING    "CREATE TABLE o WITH ('deletions' = 'true') AS SELECT "
+
+TEST(a_table_keeps_its_rows_for_other_queries_and_columns)
+{
+    check_update(KEYED(", w INT") O "SUM(v) FROM e", KEYED(", w INT") O "SUM(w) FROM e",
+                 "17 27 89");
+    check_update(KEYED("") O "SUM(v) FROM e", KEYED(", w INT") O "* FROM e",
+                 "a,20,9 b,7,- a,3,19 b,1,70");
+}
+
+/* A deletion shows as the key's last row, or with NULL if the columns have changed. */
+TEST(an_update_deletes_the_keys_that_leave_an_output)
+{
+    check_update(E DELETING SUMS, E DELETING SUMS, "a,123 b,8");
+    check_update(E DELETING SUMS, E DELETING SUMS " HAVING SUM(v) < 9", "b,7 a,120 b,8");
+    check_update(KEYED("") DELETING "* FROM e", KEYED("") DELETING "v, k FROM e WHERE k = 'b'",
+                 "7,b -,a 1,b");
 }
 
 TEST(an_update_sets_or_removes_the_ttl_of_kept_state)
