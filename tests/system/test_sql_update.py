@@ -460,7 +460,7 @@ def test_the_tables_of_1_0_are_merged(bin_dir, tmp_path, monkeypatch):
         assert (fates["rebuilt"], fates["lost"], [state["operator"] for state in fates["kept"]].count("table")) == ([], [], 2)
         app.ask(timed=[1, 1, 1], sums=[1, 2, 3], added=[21])
 
-        app.store("update", program=f"{old}/weirctl")  # each query gets its copy back
+        app.store("update", "--accept-loss", program=f"{old}/weirctl")  # it expects a loss, but each query gets its copy back
         app.ask(timed=[1, 1, 1, 1], sums=[1, 2, 3, 4], added=[21, 21])
         app.put("e", "a", w=21)
         app.wait_for_last("total", {"s": 121})

@@ -465,6 +465,17 @@ static void top_persist(struct op *op, struct archive *archive)
     edge_persist(&top->edge, archive);
 }
 
+/* With other columns, a table may accept other records. State that has counted its rows is then rebuilt
+ * from them, unless that would rebuild the results of a join. */
+static bool rebuilds_readers(const struct top *top)
+{
+    const struct op *reader = top->op.next;
+    while (reader && !reader->held) {
+        reader = reader->next;
+    }
+    return top->options.table && top->options.changes.retracts && !reader;
+}
+
 static void top_describe(struct op *op, struct lineage *l)
 {
     const struct top *top = CONTAINER_OF(op, struct top, op);
@@ -475,7 +486,8 @@ static void top_describe(struct op *op, struct lineage *l)
     lineage_number(l, o->limit);
     lineage_number(l, o->prefers_later);
     lineage_number(l, o->ranking);
-    if (o->is_updating || !has_only_heads(o)) { /* else no stored row is emitted again */
+    /* Else no stored row is emitted again, or the rows are those of a table and can be converted. */
+    if (o->is_updating || !has_only_heads(o) || rebuilds_readers(top)) {
         lineage_columns(l, NULL, o->width);
     }
     if (op->held) {
@@ -485,7 +497,7 @@ static void top_describe(struct op *op, struct lineage *l)
         l->state = l->signature + l->held.all_columns;
     }
     lineage_pass(l, 0, o->width);
-    l->updates = o->is_updating;
+    l->updates = o->is_updating || o->table;
     l->retracts = o->changes.retracts;
 }
 
