@@ -169,6 +169,10 @@ class Lakehouse(contextlib.ExitStack):
                                    f"{next((pair for pair in zip(java, clickhouse) if pair[0] != pair[1]), None)}")
         return java
 
+    def audit(self, table):
+        """Fails if a manifest's counts, bounds or partition values disagree with a file. Returns [files, manifests]."""
+        return self.python.call("audit", metadata=self.load(table)["metadata-location"], s3=self.s3_properties)
+
     # ---- another writer: False if it lost against other commits, or had nothing to do ----
 
     def append(self, table, rows):

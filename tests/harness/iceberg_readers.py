@@ -31,6 +31,49 @@ def pyiceberg(request):
     return StaticTable.from_metadata(request["metadata"], request["s3"]).scan().to_arrow().to_pylist(maps_as_pydicts="strict")
 
 
+def audit(request):
+    """Checks all that readers skip files by against the rows of each file. Returns the count of files and of manifests."""
+    import pyarrow
+    import pyarrow.parquet
+    from pyiceberg.conversions import from_bytes
+    from pyiceberg.table import StaticTable
+    table = StaticTable.from_metadata(request["metadata"], request["s3"])
+    schema, manifests, files = table.schema(), table.current_snapshot().manifests(table.io), 0
+
+    def values_of(rows, field_id):
+        column = rows[schema.find_column_name(field_id)]
+        if pyarrow.types.is_temporal(column.type):
+            column = column.cast(f"int{column.type.bit_width}")
+        return [getattr(value, "bytes", value) for value in column.to_pylist()]
+
+    def check_range(kind, lower, upper, values):
+        for value in values:
+            if value is not None and value == value:
+                assert lower is None or from_bytes(kind, lower) <= value, (kind, lower, value)
+                assert upper is None or value <= from_bytes(kind, upper), (kind, value, upper)
+
+    for manifest in manifests:
+        assert manifest.manifest_length == len(table.io.new_input(manifest.manifest_path))
+        for file in (entry.data_file for entry in manifest.fetch_manifest_entry(table.io)):
+            with table.io.new_input(file.file_path).open() as stream:
+                rows = pyarrow.parquet.ParquetFile(stream).read().flatten().flatten()
+                assert (file.record_count, file.file_size_in_bytes) == (len(rows), stream.size())
+            assert file.lower_bounds and file.upper_bounds
+            for field_id, nulls in file.null_value_counts.items():
+                values = values_of(rows, field_id)
+                assert (nulls, file.value_counts[field_id]) == (values.count(None), len(values))
+                check_range(schema.find_type(field_id), file.lower_bounds.get(field_id), file.upper_bounds.get(field_id), values)
+            for at, field in enumerate(table.specs()[manifest.partition_spec_id].fields):
+                kind, value = schema.find_type(field.source_id), getattr(file.partition[at], "bytes", file.partition[at])
+                assert set(map(field.transform.transform(kind), values_of(rows, field.source_id))) == {value}, (field, value)
+                if manifest.partitions:
+                    summary = manifest.partitions[at]
+                    assert summary.contains_null if value is None else None not in (summary.lower_bound, summary.upper_bound)
+                    check_range(field.transform.result_type(kind), summary.lower_bound, summary.upper_bound, [value])
+            files += 1
+    return files, len(manifests)
+
+
 def append(request):
     import pyarrow
     from pyiceberg.catalog.rest import RestCatalog
@@ -45,7 +88,7 @@ def append(request):
 
 def main():
     os.chdir("/")  # ClickHouse reads only below its working directory
-    actions = {action.__name__: action for action in (clickhouse, pyiceberg, append)}
+    actions = {action.__name__: action for action in (clickhouse, pyiceberg, audit, append)}
     for request in map(json.loads, sys.stdin):
         try:
             response = {"result": actions[request["do"]](request)}

@@ -29,9 +29,9 @@ struct filing {
     const struct iceberg_writer *writer;
     const struct iceberg_io *io;
     struct iceberg_files *out;
-    struct row_reader reader, rereader, key_reader; /* only the first counts unmatched members */
-    struct words partitions, keys;                  /* tuples */
-    struct partition_rows *rows;                    /* by the number in `partitions` */
+    struct row_reader reader, rereader; /* only the first counts unmatched members */
+    struct words partitions, keys;      /* tuples */
+    struct partition_rows *rows;        /* by the number in `partitions` */
     size_t count, capacity;
     struct parquet *deletes;
     struct buf partition, key; /* of the current row */
@@ -50,7 +50,6 @@ static void filing_release(struct filing *f)
     parquet_free(f->deletes);
     row_reader_release(&f->reader);
     row_reader_release(&f->rereader);
-    row_reader_release(&f->key_reader);
     words_release(&f->partitions);
     words_release(&f->keys);
     buf_release(&f->partition);
@@ -106,19 +105,16 @@ static enum status check_required(const struct column *column, const struct cell
     return status;
 }
 
-/* `cells` are those of the key columns. EXISTS: a later change has the key. */
-static enum status claim_key(struct filing *f, const struct cell *cells)
+/* Deletes the key's earlier rows. EXISTS: a later change has the key. */
+static enum status claim_key(struct filing *f, const struct row *row)
 {
+    struct cell cells[SPEC_UNIQUE_KEYS_MAX];
     const struct columns *columns = &f->writer->of[ICEBERG_DELETES].columns;
     uint32_t known = f->keys.count, number = 0;
     f->key.size = 0;
     for (size_t i = 0; i < columns->count; i++) {
-        const struct column *column = &columns->column[i];
-        if (!cells[i].is_set && (column->is_required || cells[i].member == NULL)) {
-            return error_set(&f->why, STATUS_VALIDATION,
-                             "The record has no value for the unique key %s.", column->name);
-        }
-        if (value_add_to_tuple(column, &cells[i], &f->key) != STATUS_OK) {
+        cells[i] = row->cells[f->writer->keys.at[i]];
+        if (value_add_to_tuple(&columns->column[i], &cells[i], &f->key) != STATUS_OK) {
             return STATUS_NO_MEMORY;
         }
     }
@@ -156,45 +152,28 @@ static enum status insert_row(struct filing *f, const struct row *row)
         status = check_required(&data->columns.column[i], &row->cells[i], &f->why);
     }
     if (status == STATUS_OK && w->keys.count > 0) {
-        struct cell key[SPEC_UNIQUE_KEYS_MAX];
-        for (size_t i = 0; i < w->keys.count; i++) {
-            key[i] = row->cells[w->keys.at[i]];
-        }
-        status = claim_key(f, key);
+        status = claim_key(f, row);
     }
     return status == STATUS_OK ? add_to_partition(f, row) : status;
 }
 
-/* Only the key has to fit the schema. */
-static enum status delete_row(struct filing *f, struct bytes object)
+/* Appending it would bring the row back, unless the table is a log with the column CHANGE_DELETED. */
+static bool is_deletion_without_keys(const struct iceberg_writer *w, const struct row *row)
 {
-    struct row key;
-    if (f->writer->keys.count == 0) {
-        return error_set(&f->why, STATUS_VALIDATION,
-                         "The record deletes a row, but the delivery has no unique keys.");
-    }
-    enum status status = row_read(&f->key_reader, &object, &key, &f->why);
-    return status == STATUS_OK ? claim_key(f, key.cells) : status;
-}
-
-/* Without keys, a table with the column CHANGE_DELETED is a log of changes. */
-static bool deletes_row(const struct iceberg_writer *w, const struct row *row, bool has_cells)
-{
-    bool is_log = w->keys.count == 0 && w->deleted_at < w->of[ICEBERG_DATA].columns.count;
-    bool lacks_member =
-        has_cells && !w->input.is_case_sensitive && row->cells[w->deleted_at].member == NULL;
-    return !is_log && !lacks_member && change_is_deletion(row->source);
+    size_t extra = w->of[ICEBERG_DATA].columns.count;
+    return w->keys.count == 0 && extra < w->input.count && row->cells[extra].is_set &&
+           change_is_deletion(row->source);
 }
 
 /* `status` is what row_read() said. */
 static enum status apply_row(struct filing *f, const struct row *row, enum status status,
                              uint64_t arrival_ms)
 {
-    if ((status == STATUS_OK || status == STATUS_VALIDATION) &&
-        deletes_row(f->writer, row, status == STATUS_OK)) {
-        status = delete_row(f, row->source);
+    if (status == STATUS_OK && is_deletion_without_keys(f->writer, row)) {
+        status = error_set(&f->why, STATUS_VALIDATION,
+                           "The record deletes a row, but the delivery has no unique keys.");
     } else if (status == STATUS_OK) {
-        status = insert_row(f, row);
+        status = row->is_deletion ? claim_key(f, row) : insert_row(f, row);
     }
     if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
         f->out->rejected++;
@@ -250,7 +229,7 @@ static enum status apply_backwards(struct filing *f, const struct group *group)
     return status;
 }
 
-/* A redrive must find the changes of a key in their order. */
+/* The backup has the rejected changes in their original order. */
 static enum status reverse_lines(struct buf *lines)
 {
     struct buf reversed = {0};
@@ -316,9 +295,10 @@ enum status iceberg_files_write(const struct iceberg_writer *writer,
     struct filing f = {.writer = writer,
                        .io = io,
                        .out = out,
-                       .reader = {.columns = &writer->input, .unmatched = &out->unmatched},
-                       .rereader = {.columns = &writer->input},
-                       .key_reader = {.columns = &writer->of[ICEBERG_DELETES].columns}};
+                       .reader = {.columns = &writer->input,
+                                  .is_key = writer->is_key,
+                                  .unmatched = &out->unmatched},
+                       .rereader = {.columns = &writer->input, .is_key = writer->is_key}};
     bool has_keys = writer->keys.count > 0;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < group_count && status == STATUS_OK; i++) {

@@ -53,7 +53,7 @@ NODISCARD enum status iceberg_list_merge(struct iceberg_list *list,
 /* Stores and adds a manifest of the data files and one of the delete files, where there are any.
  * `files` come from this writer, or from one that fits the same metadata.
  *
- * With unique keys `count` is 1: deletions reach only the rows of earlier snapshots. */
+ * With unique keys `count` is 1: deletions reach only rows with a lower sequence number. */
 NODISCARD enum status iceberg_list_add(struct iceberg_list *list,
                                        const struct iceberg_writer *writer,
                                        const struct iceberg_snapshot *snapshot,

@@ -26,7 +26,7 @@ struct iceberg_writer {
     struct iceberg_layout of[ICEBERG_CONTENTS]; /* without keys only the first */
     struct schema_keys keys;
     struct columns input; /* the table's, followed by CHANGE_DELETED unless it has that */
-    size_t deleted_at;    /* the position of that column */
+    bool *is_key;         /* for each of those; NULL without keys */
     bool has_required;
     struct arena arena;
 };

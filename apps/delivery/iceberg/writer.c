@@ -20,7 +20,6 @@ static enum status prepare_data(struct iceberg_writer *w, const struct iceberg_m
     }
     const struct column *deleted = column_find(columns->all[0], bytes_of_string(CHANGE_DELETED));
     const struct schema_choice input = {.extra = deleted == NULL ? CHANGE_DELETED : NULL};
-    w->deleted_at = deleted == NULL ? columns->count : (size_t)(deleted - columns->column);
     status = schema_read(table->schema, input, options, &w->input, error);
     status = status == STATUS_OK
                  ? partition_spec_read(table->spec, columns, &w->arena, &data->spec, error)
@@ -41,6 +40,13 @@ static enum status prepare_deletes(struct iceberg_writer *w, const struct iceber
         return error_set(
             error, STATUS_NOT_FOUND,
             "the table has no partition spec without fields, which deletions by key need");
+    }
+    w->is_key = arena_take(&w->arena, w->input.count * sizeof(*w->is_key));
+    if (w->is_key == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    for (size_t i = 0; i < w->keys.count; i++) {
+        w->is_key[w->keys.at[i]] = true;
     }
     deletes->content = ICEBERG_DELETES;
     deletes->spec =
