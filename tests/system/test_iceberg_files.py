@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from harness.base import unique, wait_for
+from harness.base import wait_for
+from harness.clients import unique
 from harness.iceberg import in_order
 
 pytestmark = pytest.mark.cluster(deliveries=1)
@@ -45,13 +46,13 @@ class Table:
                     "--interval", "100ms", *options)
 
     def put(self, rows):
-        """Returns when they are committed. None of them may be a deletion or be replaced by another."""
+        """Returns when they are committed. No key may repeat, and the last row may not be a deletion."""
         def total():
             snapshots = (self.lakehouse.load(self.name) or {"metadata": {}})["metadata"].get("snapshots", [])
             return max((int(one["summary"]["total-records"]) for one in snapshots), default=0)
         records = [row | {name: f"X'{row[name]}'" for name in ("three", "blob") if row.get(name) is not None} for row in rows]
         self.cluster.run("weir", "put", self.stream, stdin="\n".join(map(json.dumps, records)))
-        self.sent += len(rows)
+        self.sent += sum("__deleted" not in row for row in rows)
         wait_for("the rows are committed", 30, lambda: total() == self.sent)
 
     def rows(self, reader="java"):
@@ -113,15 +114,31 @@ def test_keys_of_every_type(new_table):
     assert table.rows() == in_order(changed + rows[10:])
 
 
-def test_keys_move_between_partitions_while_manifests_merge(new_table, lakehouse):
-    table, rng, wanted = new_table({"round": "int", "id": "long"}, "--unique-keys", "id", partitions=[("identity", "round")]), random.Random(1), {}
+@pytest.mark.parametrize("partition, readers", [(("identity", "round"), ["java"]), (("bucket[3]", "id"), ["java", "clickhouse"])])
+def test_changes_in_partitions_while_manifests_merge(new_table, partition, readers):
+    table, rng, wanted = new_table({"round": "int", "id": "long"}, "--unique-keys", "id", partitions=[partition]), random.Random(1), {}
     for number in range(25):
-        changes = {key: {"round": number, "id": key} for key in rng.sample(range(40), 4)}
-        table.put(list(changes.values()))
+        deleted, *keys = rng.sample(range(30), 4)
+        changes = {key: {"round": number, "id": key} for key in keys}
+        table.put([{"id": deleted, "__deleted": True}, *changes.values()])
+        wanted.pop(deleted, None)
         wanted |= changes
-    assert lakehouse.agreed_rows(table.name) == in_order(wanted.values())
+    for reader in readers:
+        assert table.rows(reader) == in_order(wanted.values()), reader
     files, manifests = table.audit()
     assert files >= 50 and manifests < 30
+
+
+def test_a_key_is_replaced_after_the_schema_and_the_partitions_changed(new_table, lakehouse):
+    table = new_table({"id": "int", "old": "string"}, "--unique-keys", "id", partitions=[("bucket[2]", "id")])
+    table.put([{"id": key, "old": "first"} for key in range(10)])
+    fields = [{"id": 2, "name": "new", "type": "string", "required": False}, {"id": 1, "name": "id", "type": "long", "required": False}]
+    lakehouse.rest("POST", f"namespaces/files/tables/{table.stream}", {"requirements": [], "updates": [
+        {"action": "add-schema", "schema": {"type": "struct", "fields": fields}}, {"action": "set-current-schema", "schema-id": -1},
+        {"action": "add-spec", "spec": {"spec-id": 1, "fields": [{"name": "q", "transform": "truncate[4]", "source-id": 1, "field-id": 1001}]}},
+        {"action": "set-default-spec", "spec-id": -1}]})
+    table.put([{"id": key, "new": "second"} for key in range(5)])
+    assert table.rows() == in_order({"id": key, "new": "second" if key < 5 else "first"} for key in range(10))
 
 
 def test_names_that_avro_does_not_allow(new_table, lakehouse):

@@ -1,4 +1,4 @@
-/* Records into data files and a delete file. With unique keys the records are read from the last to
+/* Records into data files and delete files. With unique keys the records are read from the last to
  * the first, so the first change that is seen of a key is the one that counts. */
 #include "apps/delivery/iceberg/manifest.h"
 #include "apps/delivery/iceberg/value.h"
@@ -19,9 +19,9 @@ struct objects {
     size_t count, capacity;
 };
 
-/* The rows of one partition: in an open file, or else to be read again at the end. */
+/* The rows of one partition: in open files, or else to be read again at the end. */
 struct partition_rows {
-    struct parquet *file;
+    struct parquet *files[ICEBERG_CONTENTS];
     struct objects deferred;
 };
 
@@ -33,7 +33,7 @@ struct filing {
     struct words partitions, keys;      /* tuples */
     struct partition_rows *rows;        /* by the number in `partitions` */
     size_t count, capacity;
-    struct parquet *deletes;
+    struct parquet *global_deletes;
     struct buf partition, key; /* of the current row */
     struct objects earlier;    /* in the current record */
     struct error why;          /* the current row is rejected */
@@ -42,12 +42,13 @@ struct filing {
 static void filing_release(struct filing *f)
 {
     for (size_t i = 0; i < f->count; i++) {
-        parquet_free(f->rows[i].file);
+        parquet_free(f->rows[i].files[ICEBERG_DATA]);
+        parquet_free(f->rows[i].files[ICEBERG_DELETES]);
         free(f->rows[i].deferred.at);
     }
     free(f->rows);
     free(f->earlier.at);
-    parquet_free(f->deletes);
+    parquet_free(f->global_deletes);
     row_reader_release(&f->reader);
     row_reader_release(&f->rereader);
     words_release(&f->partitions);
@@ -73,6 +74,27 @@ static enum status add_to_file(const struct iceberg_writer *w, enum iceberg_cont
         *file = parquet_new(&w->of[content].columns, (struct parquet_options){.codec = w->codec});
     }
     return *file == NULL ? STATUS_NO_MEMORY : parquet_add(*file, cells);
+}
+
+static enum status add_deletion(const struct iceberg_writer *w, struct parquet **file,
+                                const struct row *row)
+{
+    struct cell key[SPEC_UNIQUE_KEYS_MAX];
+    for (size_t i = 0; i < w->keys.count; i++) {
+        key[i] = row->cells[w->keys.at[i]];
+    }
+    return add_to_file(w, ICEBERG_DELETES, file, key);
+}
+
+static enum status add_to_files(const struct iceberg_writer *w, struct partition_rows *rows,
+                                const struct row *row)
+{
+    enum status status = w->deletes == DELETES_BY_PARTITION
+                             ? add_deletion(w, &rows->files[ICEBERG_DELETES], row)
+                             : STATUS_OK;
+    return status != STATUS_OK || row->is_deletion
+               ? status
+               : add_to_file(w, ICEBERG_DATA, &rows->files[ICEBERG_DATA], row->cells);
 }
 
 /* ---- one row: INVALID and VALIDATION reject it ---- */
@@ -105,24 +127,22 @@ static enum status check_required(const struct column *column, const struct cell
     return status;
 }
 
-/* Deletes the key's earlier rows. EXISTS: a later change has the key. */
+/* EXISTS: a later change has the key. */
 static enum status claim_key(struct filing *f, const struct row *row)
 {
-    struct cell cells[SPEC_UNIQUE_KEYS_MAX];
-    const struct columns *columns = &f->writer->of[ICEBERG_DELETES].columns;
+    const struct iceberg_writer *w = f->writer;
     uint32_t known = f->keys.count, number = 0;
     f->key.size = 0;
-    for (size_t i = 0; i < columns->count; i++) {
-        cells[i] = row->cells[f->writer->keys.at[i]];
-        if (value_add_to_tuple(&columns->column[i], &cells[i], &f->key) != STATUS_OK) {
+    for (size_t i = 0; i < w->keys.count; i++) {
+        size_t at = w->keys.at[i];
+        if (value_add_to_tuple(&w->input.column[at], &row->cells[at], &f->key) != STATUS_OK) {
             return STATUS_NO_MEMORY;
         }
     }
     if (words_add(&f->keys, buf_bytes(&f->key), &number) != STATUS_OK) {
         return STATUS_NO_MEMORY;
     }
-    return number < known ? STATUS_EXISTS
-                          : add_to_file(f->writer, ICEBERG_DELETES, &f->deletes, cells);
+    return number < known ? STATUS_EXISTS : STATUS_OK;
 }
 
 static enum status add_to_partition(struct filing *f, const struct row *row)
@@ -139,20 +159,24 @@ static enum status add_to_partition(struct filing *f, const struct row *row)
     }
     struct partition_rows *rows = &f->rows[number];
     return number * f->writer->input.total < OPEN_COLUMNS_MAX
-               ? add_to_file(f->writer, ICEBERG_DATA, &rows->file, row->cells)
+               ? add_to_files(f->writer, rows, row)
                : remember(&rows->deferred, row->source);
 }
 
-static enum status insert_row(struct filing *f, const struct row *row)
+static enum status add_change(struct filing *f, const struct row *row)
 {
     const struct iceberg_writer *w = f->writer;
     const struct iceberg_layout *data = &w->of[ICEBERG_DATA];
     enum status status = partition_of_row(&data->spec, row->cells, &f->partition, &f->why);
-    for (size_t i = 0; w->has_required && i < data->columns.count && status == STATUS_OK; i++) {
+    size_t checked = w->has_required && !row->is_deletion ? data->columns.count : 0;
+    for (size_t i = 0; i < checked && status == STATUS_OK; i++) {
         status = check_required(&data->columns.column[i], &row->cells[i], &f->why);
     }
     if (status == STATUS_OK && w->keys.count > 0) {
         status = claim_key(f, row);
+    }
+    if (status == STATUS_OK && w->deletes == DELETES_GLOBAL) {
+        status = add_deletion(w, &f->global_deletes, row);
     }
     return status == STATUS_OK ? add_to_partition(f, row) : status;
 }
@@ -173,7 +197,7 @@ static enum status apply_row(struct filing *f, const struct row *row, enum statu
         status = error_set(&f->why, STATUS_VALIDATION,
                            "The record deletes a row, but the delivery has no unique keys.");
     } else if (status == STATUS_OK) {
-        status = row->is_deletion ? claim_key(f, row) : insert_row(f, row);
+        status = add_change(f, row);
     }
     if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
         f->out->rejected++;
@@ -275,14 +299,16 @@ static enum status store_partition(struct filing *f, uint32_t number, struct err
         struct row row;
         status = row_read(&f->rereader, &rows->deferred.at[i], &row, &f->why);
         CHECK(status == STATUS_OK || status == STATUS_NO_MEMORY);
-        status = status == STATUS_OK ? add_to_file(f->writer, ICEBERG_DATA, &rows->file, row.cells)
-                                     : status;
+        status = status == STATUS_OK ? add_to_files(f->writer, rows, &row) : status;
     }
-    if (status == STATUS_OK) {
-        status = store_file(f, ICEBERG_DATA, rows->file, words_at(&f->partitions, number), error);
+    for (enum iceberg_content content = 0; content < ICEBERG_CONTENTS; content++) {
+        if (status == STATUS_OK && rows->files[content] != NULL) {
+            status = store_file(f, content, rows->files[content], words_at(&f->partitions, number),
+                                error);
+        }
+        parquet_free(rows->files[content]);
+        rows->files[content] = NULL;
     }
-    parquet_free(rows->file);
-    rows->file = NULL;
     return status;
 }
 
@@ -307,8 +333,8 @@ enum status iceberg_files_write(const struct iceberg_writer *writer,
     }
     status = status == STATUS_OK && has_keys ? reverse_lines(&out->failed) : status;
     words_release(&f.keys);
-    if (status == STATUS_OK && f.deletes != NULL) {
-        status = store_file(&f, ICEBERG_DELETES, f.deletes, (struct bytes){0}, error);
+    if (status == STATUS_OK && f.global_deletes != NULL) {
+        status = store_file(&f, ICEBERG_DELETES, f.global_deletes, (struct bytes){0}, error);
     }
     for (uint32_t i = 0; i < f.count && status == STATUS_OK; i++) {
         status = store_partition(&f, i, error);

@@ -25,6 +25,7 @@ struct iceberg_writer {
     enum parquet_codec codec;
     struct iceberg_layout of[ICEBERG_CONTENTS]; /* without keys only the first */
     struct schema_keys keys;
+    enum { DELETES_NONE, DELETES_BY_PARTITION, DELETES_GLOBAL } deletes;
     struct columns input; /* the table's, followed by CHANGE_DELETED unless it has that */
     bool *is_key;         /* for each of those; NULL without keys */
     bool has_required;

@@ -60,6 +60,7 @@ static enum status read_layouts(struct iceberg_metadata *m, struct error *error)
         if (id < 0 || id > INT32_MAX || fields == NULL || fields->kind != NODE_LIST) {
             return lacks("partition-specs", error);
         }
+        m->spec_count++;
         m->spec = id == m->spec_id ? spec : m->spec;
         m->last_spec_id = id > m->last_spec_id ? id : m->last_spec_id;
         m->unpartitioned_spec_id = fields->count == 0 ? id : m->unpartitioned_spec_id;

@@ -20,6 +20,7 @@ struct iceberg_metadata {
     int64_t last_sequence_number, last_updated_ms;
     int64_t schema_id, spec_id, last_spec_id;
     int64_t unpartitioned_spec_id; /* of a spec without fields, or ICEBERG_NONE */
+    size_t spec_count;
     struct iceberg_snapshot *snapshots;
     size_t snapshot_count;
     const struct iceberg_snapshot *current; /* of the branch main; NULL: the table is empty */

@@ -27,6 +27,19 @@ static enum status prepare_data(struct iceberg_writer *w, const struct iceberg_m
     return status == STATUS_OK ? manifest_prepare(data, &w->arena) : status;
 }
 
+static bool key_determines_partition(const struct iceberg_writer *w)
+{
+    const struct iceberg_layout *data = &w->of[ICEBERG_DATA];
+    for (size_t i = 0; i < data->spec.count; i++) {
+        const struct column *source = data->spec.fields[i].source;
+        if (source == NULL || source->parent->number != 0 ||
+            !schema_is_key(&w->keys, (size_t)(source - data->columns.column))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static enum status prepare_deletes(struct iceberg_writer *w, const struct iceberg_metadata *table,
                                    const struct iceberg_options *options, struct error *error)
 {
@@ -36,7 +49,9 @@ static enum status prepare_deletes(struct iceberg_writer *w, const struct iceber
     if (status != STATUS_OK || w->keys.count == 0) {
         return status;
     }
-    if (table->unpartitioned_spec_id == ICEBERG_NONE) {
+    w->deletes = table->spec_count == 1 && key_determines_partition(w) ? DELETES_BY_PARTITION
+                                                                       : DELETES_GLOBAL;
+    if (w->deletes == DELETES_GLOBAL && table->unpartitioned_spec_id == ICEBERG_NONE) {
         return error_set(
             error, STATUS_NOT_FOUND,
             "the table has no partition spec without fields, which deletions by key need");
@@ -49,8 +64,10 @@ static enum status prepare_deletes(struct iceberg_writer *w, const struct iceber
         w->is_key[w->keys.at[i]] = true;
     }
     deletes->content = ICEBERG_DELETES;
-    deletes->spec =
-        (struct partition_spec){.id = table->unpartitioned_spec_id, .text = bytes_of_string("[]")};
+    deletes->spec = w->deletes == DELETES_BY_PARTITION
+                        ? w->of[ICEBERG_DATA].spec
+                        : (struct partition_spec){.id = table->unpartitioned_spec_id,
+                                                  .text = bytes_of_string("[]")};
     status = schema_read(table->schema, (struct schema_choice){.only = &w->keys}, &options->columns,
                          &deletes->columns, error);
     return status == STATUS_OK ? manifest_prepare(deletes, &w->arena) : status;
@@ -95,7 +112,9 @@ bool iceberg_writer_fits(const struct iceberg_writer *w, const struct iceberg_me
 {
     return strcmp(w->uuid, table->uuid) == 0 && strcmp(w->location, table->location) == 0 &&
            w->schema_id == table->schema_id && w->of[ICEBERG_DATA].spec.id == table->spec_id &&
-           (w->keys.count == 0 || w->of[ICEBERG_DELETES].spec.id == table->unpartitioned_spec_id);
+           (w->deletes != DELETES_BY_PARTITION || table->spec_count == 1) &&
+           (w->deletes != DELETES_GLOBAL ||
+            w->of[ICEBERG_DELETES].spec.id == table->unpartitioned_spec_id);
 }
 
 void iceberg_random_uuid(const struct iceberg_io *io, char out[UUID_TEXT_BYTES])

@@ -27,8 +27,8 @@ struct iceberg_writer;
 
 /* Borrows nothing. With a reason:
  *
- * NOT_FOUND    the table has no partition spec without fields. Deletions need one, to reach a key in
- *              any partition: add it (not as the default) and call again
+ * NOT_FOUND    a key's row may be in any partition, so deletions need a partition spec without
+ *              fields: add one (not as the default) and call again
  * UNSUPPORTED  a type or a transform
  * INVALID      the unique keys do not fit the table
  * CORRUPT, NO_MEMORY */
@@ -54,7 +54,7 @@ struct iceberg_files {
 };
 
 /* Stores a data file for each partition. With unique keys only the last change of each key is written
- * (later groups are later), and one more file deletes the earlier rows of all those keys.
+ * (later groups are later), and delete files remove the earlier rows of all those keys.
  *
  * *out is empty before, and the caller releases it in any case. NO_MEMORY, or what `io` says. */
 NODISCARD enum status iceberg_files_write(const struct iceberg_writer *writer,
