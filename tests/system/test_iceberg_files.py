@@ -16,7 +16,7 @@ SCALARS = {  # a column's type, and values as the readers return them
     "small": ("int", [-2000000001, 0, 2**31 - 1]),
     "large": ("long", [-2**62, -1, 2**63 - 1]),
     "single": ("float", [-1.5, 0.0, 2.0**20]),
-    "real": ("double", [-1e300, 0.1, 7.0]),
+    "real": ("double", [-2.0**100, 0.25, 7.0]),  # pyiceberg reads partition values with the precision of a float
     "cents": ("decimal(9,2)", ["-1.29", "0.00", "1.28", "9999999.99"]),
     "wide": ("decimal(38,10)", ["-0.0000000001", "9" * 28 + "." + "9" * 10]),
     "day": ("date", ["1969-12-31", "2024-02-29"]),
@@ -42,8 +42,8 @@ class Table:
         if columns:
             lakehouse.create(self.name, columns, partition_spec={"spec-id": 0, "fields": fields}, **more)
         cluster.create(self.stream, 1)
-        cluster.run("weirctl", "delivery", "create", self.stream, "--stream", self.stream, "--target", "catalog", "--table", self.name,
-                    "--interval", "100ms", *options)
+        self.warnings = cluster.run("weirctl", "delivery", "create", self.stream, "--stream", self.stream, "--target", "catalog",
+                                    "--table", self.name, "--interval", "100ms", *options).stderr
 
     def put(self, rows):
         """Returns when they are committed. No key may repeat, and the last row may not be a deletion."""
@@ -91,7 +91,7 @@ def test_every_type(new_table, required):
 
 
 @pytest.mark.parametrize("transform, sources", [
-    ("identity", [name for name in SCALARS if name != "uid"]),
+    ("identity", [name for name in SCALARS if name not in ("uid", "three")]),
     ("identity", ["uid"]),
     ("bucket[7]", [name for name in SCALARS if name not in ("flag", "single", "real")]),
     ("truncate[2]", ["small", "large", "cents", "wide", "text", "blob"]),
@@ -105,19 +105,20 @@ def test_every_transform(new_table, transform, sources):
     assert table.rows() == in_order(rows)
 
 
-def test_keys_of_every_type(new_table):
-    keys = [name for name in SCALARS if name not in ("single", "real")]
-    table, rows = new_table(TYPES, "--unique-keys", ",".join(reversed(keys))), scalar_rows(20, ())
-    changed = [row | {"real": 42.0} for row in rows[:10]]
+@pytest.mark.parametrize("keys", ["text,instant,local,clock,day,wide,cents,large,small,flag", "uid,small", "three,small", "blob,small"])
+def test_keys_of_every_type(new_table, keys):
+    table = new_table(TYPES, "--unique-keys", keys)
+    rows = list({tuple(row[key] for key in keys.split(",")): row for row in scalar_rows(20, ())}.values())
+    changed = [row | {"real": 0.1} for row in rows[1:]]
     table.put(rows)
     table.put(changed)
-    assert table.rows() == in_order(changed + rows[10:])
+    assert table.rows() == in_order(changed + rows[:1])
 
 
-@pytest.mark.parametrize("partition, readers", [(("identity", "round"), ["java"]), (("bucket[3]", "id"), ["java", "clickhouse"])])
+@pytest.mark.parametrize("partition, readers", [(("identity", "round"), ["java"]), (("bucket[2]", "id"), ["java", "clickhouse"])])
 def test_changes_in_partitions_while_manifests_merge(new_table, partition, readers):
     table, rng, wanted = new_table({"round": "int", "id": "long"}, "--unique-keys", "id", partitions=[partition]), random.Random(1), {}
-    for number in range(25):
+    for number in range(12):  # Java reads every delete file again for each data file
         deleted, *keys = rng.sample(range(30), 4)
         changes = {key: {"round": number, "id": key} for key in keys}
         table.put([{"id": deleted, "__deleted": True}, *changes.values()])
@@ -126,7 +127,7 @@ def test_changes_in_partitions_while_manifests_merge(new_table, partition, reade
     for reader in readers:
         assert table.rows(reader) == in_order(wanted.values()), reader
     files, manifests = table.audit()
-    assert files >= 50 and manifests < 30
+    assert files >= 24 and manifests <= 20
 
 
 def test_a_key_is_replaced_after_the_schema_and_the_partitions_changed(new_table, lakehouse):
@@ -139,6 +140,27 @@ def test_a_key_is_replaced_after_the_schema_and_the_partitions_changed(new_table
         {"action": "set-default-spec", "spec-id": -1}]})
     table.put([{"id": key, "new": "second"} for key in range(5)])
     assert table.rows() == in_order({"id": key, "new": "second" if key < 5 else "first"} for key in range(10))
+
+
+@pytest.mark.parametrize("partitions, warns", [("bucket(4, ID), at", False), ("day(at), n", True)])
+def test_global_deletes_are_warned_of(new_table, partitions, warns):
+    table = new_table({}, "--columns", "id int, at date, n int", "--unique-keys", "id,at", "--partition-by", partitions)
+    assert ("global delete files" in table.warnings) == warns
+
+
+def test_partitions_by_a_fixed_column(new_table):
+    """Iceberg's Java library 1.10 misreads such manifests."""
+    table = new_table(TYPES, partitions=[("identity", "three")])
+    table.put(scalar_rows(25))
+    table.audit()
+
+
+def test_files_go_where_the_properties_say(new_table, lakehouse):
+    table = new_table({"n": "long"}, properties={"write.data.path": "s3://lake/chosen/d/", "write.metadata.path": "s3://lake/chosen/m"})
+    table.put([{"n": 1}])
+    assert table.rows() == [{"n": 1}]
+    keys = [one["Key"] for one in lakehouse.s3.list_objects_v2(Bucket="lake", Prefix="chosen/")["Contents"]]
+    assert {(key.rpartition("/")[0], key.rpartition(".")[2]) for key in keys} == {("chosen/d", "parquet"), ("chosen/m", "avro"), ("chosen/m", "json")}
 
 
 def test_names_that_avro_does_not_allow(new_table, lakehouse):

@@ -162,11 +162,10 @@ static enum status add_uses(const struct catalog *catalog, const struct iceberg_
 
 static bool is_own_avro_file(const struct iceberg_metadata *table, const char *uri)
 {
-    size_t length = strlen(table->location);
+    size_t length = strlen(table->metadata_path);
     const char *extension = strrchr(uri, '.');
-    return strncmp(uri, table->location, length) == 0 &&
-           strncmp(uri + length, "/metadata/", strlen("/metadata/")) == 0 && extension != NULL &&
-           strcmp(extension, ".avro") == 0;
+    return strncmp(uri, table->metadata_path, length) == 0 && uri[length] == '/' &&
+           extension != NULL && strcmp(extension, ".avro") == 0;
 }
 
 enum status expire_snapshots(const struct catalog *catalog, const struct iceberg_metadata *table,

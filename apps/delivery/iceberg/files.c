@@ -278,7 +278,7 @@ static enum status store_file(struct filing *f, enum iceberg_content content,
     AUTO(arena_release) struct arena arena = {0};
     char uuid[UUID_TEXT_BYTES];
     iceberg_random_uuid(f->io, uuid);
-    struct bytes uri = arena_format(&arena, "%s/data/%s%s.parquet", f->writer->location, uuid,
+    struct bytes uri = arena_format(&arena, "%s/%s%s.parquet", f->writer->data_path, uuid,
                                     content == ICEBERG_DELETES ? "-deletes" : "");
     enum status status = arena.failed ? STATUS_NO_MEMORY : parquet_finish(parquet, &body);
     const struct manifest_file file = {

@@ -251,10 +251,9 @@ enum status iceberg_list_write(struct iceberg_list *list, const struct iceberg_w
         avro_writer_count(&avro, 1);
     }
     iceberg_random_uuid(io, uuid);
-    snapshot->manifest_list =
-        (const char *)arena_format(arena, "%s/metadata/snap-%" PRId64 "-1-%s.avro",
-                                   writer->location, snapshot->id, uuid)
-            .data;
+    snapshot->manifest_list = (const char *)arena_format(arena, "%s/snap-%" PRId64 "-1-%s.avro",
+                                                         writer->metadata_path, snapshot->id, uuid)
+                                  .data;
     if (arena->failed || avro_writer_finish(&avro) != STATUS_OK) {
         return iceberg_result(STATUS_NO_MEMORY, error);
     }

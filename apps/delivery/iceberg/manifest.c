@@ -309,9 +309,10 @@ enum status manifest_finish(struct manifest_draft *draft, struct iceberg_list *l
     const char *tag = draft->layout->tag;
     char uuid[UUID_TEXT_BYTES];
     iceberg_random_uuid(draft->io, uuid);
-    draft->listed.uri = (const char *)arena_format(&list->arena, "%s/metadata/%s%s-m0.avro",
-                                                   draft->writer->location, tag, uuid + strlen(tag))
-                            .data;
+    draft->listed.uri =
+        (const char *)arena_format(&list->arena, "%s/%s%s-m0.avro", draft->writer->metadata_path,
+                                   tag, uuid + strlen(tag))
+            .data;
     if (!draft->lacks_ranges) {
         copy_ranges(draft, &list->arena);
     }

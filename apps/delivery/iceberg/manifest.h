@@ -19,7 +19,7 @@ struct iceberg_layout {
 };
 
 struct iceberg_writer {
-    const char *uuid, *location;
+    const char *uuid, *data_path, *metadata_path;
     int64_t schema_id;
     struct bytes schema;
     enum parquet_codec codec;

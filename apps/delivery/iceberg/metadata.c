@@ -100,13 +100,30 @@ static enum status read_snapshots(struct iceberg_metadata *m, struct error *erro
                                                          : STATUS_OK;
 }
 
+static struct bytes without_end_slashes(struct bytes uri)
+{
+    while (uri.size > 0 && uri.data[uri.size - 1] == '/') {
+        uri.size--;
+    }
+    return uri;
+}
+
+static const char *path_for(struct iceberg_metadata *m, const char *property, struct bytes location,
+                            const char *usual)
+{
+    struct bytes chosen = without_end_slashes(iceberg_text(m->properties, property));
+    struct bytes path = chosen.size > 0 ? arena_copy(&m->arena, chosen)
+                                        : arena_format(&m->arena, "%.*s/%s", (int)location.size,
+                                                       (const char *)location.data, usual);
+    return (const char *)path.data;
+}
+
 static enum status read_identity(struct iceberg_metadata *m, struct error *error)
 {
-    struct bytes uuid = iceberg_text(m->root, "table-uuid"),
-                 location = iceberg_text(m->root, "location");
-    while (location.size > 0 && location.data[location.size - 1] == '/') {
-        location.size--;
-    }
+    struct bytes uuid = iceberg_text(m->root, "table-uuid");
+    struct bytes location = without_end_slashes(iceberg_text(m->root, "location"));
+    m->data_path = path_for(m, "write.data.path", location, "data");
+    m->metadata_path = path_for(m, "write.metadata.path", location, "metadata");
     m->uuid = (const char *)arena_copy(&m->arena, uuid).data;
     m->location = (const char *)arena_copy(&m->arena, location).data;
     m->last_updated_ms = iceberg_integer(m->root, "last-updated-ms", 0);

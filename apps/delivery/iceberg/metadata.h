@@ -14,9 +14,10 @@ struct iceberg_snapshot {
 
 /* Owns all that it points to. A zeroed struct may be released. */
 struct iceberg_metadata {
-    const struct node *root, *properties; /* the latter may be NULL */
-    const struct node *schema, *spec;     /* the current ones */
-    const char *uuid, *location;          /* the latter without a slash at its end */
+    const struct node *root, *properties;  /* the latter may be NULL */
+    const struct node *schema, *spec;      /* the current ones */
+    const char *uuid, *location;           /* the latter without a slash at its end */
+    const char *data_path, *metadata_path; /* ditto: the URIs below which new files go */
     int64_t last_sequence_number, last_updated_ms;
     int64_t schema_id, spec_id, last_spec_id;
     int64_t unpartitioned_spec_id; /* of a spec without fields, or ICEBERG_NONE */

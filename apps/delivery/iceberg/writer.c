@@ -82,7 +82,9 @@ enum status iceberg_writer_new(const struct iceberg_metadata *table,
         return iceberg_result(STATUS_NO_MEMORY, error);
     }
     w->uuid = (const char *)arena_copy(&w->arena, bytes_of_string(table->uuid)).data;
-    w->location = (const char *)arena_copy(&w->arena, bytes_of_string(table->location)).data;
+    w->data_path = (const char *)arena_copy(&w->arena, bytes_of_string(table->data_path)).data;
+    w->metadata_path =
+        (const char *)arena_copy(&w->arena, bytes_of_string(table->metadata_path)).data;
     w->schema = arena_copy(&w->arena, table->schema->source);
     w->schema_id = table->schema_id;
     w->codec = options->codec;
@@ -110,7 +112,8 @@ void iceberg_writer_free(struct iceberg_writer *w)
 
 bool iceberg_writer_fits(const struct iceberg_writer *w, const struct iceberg_metadata *table)
 {
-    return strcmp(w->uuid, table->uuid) == 0 && strcmp(w->location, table->location) == 0 &&
+    return strcmp(w->uuid, table->uuid) == 0 && strcmp(w->data_path, table->data_path) == 0 &&
+           strcmp(w->metadata_path, table->metadata_path) == 0 &&
            w->schema_id == table->schema_id && w->of[ICEBERG_DATA].spec.id == table->spec_id &&
            (w->deletes != DELETES_BY_PARTITION || table->spec_count == 1) &&
            (w->deletes != DELETES_GLOBAL ||

@@ -9,7 +9,7 @@
 /* The table's storage. A failure of `put` or `get` is passed on as it is. */
 struct iceberg_io {
     void *context;
-    /* The URI is new, and below the table's location. */
+    /* The URI is new, and below the table's data_path or metadata_path. */
     enum status (*put)(void *context, const char *uri, struct bytes body, struct error *error);
     /* Into an empty buffer. The URI comes from the table, so it may point anywhere. */
     enum status (*get)(void *context, const char *uri, struct buf *out, struct error *error);
@@ -36,7 +36,7 @@ NODISCARD enum status iceberg_writer_new(const struct iceberg_metadata *table,
                                          const struct iceberg_options *options,
                                          struct iceberg_writer **out, struct error *error);
 void iceberg_writer_free(struct iceberg_writer *writer); /* NULL is fine */
-/* Whether the table still has the UUID, location, schema and specs that the writer was made for. */
+/* Whether the table still has the UUID, paths, schema and specs that the writer was made for. */
 bool iceberg_writer_fits(const struct iceberg_writer *writer, const struct iceberg_metadata *table);
 
 enum iceberg_content { ICEBERG_DATA, ICEBERG_DELETES, ICEBERG_CONTENTS };

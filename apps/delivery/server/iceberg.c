@@ -331,8 +331,8 @@ static enum status try_storage(const struct open_table *table, bool may_write, s
     if (status != STATUS_OK || !may_write) {
         return status;
     }
-    struct bytes uri = arena_format(&arena, "%s/data/weir-test-%016" PRIx64 ".parquet",
-                                    table->metadata.location, random_u64());
+    struct bytes uri = arena_format(&arena, "%s/weir-test-%016" PRIx64 ".parquet",
+                                    table->metadata.data_path, random_u64());
     char bucket[SPEC_BUCKET_BYTES];
     struct object object = {0};
     status = uri.data == NULL
