@@ -105,7 +105,7 @@ def test_every_transform(new_table, transform, sources):
     assert table.rows() == in_order(rows)
 
 
-@pytest.mark.parametrize("keys", ["text,instant,local,clock,day,wide,cents,large,small,flag", "uid,small", "three,small", "blob,small"])
+@pytest.mark.parametrize("keys", ["text,instant,local,clock,day,wide,cents,large,small,flag", "uid,small", "blob,small"])
 def test_keys_of_every_type(new_table, keys):
     table = new_table(TYPES, "--unique-keys", keys)
     rows = list({tuple(row[key] for key in keys.split(",")): row for row in scalar_rows(20, ())}.values())

@@ -285,6 +285,9 @@ static const char *add_key_column(const struct columns *columns, const struct co
     if (column->type == COLUMN_FLOAT || column->type == COLUMN_DOUBLE) {
         return "Iceberg allows no float or double in a key";
     }
+    if (column->variant == COLUMN_FIXED) {
+        return "Iceberg's Java library misses deletions by a key of the type fixed";
+    }
     size_t position = (size_t)(column - columns->column), at = keys->count;
     if (at == SPEC_UNIQUE_KEYS_MAX || schema_is_key(keys, position)) {
         return at == SPEC_UNIQUE_KEYS_MAX ? "there are too many keys" : "it is named twice";

@@ -209,6 +209,7 @@ TEST_IN(NULL, clear, an_unsupported_table_is_refused_with_the_reason)
     expect_error(open_simple("", "'int'", "bucket[0]", ""), STATUS_UNSUPPORTED, "bucket[0]");
     expect_error(open_simple("", "'date'", "hour", ""), STATUS_UNSUPPORTED, "unsuitable");
     expect_error(open_simple("", "'double'", "void", "v"), STATUS_INVALID, "double");
+    expect_error(open_simple("", "'fixed[3]'", "void", "v"), STATUS_INVALID, "fixed");
     expect_error(open_simple("", "'int'", "void", "v,V"), STATUS_INVALID, "twice");
     expect_error(open_simple("", "'int'", "void", "w"), STATUS_INVALID, "no such column");
 }
