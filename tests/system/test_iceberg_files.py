@@ -165,13 +165,13 @@ def test_files_go_where_the_properties_say(new_table, lakehouse):
 
 def test_names_that_avro_does_not_allow(new_table, lakehouse):
     table = new_table({}, "--columns", '"Order ID" bigint, "größe (cm)" int, u struct<"1st":string>', "--partition-by", "größe (cm), truncate(1, u.1st)")
-    rows = [{"Order ID": number, "größe (cm)": number % 2, "u": {"1st": "abc"[number:]} if number else None} for number in range(4)]
+    rows = [{"Order ID": number, "größe (cm)": number % 2, "u": {"1st": "abc"[number:] if number else None}} for number in range(4)]
     table.put(rows)
     assert table.rows() == table.rows("pyiceberg") == table.rows("clickhouse") == in_order(rows)
     table.audit()
 
 
-@pytest.mark.parametrize("codec", ["null", "gzip", "snappy", "zstd"])
+@pytest.mark.parametrize("codec", ["null", "gzip", "zstd"])
 def test_the_manifest_list_of_another_writer(new_table, lakehouse, codec):
     table = new_table({"n": "long"}, partitions=[("identity", "n")], properties={"write.avro.compression-codec": codec})
     assert lakehouse.append(table.name, [{"n": 1}])

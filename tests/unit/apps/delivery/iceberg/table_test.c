@@ -371,3 +371,14 @@ TEST_IN(NULL, clear, a_manifest_that_lost_a_whole_block_is_not_merged)
     body->size -= reader.file.rest.size;
     expect_error(commit(), STATUS_CORRUPT, "-m0.avro is damaged");
 }
+
+TEST(a_snappy_block_ends_with_its_checksum)
+{
+    AUTO(buf_release) struct buf out = {0};
+    uint8_t block[] = {3, 8, 'a', 'b', 'c', 0x35, 0x24, 0x41, 0xc2};
+    const struct bytes codec = bytes_of_string("snappy"), packed = bytes_of(block, sizeof(block));
+    assert_int_equal(avro_unpack(codec, packed, &out), STATUS_OK);
+    assert_true(bytes_equal(buf_bytes(&out), bytes_of_string("abc")));
+    block[2] = 'x';
+    assert_int_equal(avro_unpack(codec, packed, &out), STATUS_CORRUPT);
+}
