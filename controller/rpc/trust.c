@@ -117,19 +117,27 @@ bool trust_allows(void *data, const struct session *session)
     return !c->engine->closing && !must_wait(c) && trust_judge(c, session) == TRUST_OK;
 }
 
+static bool has_applied_more(struct controller *c, uint32_t id, uint64_t last)
+{
+    const struct session *session = raft_node_peer(c->engine->raft, id).session;
+    const Weir__Standing *theirs = session == NULL ? NULL : session_standing(session);
+    return theirs != NULL && theirs->is_recorded && theirs->applied > last &&
+           trust_standing(c)->is_recorded && trust_judge(c, session) == TRUST_OK;
+}
+
+/* The configuration file or the log may be the older one, so the controllers of both count. */
 bool trust_may_campaign(void *data, uint64_t last)
 {
     struct controller *c = data;
+    const struct gate *members = controller_members(c);
+    bool is_behind = false;
     for (uint32_t i = 0; !c->engine->closing && i < c->options.server_count; i++) {
-        const struct session *session =
-            raft_node_peer(c->engine->raft, c->options.servers[i].id).session;
-        const Weir__Standing *theirs = session == NULL ? NULL : session_standing(session);
-        if (theirs != NULL && theirs->is_recorded && theirs->applied > last &&
-            trust_standing(c)->is_recorded && trust_judge(c, session) == TRUST_OK) {
-            return false;
-        }
+        is_behind = is_behind || has_applied_more(c, c->options.servers[i].id, last);
     }
-    return true;
+    for (uint32_t i = 0; !c->engine->closing && i < members->count; i++) {
+        is_behind = is_behind || has_applied_more(c, members->member[i].id, last);
+    }
+    return !is_behind;
 }
 
 void trust_greet(struct controller *c, struct session *session)
