@@ -105,7 +105,9 @@ static enum status keep_token(struct catalog_session *session, const struct exch
     const struct node *response = response_json(&arena, x);
     struct bytes token = iceberg_text(response, "access_token");
     if (x->code != 200 || token.size == 0) {
-        return error_set(error, x->code >= 500 ? STATUS_UNAVAILABLE : STATUS_DENIED,
+        return error_set(error,
+                         x->code >= 500 || x->code == 408 || x->code == 429 ? STATUS_UNAVAILABLE
+                                                                            : STATUS_DENIED,
                          "%s returned %ld and no OAuth2 token: %.40s", url_shown(x->url).text,
                          x->code, percent_encoded(&arena, iceberg_text(response, "error"), false));
     }

@@ -225,10 +225,12 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
         sink_rollback(s->sink);
     }
     take_back(p, p->receipt.is_open);
-    return error_set(
-        error, STATUS_INVALID, "a record was rejected, and no --backup is configured: %s%s",
-        is_read ? first.text : "",
-        p->type == TARGET_ICEBERG ? "; alter the table, or name a new --table with --columns" : "");
+    return error_set(error, STATUS_INVALID,
+                     "a record was rejected, and no --backup is configured: %s%s",
+                     is_read ? first.text : "",
+                     p->type == TARGET_ICEBERG
+                         ? "; alter the table, or name a new --table with --columns and rewind"
+                         : "");
 }
 
 /* What was refused is kept before a database makes the rest visible: a repetition of the window finds

@@ -78,7 +78,7 @@ static enum weir_status sample_shard(struct sample *sample, uint32_t shard, uint
     return status;
 }
 
-static void sample_stream(struct sample *sample)
+static enum status sample_stream(struct sample *sample, struct error *why)
 {
     const struct transfer *t = sample->s->transfer;
     struct weir_stream *stream = NULL;
@@ -94,10 +94,18 @@ static void sample_stream(struct sample *sample)
         }
     }
     weir_stream_free(stream);
+    if (atomic_load(t->stop)) {
+        return error_set(why, STATUS_CANCELLED, "the shard's lease has ended");
+    }
+    if (!is_whole && status_is_retryable((enum status)error.status)) {
+        return error_set(why, STATUS_UNAVAILABLE,
+                         "cannot sample the stream for the new table's columns: %s", error.text);
+    }
     if (!is_whole) {
         trace(TRACE_WARNING, "delivery", "%s infers its columns from fewer records: %s",
               t->parcel.delivery, error.text);
     }
+    return STATUS_OK;
 }
 
 enum status sample_columns(const struct sending *s, const struct group *group, struct columns *out,
@@ -117,10 +125,11 @@ enum status sample_columns(const struct sending *s, const struct group *group, s
     if (sample.infer == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    enum status status = STATUS_OK;
     sample_group(&sample, group);
     if (infer_counts(sample.infer).objects > 0 && spec->function[0] == '\0' &&
         !spec->has_expressions) {
-        sample_stream(&sample);
+        status = sample_stream(&sample, error);
     }
     if (spec->unique_keys[0] != '\0') {
         infer_leave_out(sample.infer, CHANGE_DELETED);
@@ -130,5 +139,7 @@ enum status sample_columns(const struct sending *s, const struct group *group, s
     if (sample.failed || buf_append(&text, "", 1) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    return text.size == 1 ? STATUS_OK : columns_parse((const char *)text.data, out, error);
+    return status != STATUS_OK || text.size == 1
+               ? status
+               : columns_parse((const char *)text.data, out, error);
 }

@@ -7,6 +7,7 @@
 /* It is blank, or deletes a row. */
 bool sample_skips(const struct spec *spec, struct bytes record);
 
-/* *out stays empty if no record has a member that can be a column. Blocks. INVALID, NO_MEMORY. */
+/* *out stays empty if no record has a member that can be a column. Blocks. INVALID, UNAVAILABLE,
+ * CANCELLED, NO_MEMORY. */
 NODISCARD enum status sample_columns(const struct sending *s, const struct group *group,
                                      struct columns *out, struct error *error);
