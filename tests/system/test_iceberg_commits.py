@@ -349,7 +349,7 @@ def test_snapshots_and_their_files_are_bounded(delivery, kind):
     delivery.has_each_once()
     assert tagged in delivery.metadata()["snapshots"] and set(needed) <= set(delivery.files(".avro"))
     assert len(delivery.metadata()["snapshots"]) <= 16
-    assert len(delivery.files(".avro")) < 120 and len(delivery.files(".json")) <= 21
+    assert len(delivery.files(".avro")) < 120 and len(delivery.files(".json")) <= 21 + (kind == "rest")  # the server leaves a file 00000
 
 
 def test_a_table_of_somebody_else_keeps_its_snapshots(delivery):
