@@ -270,6 +270,22 @@ static bool is_renamed_field(const struct plan *plan, const struct visible *colu
     return false;
 }
 
+/* Of two, neither is meant. */
+static const struct visible *find_renamed_field(const struct plan *plan,
+                                                const struct relation *relation,
+                                                const struct node *node)
+{
+    const struct visible *found = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < relation->count; i++) {
+        if (is_renamed_field(plan, &relation->columns[i], node)) {
+            found = &relation->columns[i];
+            count++;
+        }
+    }
+    return count == 1 ? found : NULL;
+}
+
 const struct visible *name_resolve(const struct binder *binder, const struct node *node,
                                    bool is_quiet)
 {
@@ -300,13 +316,8 @@ const struct visible *name_resolve(const struct binder *binder, const struct nod
             found = found ? found : column;
         }
     }
-    bool may_be_renamed = !found && planner->given && planner->given->describe;
-    for (size_t i = 0; may_be_renamed && i < relation->count; i++) {
-        const struct visible *column = &relation->columns[i];
-        if (is_renamed_field(planner->plan, column, node)) {
-            may_be_renamed = !found; /* of two, neither is meant */
-            found = found ? NULL : column;
-        }
+    if (!found && planner->given && planner->given->describe) {
+        found = find_renamed_field(planner->plan, relation, node);
     }
     if (!found && !is_quiet) {
         report_unknown(binder, node);
