@@ -32,10 +32,11 @@
  *             producers 2                      a4dd098
  *             window note 3                    3c727f9
  *             stamps 1                         2087c54
+ *             SQL rules 3 and 4                8a46307
+ *             Iceberg mark 1                   5267469
  *
- * Three of these have no number in their bytes, and so no macro here: fillers (proto/wire/filler.h),
- * snapshots of producers, and notes with a tag (apps/delivery/window/window.h). What release 1.0 does
- * with them is in docs/internals/formats.md.
+ * Fillers, snapshots of producers, window notes, SQL's rules and Iceberg's marks have no macro here.
+ * docs/internals/formats.md says what other releases do with them.
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
