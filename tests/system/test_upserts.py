@@ -176,6 +176,27 @@ def test_a_window_of_several_statements(table):
     assert [row[1] for row in table.rows()] == [last["v"] for last in {record["id"]: record for record in records}.values() if not last["__deleted"]]
 
 
+def test_a_first_load_is_copied(table):
+    records = [{"id": n, "pad": "x" * 20000} for n in range(150)]
+    table.sql("CREATE TABLE $t (id int, pad text, how text DEFAULT left(current_query(), 4))")
+    table.deliver("id int, pad string", records, interval="5s")
+    table.rig.waits(table.name, "unique index")
+    table.sql("ALTER TABLE $t ADD PRIMARY KEY (id)")
+    assert table.counted(150) == (150, 0)
+    table.put(*({"id": n, "pad": "y" * 20000} for n in reversed(range(151))))
+    assert table.counted(301) == (301, 0)
+    assert table.sql("SELECT how, left(pad, 1), count(*) FROM $t GROUP BY 1, 2 ORDER BY 1").split() == ["COPY|y|150", "INSE|y|1"]
+
+
+def test_debezium(table):
+    def event(op, before, after):
+        return {"op": op, "before": before, "after": after, "source": {}}
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text NOT NULL)")
+    table.deliver("id int, v string", [event("r", None, {"id": 1, "v": "a"}), event("c", None, {"id": 2, "v": "b"}), event("u", None, {"id": 1, "v": "c"}),
+                                       event("d", {"id": 2, "v": None}, None), None], options=("--input-format", "debezium-json"))
+    table.becomes([(1, "c")])
+
+
 def test_order_through_reshards_and_kills(table, cluster):
     """A trigger holds up the first shard while its descendants fill, and rejects any change that is repeated or late."""
     def put_round():

@@ -27,6 +27,7 @@ void sql_disconnect(struct sql *sql)
     PQfinish(sql->conn);
     sql->conn = NULL;
     sql->has_marks = false;
+    sql->uncopied_ranges = 0;
 }
 
 void sql_free(struct sql *sql)

@@ -15,7 +15,8 @@ struct sql {
     uint8_t identity[SQL_IDENTITY_BYTES]; /* a digest of the URL, credentials and CA of `conn` */
     bool has_marks;                       /* the table of marks is there */
     bool lacks_set_constraints;           /* the server does not know that statement */
-    const char *log_query; /* reads the log of load errors that Redshift has named; or NULL */
+    const char *log_query;    /* reads the log of load errors that Redshift has named; or NULL */
+    uint64_t uncopied_ranges; /* large ones of a keyed delivery, since a COPY last succeeded */
     /* Of the last failure. */
     char code[SQL_CODE_BYTES]; /* SQLSTATE; "": the connection was lost */
     bool is_in_value;          /* it was raised while the server read the value of a column */

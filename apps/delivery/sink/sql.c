@@ -15,6 +15,7 @@
 enum {
     MARK_BYTES = 160,
     UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
+    BACKLOG_BYTES = UPSERT_BYTES / 4,
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
     REDSHIFT_TRY_WAIT_MS = 30 * 1000,
 };
@@ -223,7 +224,7 @@ struct load {
     struct receipt *receipt;
     struct buf table, columns, statement; /* each with a zero behind it */
     struct rows rows;
-    struct upsert upsert; /* of a keyed delivery, which does not use `statement` */
+    struct upsert upsert; /* of a keyed delivery */
     bool is_table_checked, is_catalog_checked;
     size_t *orphans; /* rows that a foreign key has refused */
     size_t orphan_count, orphan_capacity;
@@ -393,6 +394,33 @@ static enum status copy_range(struct load *load, size_t first, size_t count, str
                                : status;
 }
 
+/* A first load has only new keys, which COPY stores in less than half the time. After a failure, which
+ * the server logs, that is tried ever more rarely. */
+static enum status apply_range(struct load *load, size_t first, size_t count, struct error *error)
+{
+    struct sql *sql = load->sql;
+    struct bytes text = rows_text(&load->rows, first, count);
+    if (text.size < BACKLOG_BYTES || load->rows.deletion_count > 0) {
+        return copy_range(load, first, count, error);
+    }
+    uint64_t misses = sql->uncopied_ranges++;
+    if ((misses & (misses - 1)) != 0) {
+        return copy_range(load, first, count, error);
+    }
+    enum status status = check_table(load, false, error); /* the key has a unique index */
+    status = status == STATUS_OK ? sql_run(sql, load->target, "SAVEPOINT weir", error) : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (sql_copy(sql, load->target, (const char *)load->statement.data, text, error) == STATUS_OK) {
+        sql->uncopied_ranges = 0;
+        return sql_run(sql, load->target, "RELEASE SAVEPOINT weir", error);
+    }
+    status =
+        sql_run(sql, load->target, "ROLLBACK TO SAVEPOINT weir; RELEASE SAVEPOINT weir", error);
+    return status == STATUS_OK ? copy_range(load, first, count, error) : status;
+}
+
 static enum status apply_changes(struct load *load, struct error *error)
 {
     enum status status = STATUS_OK;
@@ -400,7 +428,7 @@ static enum status apply_changes(struct load *load, struct error *error)
     for (size_t first = 0, count = 1; first < load->rows.count && status == STATUS_OK; count++) {
         if (first + count == load->rows.count ||
             rows_text(&load->rows, first, count).size >= UPSERT_BYTES) {
-            status = copy_range(load, first, count, error);
+            status = apply_range(load, first, count, error);
             first += count;
             count = 0;
         }
