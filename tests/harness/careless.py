@@ -158,9 +158,9 @@ class Operator:
             self.site.edit(name, {"restore-file": self.backup})
         self.lost.difference_update(names)
         self.may_have_forked = False
-        for name, allowance in ("table", "may_lose"), ("delivery", "may_repeat"):
-            if name in self.system.flows:
-                getattr(self.system.flows[name], allowance).update(self.system.since(self.backed_up, name))
+        if "table" in self.system.flows:
+            self.system.flows["table"].may_lose.update(self.system.since(self.backed_up, "table"))
+        self.system.may_deliver_again(self.backed_up)
         self.start(*names)
 
     # -- advice. Each function returns whether its conditions held ---------------------------------------
@@ -366,7 +366,7 @@ class Operator:
         for name, flow in s.flows.items():
             if slip.fate == "lost" and ("controller" if name == "table" else "broker") in ROLES[slip.role]:
                 flow.may_lose.update(s.since(safe, name))
-            if slip.fate == "lost" and (name == "delivery" or "broker" in ROLES[slip.role]):
+            if slip.fate == "lost" and (name in s.deliveries() or "broker" in ROLES[slip.role]):
                 flow.may_repeat.update(s.since(safe, name))
 
     def make(self, slip: Slip) -> None:
@@ -403,7 +403,7 @@ class Operator:
                 self.wait_green(slip.signal, names)
         self.tend_until("all run, and health is green", lambda: self.was_healthy and all(map(self.site.pid, self.site.all_names)))
         if delivered:  # both histories have delivered what was pending in the copies
-            s.flows["delivery"].may_repeat.update(s.since(delivered, "delivery"))
+            s.may_deliver_again(delivered)
         s.paused.clear()
         self.lost.clear()
         while self.kept:

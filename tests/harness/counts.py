@@ -12,6 +12,7 @@ EXACT = {"delivery": ("delivery", "lake", None), "stream-function": ("delivery",
 APPROXIMATE = {"queue-function": ("delivery", "queue-function", None), "subscriber": ("topic", "news", "http"), "from-news": ("topic", "news", "sqs"),
                "topic-function": ("topic", "news", "lambda"), "from-prices.fifo": ("topic", "prices.fifo", "sqs")}
 COUNTED = EXACT | APPROXIMATE
+OPTIONAL = {name: ("delivery", name, None) for name in ("postgres", "iceberg")}  # exact, where they run
 STEADY_S = 6  # longer than the pause between two rounds of the controller
 UNSENT_S = 2.5  # that a count may wait in its worker: a pause, a call that times out, and another pause
 
@@ -36,6 +37,10 @@ class Counts:
                 flow = self.system.flows[name]
                 self.unsent[name].update(n for n in range(flow.source.sent) if flow.added_at.get(n, since) >= since)
 
+    @property
+    def counted(self):
+        return COUNTED | {name: row for name, row in OPTIONAL.items() if name in self.system.flows}
+
     def leases(self, topic):
         """Each takeover gives a lease a new counter."""
         names = [f"{row['stream']}.{index}" for row in topic["streams"] for index in range(row["slices"])]
@@ -43,9 +48,9 @@ class Counts:
 
     def sample(self):
         """{flow: Sample}, or None for one with pending items."""
-        described = {words: self.system.site.json("weirctl", words[0], "describe", words[1]) for words in {row[:2] for row in COUNTED.values()}}
+        described = {words: self.system.site.json("weirctl", words[0], "describe", words[1]) for words in {row[:2] for row in self.counted.values()}}
         sample = {}
-        for name, (kind, resource, protocol) in COUNTED.items():
+        for name, (kind, resource, protocol) in self.counted.items():
             row = described[kind, resource]
             counts = next(one for one in row["subscriptions"] if one["protocol"] == protocol)["counts"] if protocol else row["counts"]
             if counts["filtered"] or counts["rejected"] or (counts["given_up"] and not self.system.flows[name].may_lose):
@@ -79,10 +84,10 @@ class Counts:
             nonlocal now, changed
             began, last, now = time.monotonic(), now, self.sample()
             changed = changed if now == last else time.monotonic()
-            if not all(now.values()) or any(s.flows[name].missing(s.flows[name].source.sent) for name in COUNTED):
+            if not all(now.values()) or any(s.flows[name].missing(s.flows[name].source.sent) for name in self.counted):
                 return False
             is_steady = began >= changed + STEADY_S
-            return is_steady if is_baseline else all(self.fits(name, now[name], is_steady) for name in COUNTED)
+            return is_steady if is_baseline else all(self.fits(name, now[name], is_steady) for name in self.counted)
 
         s, now, changed = self.system, None, 0
         if not COUNTED.keys() <= s.flows.keys():
@@ -91,12 +96,12 @@ class Counts:
             self.exceptions = None  # an earlier release runs
             return
         exceptions = sum(len(flow.may_lose) + len(flow.may_repeat) for flow in s.flows.values())
-        is_baseline, sources = exceptions != self.exceptions, {f"to {s.flows[name].source.name}" for name in COUNTED}
+        is_baseline, sources = exceptions != self.exceptions, {f"to {s.flows[name].source.name}" for name in self.counted}
         s.paused |= sources
-        s.watched_from, s.watched = dict.fromkeys(s.flows, 0), set(COUNTED)
+        s.watched_from, s.watched = dict.fromkeys(s.flows, 0), set(self.counted)
         wait_until(is_settled, seconds, lambda: f"the counts differ from the checkers': they are {now}, and were {self.before}", every=1)
         s.paused -= sources
-        inexact = [f"{name} {now[name].counted} in {bounds}" for name in COUNTED if len(set(bounds := self.bounds(name, now[name]))) > 1]
+        inexact = [f"{name} {now[name].counted} in {bounds}" for name in self.counted if len(set(bounds := self.bounds(name, now[name]))) > 1]
         self.unsent.clear()
         s.watched, self.before, self.exceptions = set(), now, exceptions
         s.note("counts have a new baseline" if is_baseline else "; ".join(["counts agree", *inexact]))

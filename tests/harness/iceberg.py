@@ -45,12 +45,15 @@ class Helper:
 
 
 class Lakehouse(contextlib.ExitStack):
-    """The catalog is at `url`, and the store at `store_url`. Both listen on `host` only."""
+    """The catalog is at `url`, and the store at `store_url`. Both listen on `host` only. With None, there are only the readers in Python."""
 
     def __init__(self, host="127.0.0.1"):
         super().__init__()
         self.host = host
         self.dir = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="weir-lakehouse-")))
+        self.s3_properties = {}
+        if host is None:
+            return
         try:
             self.start_store()
             self.start_catalog()

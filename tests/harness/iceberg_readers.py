@@ -1,6 +1,7 @@
 """ClickHouse and pyiceberg for iceberg.py, which runs this file with the Python of build/tools/iceberg. One JSON request a line."""
 import datetime
 import decimal
+import functools
 import json
 import os
 import sys
@@ -74,6 +75,19 @@ def audit(request):
     return files, len(manifests)
 
 
+@functools.cache
+def rows_of_file(path):
+    from pyarrow.parquet import ParquetFile
+    return ParquetFile(path).read().to_pylist()
+
+
+def appended(request):
+    """For a directory's table without deletes that is read again and again: each data file is read only once."""
+    from pyiceberg.table import StaticTable
+    paths = [task.file.file_path.removeprefix("file://") for task in StaticTable.from_metadata(request["metadata"]).scan().plan_files()]
+    return [row for path in paths if os.path.exists(path) for row in rows_of_file(path)]
+
+
 def append(request):
     import pyarrow
     from pyiceberg.catalog.rest import RestCatalog
@@ -88,7 +102,7 @@ def append(request):
 
 def main():
     os.chdir("/")  # ClickHouse reads only below its working directory
-    actions = {action.__name__: action for action in (clickhouse, pyiceberg, audit, append)}
+    actions = {action.__name__: action for action in (clickhouse, pyiceberg, appended, audit, append)}
     for request in map(json.loads, sys.stdin):
         try:
             response = {"result": actions[request["do"]](request)}

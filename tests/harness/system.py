@@ -22,7 +22,7 @@ from .network import HUB
 from .retries import BUG, UNAVAILABLE_CODES, attempt, is_tolerated
 from .store import Store
 from .subscriber import Subscriber
-from .workloads import WORKLOADS
+from .workloads import DELIVERIES, WORKLOADS
 
 PERIOD_S = 1  # between two calls of each producer and reader
 NAMED_S = 60  # until health names a flow that stands still
@@ -181,6 +181,14 @@ class System(contextlib.ExitStack):
 
     def since(self, marks, name):
         return range(marks[name], self.flows[name].source.sent)
+
+    def deliveries(self):
+        """Those of DELIVERIES that run."""
+        return [name for name in DELIVERIES if name in self.flows]
+
+    def may_deliver_again(self, marks):
+        for name in self.deliveries():
+            self.flows[name].may_repeat.update(self.since(marks, name))
 
     def health(self):
         result = self.ctl("health", "--json", "--timeout", f"{patient(5):.0f}s", check=False)

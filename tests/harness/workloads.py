@@ -8,6 +8,9 @@ import select
 
 from .checkers import KEYS, Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
+from .iceberg import Lakehouse
+from .network import HUB
+from .postgres import Postgres
 
 AT_LEAST_ONCE, ONCE, ORDERED = Guarantee.AT_LEAST_ONCE, Guarantee.ONCE, Guarantee.ORDERED
 WORKLOADS = []
@@ -17,6 +20,14 @@ CREATE INPUT items ("k" VARCHAR(8), "n" BIGINT) FROM STREAM 'archived' FORMAT JS
 CREATE STREAM totals ("n" BIGINT, "total" BIGINT);
 CREATE PUMP p AS INSERT INTO totals SELECT STREAM "n", SUM("n") OVER (PARTITION BY "k" ROWS UNBOUNDED PRECEDING) FROM items;
 CREATE OUTPUT FROM totals TO STREAM 'totals' FORMAT JSON;
+"""
+DELIVERIES = "delivery", "postgres", "iceberg"  # the flows that store each record of the stream `archived` once
+ITEM_COLUMNS = "k string, n bigint, source string, crc bigint"
+ITEM_TABLES = """
+CREATE TABLE items (k text, n bigint PRIMARY KEY, source text, crc bigint);
+CREATE TABLE history (LIKE items, arrival serial);
+CREATE FUNCTION remember() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO history VALUES (new.*); RETURN new; END';
+CREATE TRIGGER remember AFTER INSERT OR UPDATE ON items FOR EACH ROW EXECUTE FUNCTION remember();
 """
 
 
@@ -257,6 +268,32 @@ def delivery(s):
     s.ctl("delivery", "create", "lake", "--stream", "archived", "--target", "store", "--bucket", "lake", "--interval", "1s")
     flow = s.flow("delivery", s.sources["archived"], ONCE | ORDERED, ["delivery/lake"])
     s.repeat("delivery", lambda: flow.replace(line for body in s.store.bodies("lake") for line in body.splitlines()), only_when_watched=True)
+
+
+def table_flow(s, name, guarantee, rows, *options):
+    def read():
+        flow.replace(json.dumps({column: row[column] for column in ("k", "n", "source", "crc")}) for row in rows())
+    s.ctl("delivery", "create", name, "--stream", "archived", "--target", name, "--columns", ITEM_COLUMNS, *options)
+    flow = s.flow(name, s.sources["archived"], guarantee, [f"delivery/{name}"])
+    s.repeat(name, read, only_when_watched=True)
+
+
+@workload
+def postgres(s):
+    """An upsert would hide a repetition, so the checker reads what a trigger has seen."""
+    database = s.enter_context(contextlib.closing(Postgres(HUB)))
+    database.run(ITEM_TABLES)
+    s.ctl("delivery", "target", "create", "postgres", "--postgres", database.url)
+    table_flow(s, "postgres", ONCE | ORDERED, lambda: database.rows("TABLE history ORDER BY arrival"), "--table", "items", "--unique-keys", "n",
+               "--interval", "1s")
+
+
+@workload
+def iceberg(s):
+    """Appends, so that a repetition shows."""
+    lakehouse = s.enter_context(Lakehouse(None))
+    s.ctl("delivery", "target", "create", "iceberg", "--iceberg", s.site.work)
+    table_flow(s, "iceberg", ONCE, lambda: lakehouse.rows(f"{s.site.work}/site/items", "appended"), "--table", "site.items", "--interval", "2s")
 
 
 @workload

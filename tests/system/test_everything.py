@@ -18,6 +18,8 @@ FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
 SEQUENCES, SEQUENCE_ENTRIES = 20, 10
 # The releases that have all services, from 0.3.0. The seed chooses the one that is upgraded.
 UPGRADED = [release for release in releases() if commit_of(release)[0] and includes(release, "bc0af23f")] or releases()[-1:]
+# For 1.0 and earlier, which lack these deliveries, and for the default tier, which lacks their servers.
+WITHOUT_TABLES = [load for load in workloads.WORKLOADS if load not in (workloads.postgres, workloads.iceberg)]
 SLIPS = 3  # in a sequence of the careless operator, which has a plain stream and one of these:
 LIGHT_LOADS = ([workloads.encrypted, workloads.consumer], [workloads.queues], [workloads.topics], [workloads.aggregated, workloads.table],
                [workloads.archived, workloads.delivery, workloads.sql])
@@ -29,7 +31,7 @@ def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS):
         pytest.skip("needs root to make network namespaces")
     directory = tempfile.mkdtemp(prefix="weir-system-")
     try:
-        with Site(bin_dir, directory, older, workers=2 if loads is workloads.WORKLOADS else 1) as site, System(site, seed) as system:
+        with Site(bin_dir, directory, older, workers=2 if loads in (workloads.WORKLOADS, WITHOUT_TABLES) else 1) as site, System(site, seed) as system:
             system.note(f"seed {seed}, in {directory}")
             system.start(loads)
             yield system
@@ -38,10 +40,11 @@ def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS):
             shutil.rmtree(directory, ignore_errors=True)
 
 
-def meet(bin_dir, names, seed=FIRST_SEED):
+def meet(bin_dir, names, seed=FIRST_SEED, loads=workloads.WORKLOADS):
     names = sorted(names, key="upgrade".__ne__)  # the other entries are not to test the old release
     print(f"WEIR_TEST_SEED={seed} WEIR_TEST_ENTRIES={','.join(names)}")
-    with running(bin_dir, seed, programs_of(UPGRADED[seed % len(UPGRADED)]) if "upgrade" in names else None) as system:
+    older = programs_of(UPGRADED[seed % len(UPGRADED)]) if "upgrade" in names else None
+    with running(bin_dir, seed, older, WITHOUT_TABLES if older else loads) as system:
         for name in names:
             system.note(f"ENTRY {name}")
             ENTRIES[name](system)
@@ -49,7 +52,10 @@ def meet(bin_dir, names, seed=FIRST_SEED):
 
 
 def test_selection(bin_dir):
-    meet(bin_dir, os.environ.get("WEIR_TEST_ENTRIES", "kill_broker,kill_controller").split(","))
+    if entries := os.environ.get("WEIR_TEST_ENTRIES"):
+        meet(bin_dir, entries.split(","))
+    else:
+        meet(bin_dir, ["kill_broker", "kill_controller"], loads=WITHOUT_TABLES)
 
 
 @pytest.mark.parametrize("name", ENTRIES, ids=lambda name: f"{ENTRIES[name].__module__.rpartition('.')[2]}-{name}")

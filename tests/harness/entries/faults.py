@@ -9,7 +9,7 @@ from ..base import FAKETIME, expect, not_installed, wait_for
 from ..retries import DISK_FULL
 from ..site import WORKER_KINDS
 
-OF_WORKERS = "delivery", "stream-function", "queue-function", "topic-function", "subscriber", "from-news", "from-prices.fifo", "sql", "archive", "archived"
+OF_WORKERS = "stream-function", "queue-function", "topic-function", "subscriber", "from-news", "from-prices.fifo", "sql", "archive", "archived"
 CLOCK_ERRORS = "Signature expired", "Signature not yet current"
 
 
@@ -58,7 +58,7 @@ def kill_workers(s):
 def kill_all_workers(s):
     names = s.site.names_of(WORKER_KINDS)
     s.site.kill(*names)
-    s.stands_still(*OF_WORKERS)
+    s.stands_still(*s.deliveries(), *OF_WORKERS)
     s.site.start(*names)
 
 

@@ -39,7 +39,7 @@ def restore_controllers(s, on_backup=lambda: None, on_loss=lambda: None):
     s.site.kill(*s.site.names_of("controller"))
     on_loss()
     table.may_lose.update(set(range(table.source.sent)) - saved)
-    s.flows["delivery"].may_repeat.update(s.since(checkpointed, "delivery"))
+    s.may_deliver_again(checkpointed)
     _start_controllers_from(s, {"restore-file": backup})
     s.site.wait_serving()
     _finish_restore(s)
@@ -51,7 +51,7 @@ def restore_controllers_from_the_store(s):
     uploaded = _wait_uploaded(s)
     s.site.kill(*s.site.names_of("controller"))
     s.flows["table"].may_lose.update(s.since(uploaded, "table"))
-    s.flows["delivery"].may_repeat.update(s.since(checkpointed, "delivery"))
+    s.may_deliver_again(checkpointed)
     s.is_down()
     _start_controllers_from(s, {"restore-file": _fetch_state(s, line)})
     s.site.wait_serving()
@@ -90,7 +90,9 @@ def _lose_all_but_the_archive(s, names):
         flow.may_lose.update(s.since(uploaded, name) if is_restored else range(flow.source.sent))
     delivery = s.flows["delivery"]
     delivery.may_lose.difference_update(delivery.numbers(line for body in s.store.bodies("lake") for line in body.splitlines()))
-    for name in ("delivery", "stream-queue"):
+    for name in s.deliveries():
+        s.flows[name].may_lose.difference_update(s.flows[name].arrived)
+    for name in (*s.deliveries(), "stream-queue"):
         s.flows[name].may_repeat.update(range(s.flows[name].source.sent))
 
 
