@@ -123,10 +123,10 @@ def test_a_long_key_deletes_no_other_row(table):
 def test_constraints_between_rows(table):
     table.sql("""CREATE TABLE $t (id int PRIMARY KEY, parent int REFERENCES $t ON DELETE CASCADE, mail text UNIQUE);
         INSERT INTO $t VALUES (1, NULL, NULL), (2, 1, NULL), (3, 2, 'c')""")
-    table.deliver("id int, parent int, mail string", [{"id": 2}, {"id": 1, **GONE}])
-    table.becomes([(2, None, None), (3, 2, "c")])
+    table.deliver("id int, parent int, mail string", [{"id": 2}, {"id": 1, **GONE}, {"id": 1}])
+    table.becomes([(1, None, None), (2, None, None), (3, 2, "c")])
     table.put({"id": 3, **GONE}, {"id": 4, "mail": "c"}, orphan := {"id": 4, "parent": 9})
-    table.becomes([(2, None, None), (4, None, "c")], [orphan])
+    table.becomes([(1, None, None), (2, None, None), (4, None, "c")], [orphan])
 
 
 def test_rejected_changes_return_only_in_order(table):
@@ -186,6 +186,14 @@ def test_a_first_load_is_copied(table):
     table.put(*({"id": n, "pad": "y" * 20000} for n in reversed(range(151))))
     assert table.counted(301) == (301, 0)
     assert table.sql("SELECT how, left(pad, 1), count(*) FROM $t GROUP BY 1, 2 ORDER BY 1").split() == ["COPY|y|150", "INSE|y|1"]
+
+
+def test_inferred_columns(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, mail text UNIQUE)")
+    table.deliver("auto", [{"id": 1, "mail": "a"}, {"id": 9, **GONE}, "  "])
+    table.becomes([(1, "a")])
+    table.put({"id": 1, **GONE}, {"id": 2, "mail": "a"})
+    table.becomes([(2, "a")])
 
 
 def test_debezium(table):

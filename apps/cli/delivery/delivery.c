@@ -402,6 +402,11 @@ static int define(struct program *program, const char *name, struct spec *spec,
     if (code != EXIT_CODE_OK) {
         return code;
     }
+    if (spec->unique_keys[0] != '\0' && spec->retry_ms != 0) {
+        (void)fprintf(
+            stderr,
+            "weirctl: with --retry, an outage leaves rows out of date, and only a rewind within the stream's retention repairs them\n");
+    }
     if (spec_has_week_year(spec)) {
         (void)fprintf(stderr,
                       "weirctl: YYYY in a prefix is the year of the week, which differs from "

@@ -317,6 +317,14 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     return status;
 }
 
+/* Debezium's tombstone only follows a deletion, and mere white space is none. */
+static bool is_keyed_tombstone(const struct spec *spec, struct bytes data)
+{
+    return spec->unique_keys[0] != '\0' &&
+           (spec->input == INPUT_RAW || spec->input == INPUT_JSON) && change_is_tombstone(data) &&
+           (data.size == 0 || scan_trimmed(data).size > 0);
+}
+
 /* It deletes the row whose key is its partition key, as in SQL. */
 static enum status add_tombstone(const struct arrival *a, struct bytes data)
 {
@@ -348,8 +356,7 @@ enum status record_add(const struct spec *spec, struct bytes data, struct bytes 
         struct group *source = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
         status = source == NULL ? STATUS_NO_MEMORY : bundle_add(bundle, source, data, behind, item);
     }
-    if (status == STATUS_OK && spec->unique_keys[0] != '\0' && spec->input != INPUT_DEBEZIUM &&
-        change_is_tombstone(data)) {
+    if (status == STATUS_OK && is_keyed_tombstone(spec, data)) {
         return add_tombstone(&a, data);
     }
     if (status == STATUS_OK) {

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "lib/delivery/spec/usable.h"
 
-enum { PART_NAME, PART_ARRAY, PART_TYPE, PART_INTERVAL, PART_COLLATION };
+enum { PART_NAME, PART_ARRAY, PART_TYPE, PART_INTERVAL, PART_COLLATION, PART_REFERS_TO_ITSELF };
 
 /* For each name in $2, the parts of the expression that reads its values. They travel in an array of
  * their own type, or else as text. A cast rounds numbers and times as the table does, so that a
@@ -18,7 +18,8 @@ static const char parts_query[] =
     "CASE WHEN typcategory IN ('N', 'D', 'T') THEN atttypmod ELSE -1 END), 'text'), "
     "CASE WHEN atttypid = 'interval'::regtype THEN atttypmod END, "
     "(SELECT ' COLLATE ' || collnamespace::regnamespace || '.' || quote_ident(collname) "
-    "FROM pg_collation o WHERE o.oid = attcollation) "
+    "FROM pg_collation o WHERE o.oid = attcollation), "
+    "EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = $1::regclass AND confrelid = conrelid) "
     "FROM json_array_elements_text($2) WITH ORDINALITY c(name, n) "
     "LEFT JOIN pg_attribute ON attrelid = $1::regclass AND attname = c.name::name "
     "LEFT JOIN pg_type t ON t.oid = atttypid ORDER BY n";
@@ -133,9 +134,11 @@ enum status upsert_open(struct sql *sql, const struct target *target, const stru
     if (status == STATUS_OK) {
         status = sql_query_with(sql, target, parts_query, parameters, 2, &parts, error);
     }
-    if (status == STATUS_OK && PQnfields(parts) <= PART_COLLATION) {
+    if (status == STATUS_OK &&
+        (PQnfields(parts) <= PART_REFERS_TO_ITSELF || PQntuples(parts) == 0)) {
         status = error_set(error, STATUS_INVALID, "%s has no catalog of PostgreSQL", target->url);
     } else if (status == STATUS_OK) {
+        out->refers_to_itself = *PQgetvalue(parts, 0, PART_REFERS_TO_ITSELF) == 't';
         write_statements(out, table, parts);
     }
     PQclear(parts);
@@ -186,10 +189,8 @@ static enum status run_delete(const struct upsert *u, const char *statement,
     return execute(u, statement, count, error);
 }
 
-/* Deletions come as late as they can. An early one could cascade to a row that an earlier change has
- * given another parent, whereas a late one at worst fails a constraint, which the caller sees. */
-enum status upsert_apply(const struct upsert *upsert, const struct rows *rows, size_t first,
-                         size_t count, struct error *error)
+static enum status apply_together(const struct upsert *upsert, const struct rows *rows,
+                                  size_t first, size_t count, struct error *error)
 {
     AUTO(changes_release) struct changes changes = {0};
     enum status status = changes_make(rows, upsert->parcel->columns->count, first, count, &changes);
@@ -208,6 +209,21 @@ enum status upsert_apply(const struct upsert *upsert, const struct rows *rows, s
     }
     if (status == STATUS_OK && changes.deletion_count > 0) {
         status = run_delete(upsert, upsert->delete_others, &changes, error);
+    }
+    return status;
+}
+
+/* Where a deletion can cascade to other rows of the table, it keeps its place among the upserts. */
+enum status upsert_apply(const struct upsert *upsert, const struct rows *rows, size_t first,
+                         size_t count, struct error *error)
+{
+    enum status status = STATUS_OK;
+    for (size_t at = first + 1, end = first + count; at <= end && status == STATUS_OK; at++) {
+        if (at == end ||
+            (upsert->refers_to_itself && rows->is_deletion[at] != rows->is_deletion[first])) {
+            status = apply_together(upsert, rows, first, at - first, error);
+            first = at;
+        }
     }
     return status;
 }

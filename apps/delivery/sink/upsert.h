@@ -11,7 +11,8 @@ struct upsert {
     const struct target *target;
     const struct parcel *parcel;
     struct arena arena;
-    bool *is_key; /* for each column of the definition */
+    bool *is_key;          /* for each column of the definition */
+    bool refers_to_itself; /* the table, by a foreign key */
     const char **parameters;
     const char *insert, *delete_reinserted, *delete_others; /* statements */
 };
