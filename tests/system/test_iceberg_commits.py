@@ -128,6 +128,17 @@ def test_a_table_is_created_from_the_records(delivery, kind):
     delivery.ctl("test", delivery.name)
 
 
+@pytest.mark.parametrize("keys, expected", [((), [(1, False), (2, False), (2, True)]), (("--unique-keys", "n"), [(1, False)])], ids=["log", "keyed"])
+def test_debezium_deletes_after_the_table_is_created(delivery, keys, expected):
+    delivery.define("directory")
+    delivery.put(*({"op": "r", "after": {"n": n}} for n in (1, 2)))
+    delivery.start("--input-format", "debezium-json", *keys)
+    delivery.settles(2)
+    delivery.put({"op": "d", "before": {"n": 2}})
+    delivery.settles(3)
+    assert sorted((row["n"], bool(row.get("__deleted"))) for row in delivery.lake.rows(delivery.table)) == expected
+
+
 @both_catalogs
 @pytest.mark.parametrize("partitions", [(), ("--partition-by", "region")], ids=["plain", "partitioned"])
 def test_shards_commit_together_and_keys_stay_unique(delivery, kind, partitions):

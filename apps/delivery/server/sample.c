@@ -133,6 +133,10 @@ enum status sample_columns(const struct sending *s, const struct group *group, s
     }
     if (spec->unique_keys[0] != '\0') {
         infer_leave_out(sample.infer, CHANGE_DELETED);
+    } else if (spec->input == INPUT_DEBEZIUM && spec->function[0] == '\0' &&
+               infer_counts(sample.infer).objects > 0) { /* its first snapshot has no deletion */
+        sample.failed |=
+            infer_add(sample.infer, bytes_of_string("{\"" CHANGE_DELETED "\":true}")) != STATUS_OK;
     }
     sample.failed |= infer_write(sample.infer, &text) != STATUS_OK;
     infer_free(sample.infer);
