@@ -25,7 +25,7 @@ from archive_restore import (
     wait_restored,
     wait_safe,
 )
-from archived import PREFIX, archived, offset_of
+from archived import PREFIX, Records, archived, offset_of
 from harness.base import FAKETIME
 from harness.clients import Administrator
 from harness.cluster import Cluster
@@ -188,6 +188,30 @@ def test_children_and_streams_since_the_backup_come_back_with_their_archive(arch
     records.check()
     no_problems(archive)
     archive.wait_healthy()
+
+
+def test_archiving_that_began_after_the_backup_goes_on(archive):
+    cluster = archive.cluster
+    cluster.create("orders", 1)
+    wait_safe(archive)
+    ctl(archive, f"controller backup --out {state_of(archive)}")
+    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    records = Records(archive, "orders")
+    records.put(100)
+    ctl(archive, "stream reshard orders 2")
+    records.put(100)
+    records.wait_dropped()
+    cluster.local("kill", "controller-1")
+    shutil.rmtree(data_of(cluster, "controller-1"))
+    with Path(cluster.dir, "controller-1", "config").open("a", encoding="utf-8") as config:
+        config.write(f"restore-file = {state_of(archive)}\n")
+    cluster.local("start", "controller-1")
+    archive.wait("the stream is archived", lambda: archive.status()["streams"])
+    wait_restored(archive)
+    put_and_check(records, range(200))
+    records.wait_dropped()
+    records.check()
+    no_problems(archive)
 
 
 # ---- whole restores ----

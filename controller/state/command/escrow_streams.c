@@ -11,6 +11,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
 #include "controller/state/command/reshard.h"
+#include "proto/schema/command_version.h"
 
 /* ---- shards ---- */
 
@@ -193,6 +194,43 @@ static void restore_encryption(struct db *db, uint32_t stream, const Weir__Strea
     }
 }
 
+static void rearchive_shard(const struct db_shard *shard, void *db)
+{
+    if (shard->phase != DB_SHARD_DELETED) {
+        restore_archive_row(db, shard->id);
+    }
+}
+
+/* If archiving began after the backup, brokers may have dropped records that only the store has. */
+static void restore_archiving(struct db *db, const struct db_stream *stream,
+                              const Weir__StreamAttributes *from)
+{
+    if (from->archive_since_ms == 0 || stream->state == DB_STREAM_DELETING) {
+        return;
+    }
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    AUTO(attributes_free) Weir__StreamAttributes *a = db_attributes_get(db, stream->id);
+    if (settings == NULL || a == NULL) {
+        db_abort(db, STATUS_NO_MEMORY, "out of memory");
+        return;
+    }
+    if (settings->command_version < COMMAND_VERSION_6 ||
+        from->archive_since_ms <= a->archive_since_ms) {
+        return;
+    }
+    if (settings->archive == NULL) {
+        db_event(db, DB_TOPIC_SETTING, stream->name,
+                 "the stream was restored without its archive, which the backup does not know");
+        return;
+    }
+    a->archive_since_ms = from->archive_since_ms;
+    a->archive_local_s = from->archive_local_s;
+    a->archive_held_ms = from->archive_held_ms;
+    a->archive_plaintext = from->archive_plaintext;
+    db_attributes_put(db, stream->id, a);
+    db_shard_each(db, stream->id, rearchive_shard, db);
+}
+
 /* Goes on with the copy's reshard, or ends the backup's. */
 static void restore_reshard(struct queue_change *c, struct db_stream stream,
                             const Weir__EscrowStream *in)
@@ -221,6 +259,7 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
             db_stream_put(c->db, &stream);
         }
         restore_encryption(c->db, stream.id, in->info->attributes);
+        restore_archiving(c->db, &stream, in->info->attributes);
         restore_reshard(c, stream, in);
     }
 }
@@ -276,8 +315,7 @@ void escrow_create_stream(struct queue_change *c, const Weir__EscrowStream *in)
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(c->db);
     CHECK(settings != NULL); /* going on without them would make controllers differ */
     Weir__StreamAttributes attributes = *info->attributes;
-    bool loses_archive = attributes.archive_since_ms != 0 && settings->archive == NULL;
-    if (loses_archive) {
+    if (settings->archive == NULL) { /* restore_archiving() reports it */
         attributes.archive_since_ms = attributes.archive_local_s = 0;
     }
     use_stream_id(c->db, stream.id);
@@ -286,8 +324,7 @@ void escrow_create_stream(struct queue_change *c, const Weir__EscrowStream *in)
     for (size_t i = 0; i < in->n_shards; i++) {
         escrow_restore_shard(c, in->shards[i]);
     }
-    db_event(c->db, DB_TOPIC_SETTING, stream.name, "the stream was restored from the brokers%s",
-             loses_archive ? ", without its archive, which the backup does not know" : "");
+    db_event(c->db, DB_TOPIC_SETTING, stream.name, "the stream was restored from the brokers");
 }
 
 void escrow_finish_streams(struct queue_change *c)
