@@ -244,6 +244,39 @@ def test_a_worker_that_sees_another_directory_uploads_nothing(start, tmp_path, i
     assert not archive.status()["problems"]
 
 
+@pytest.mark.folder
+@pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarted"])
+def test_an_old_copy_in_place_of_the_directory_takes_no_uploads(start, restarts):
+    def swap():
+        for source, to in (path, f"{path}.swap"), (f"{path}.other", path), (f"{path}.swap", f"{path}.other"):
+            os.rename(source, to)
+
+    archive = start()
+    cluster, path, records = archive.cluster, archive.store.path, with_pieces(archive, 1)
+    cluster.local("term", "archivist-1")
+    shutil.copytree(path, f"{path}.other")
+    pieces = records.objects(".piece")
+    cluster.local("start", "archivist-1")
+    records.put(100)
+    records.wait_dropped()
+    ctl(archive, "archive set --lag 1m")  # so that no upload is under way during the swap
+    archive.wait("the state is saved", lambda: archive.status()["state_lag_ms"] == 0)
+    names = ("archivist-1", "controller-1") if restarts else ()
+    for name in names:
+        cluster.local("term", name)
+    swap()
+    for name in reversed(names):
+        cluster.local("start", name)
+    ctl(archive, "archive set --lag 1s")
+    records.put(100)
+    archive.wait("health tells", lambda: "must share one directory" in str(archive.findings()) or records.objects(".piece") != pieces)
+    assert records.objects(".piece") == pieces and not archive.status()["problems"]
+    swap()
+    records.wait_dropped()
+    records.check()
+    assert not archive.status()["problems"]
+
+
 def test_a_store_that_lacks_only_its_marker_does_not_count_as_emptied(start):
     archive = start()
     records = with_pieces(archive, 2)

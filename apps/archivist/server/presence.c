@@ -6,7 +6,7 @@
  * withholds one object from one that serves nothing.
  *
  * One path can name a different directory on each machine, and an old copy has a marker too. So in a
- * directory, a worker must also find the newest state that any worker has reported. */
+ * directory, every look must also find the newest state that any worker has reported. */
 #include <stdio.h>
 
 #include "apps/archivist/server/worker.h"
@@ -81,42 +81,92 @@ static enum status find_old(void *context, const char *key, uint64_t bytes)
     return is_old ? STATUS_MORE : STATUS_OK;
 }
 
+/* ---- old copies of a directory ---- */
+
+/* A state with at least this index and time. */
+struct state_search {
+    uint64_t index, time_ms;
+    size_t root_bytes;
+    struct archive_name found;
+};
+
 static enum status find_state(void *context, const char *key, uint64_t bytes)
 {
     (void)bytes;
-    const uint64_t *index = context;
-    return archive_name_index(key) >= *index ? STATUS_MORE : STATUS_OK;
+    struct state_search *search = context;
+    if (archive_name_index(key) < search->index || archive_name_time(key) < search->time_ms) {
+        return STATUS_OK;
+    }
+    (void)snprintf(search->found.text, sizeof(search->found.text), "%s",
+                   key + strnlen(key, search->root_bytes));
+    return STATUS_MORE;
 }
 
-/* Each state is looked for until it is found once, so its later loss stops nothing. */
-static enum status confirm_shared(struct lane *lane, struct error *error)
+/* With the lock: the row with the newest record, of those with a head in this line. NULL: none. */
+static const struct archive_row *newest_row(struct worker *worker, uint64_t line)
+{
+    const struct archive_row *newest = NULL;
+    IDMAP_FOR_EACH (node, &worker->slots) {
+        const struct archive_row *row = &CONTAINER_OF(node, struct slot, by_shard)->row;
+        if (row->head.line == line && (newest == NULL || row->tip.last_ms > newest->tip.last_ms)) {
+            newest = row;
+        }
+    }
+    return newest;
+}
+
+/* With the lock: an object that an old copy lacks, or "". Without it, the directory must have a state
+ * as in *search. Reports of states are lost when all servers restart, but rows are not. */
+static struct archive_name choose_proof(struct lane *lane, struct state_search *search)
 {
     struct worker *worker = lane->worker;
+    if (worker->state.line == lane->line) {
+        const struct archive_name *known = &worker->presence.state;
+        search->index = worker->state.index;
+        bool is_newest = archive_name_line(known->text) == lane->line &&
+                         archive_name_index(known->text) >= search->index;
+        return is_newest ? *known : (struct archive_name){0};
+    }
+    const struct archive_row *row = newest_row(worker, lane->line);
+    if (row == NULL) {
+        return (struct archive_name){0};
+    }
+    search->time_ms = row->tip.last_ms;
+    return archive_name_of(row->shard, ARCHIVE_HEAD, &row->head);
+}
+
+static enum status confirm_current(struct lane *lane, struct error *error)
+{
+    struct worker *worker = lane->worker;
+    if (lane->location.target.type != TARGET_FOLDER) {
+        return STATUS_OK;
+    }
+    struct state_search search = {.root_bytes = strlen(lane->location.root)};
     worker_lock(worker);
-    uint64_t index = worker->state.index;
-    bool is_new = worker->state.line == lane->line && index > worker->presence.state_index;
+    const struct archive_name proof = choose_proof(lane, &search);
     worker_unlock(worker);
-    if (!is_new || lane->location.target.type != TARGET_FOLDER) {
+    if ((search.index == 0 && search.time_ms == 0) ||
+        (proof.text[0] != '\0' && read_object(lane, proof.text, error) == STATUS_OK)) {
         return STATUS_OK;
     }
     const struct archive_name states = archive_line_prefix(lane->line, "state", "");
-    enum status status = list_below(lane, states.text, false, find_state, &index, error);
+    enum status status = list_below(lane, states.text, false, find_state, &search, error);
     if (status == STATUS_OK) {
         return error_set(error, STATUS_UNAVAILABLE,
-                         "the directory lacks the newest metadata backup. All workers must share "
-                         "one directory: check the mounts of all. Only if none has the backup: "
+                         "the directory lacks the newest uploads. All workers must share "
+                         "one directory: check the mounts of all. Only if none has a newer one: "
                          "weirctl archive reinitialize --accept-loss");
     }
     if (status != STATUS_MORE) {
         return status;
     }
     worker_lock(worker);
-    if (worker->state.line == lane->line && worker->state.index == index) {
-        worker->presence.state_index = index;
-    }
+    worker->presence.state = search.found;
     worker_unlock(worker);
     return STATUS_OK;
 }
+
+/* ---- the whole check ---- */
 
 struct look {
     struct presence known;
@@ -183,7 +233,7 @@ enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *
         return STATUS_OK;
     }
     enum status status = take_look(lane, &look, error);
-    status = status == STATUS_OK ? confirm_shared(lane, error) : status;
+    status = status == STATUS_OK ? confirm_current(lane, error) : status;
     bool was_marker_lost =
         look.has_marker && !look.had_marker && look.known.marked_line == lane->line;
     worker_lock(worker);

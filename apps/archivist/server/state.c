@@ -135,7 +135,7 @@ static enum status upload(struct saver *s, const struct copy *copy, bool is_ahea
     worker_lock(worker);
     if (status == STATUS_OK && worker->view.line == line && copy->index >= worker->state.index) {
         worker->state.line = line;
-        worker->state.index = worker->presence.state_index = copy->index;
+        worker->state.index = copy->index;
         worker->state.time_ms = copy->before_ms;
         worker->state.bytes = copy->body.size;
         (void)pthread_cond_broadcast(&worker->synced);

@@ -258,7 +258,7 @@ static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *r
         worker->slots_forgotten++;
         worker->packs_forgotten++;
         worker->state = (Weir__ArchivedState)WEIR__ARCHIVED_STATE__INIT;
-        worker->presence.state_index = 0;
+        worker->presence.state = (struct archive_name){0};
         worker->surveyed_line = worker->alone_until_ms = 0;
         view->generation = 0;
         view->has_siblings = false;

@@ -74,7 +74,7 @@ enum store_method { STORE_PUT, STORE_GET, STORE_LIST, STORE_DELETE, STORE_METHOD
 struct presence {
     uint64_t version, confirmed_ms;              /* of the location; 0: it was empty */
     uint64_t marked_line, marked_ms, cluster_ms; /* this worker has seen that line's marker */
-    uint64_t state_index; /* of the newest state that this worker has uploaded or found */
+    struct archive_name state;                   /* the last one that it has found in a directory */
 };
 
 /* Something that fails again and again, while other requests succeed. Times are steady. */
