@@ -217,6 +217,26 @@ def test_archiving_that_began_after_the_backup_goes_on(archive):
 # ---- whole restores ----
 
 
+@pytest.mark.skipif(STORE not in ("", "folder"), reason="it renames a directory")
+def test_a_restore_from_a_copy_in_another_bucket(archive):
+    records = archive.create("orders")
+    records.put(100)
+    records.wait_dropped()
+    wait_safe(archive)
+    lose(archive.cluster)()
+    fetch_state(archive)
+    os.renames(Path(archive.store.path, PREFIX), Path(archive.store.path, "replica", PREFIX))
+    archive.cluster.local("restore", "--state", state_of(archive))
+    ctl(archive, "archive set --bucket mistyped")
+    archive.wait("the worker tells", lambda: "none of this cluster's objects" in str(archive.status()["workers"]))
+    ctl(archive, "archive set --bucket replica")
+    wait_restored(archive)
+    put_and_check(records, range(100))
+    no_problems(archive)
+    assert os.listdir(archive.store.path) == ["replica"]
+    assert "cannot change" in rejection(archive, "archive set --bucket third")
+
+
 @pytest.mark.cluster(deliveries=1)
 def test_restores_from_one_state_repeat_no_number_and_replace_no_object(archive):
     cluster, records = archive.cluster, archive.create("orders", local="24h")

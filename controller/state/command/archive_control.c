@@ -118,6 +118,15 @@ static bool is_in_use(struct request *r, const char *what)
     return rows > 0;
 }
 
+/* A whole restore has resumed no shard yet, so it can still use a copy of the store. Workers reject a
+ * place without the cluster's objects (A27). */
+static bool may_use_copy(const struct request *r, const Weir__ArchiveSettings *archive)
+{
+    return r->settings->command_version >= COMMAND_VERSION_6 && archive->is_from_archive &&
+           (archive->line == 0 || archive->generation_line != archive->line) &&
+           db_archive_count(r->db, ARCHIVE_RESTORING) > 0;
+}
+
 static void set(struct request *r)
 {
     static const Weir__ArchiveSettings none = WEIR__ARCHIVE_SETTINGS__INIT;
@@ -137,8 +146,9 @@ static void set(struct request *r)
     next.bucket = in->bucket[0] != '\0' ? in->bucket : old->bucket;
     next.lag_ms = in->lag_ms != 0 ? in->lag_ms : old == &none ? ARCHIVE_LAG_MS : old->lag_ms;
     next.keep_ms = in->keep_ms != 0 ? in->keep_ms : old == &none ? ARCHIVE_KEEP_MS : old->keep_ms;
-    bool moves = strcmp(next.target, old->target) != 0 || strcmp(next.bucket, old->bucket) != 0 ||
-                 strcmp(next.prefix, old->prefix) != 0;
+    bool differs = strcmp(next.target, old->target) != 0 || strcmp(next.bucket, old->bucket) != 0 ||
+                   strcmp(next.prefix, old->prefix) != 0;
+    bool moves = differs && !may_use_copy(r, old);
     if (!settings_are_good(r, &next) ||
         (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change"))) {
         return;
