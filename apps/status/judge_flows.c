@@ -320,6 +320,11 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
             PROBLEM,
             "restore a newer backup; or split each such shard again, which gives up the records of its former children",
             "%s (%u such shard%s)", flow->error, flow->lanes, flow->lanes == 1 ? "" : "s");
+    } else if (strcmp(flow->detail, FLOW_ROLE_RESTORE) == 0) {
+        judge_add(
+            judge, ABOUT("stream_without_archive", "stream", flow->name), PROBLEM,
+            "restore the controllers again, from the backup of weir-archivist fetch-state; or give those records up: weirctl stream archive NAME --off --accept-loss",
+            "stream %s: %s", flow->name, flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_ESCROW) == 0) {
         judge_add(
             judge, ABOUT("escrow_failing", "broker", flow->name, "weirctl broker list"), WARNING,

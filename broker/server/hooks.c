@@ -20,11 +20,16 @@ static struct shard_retention hook_retention(void *context, uint64_t shard)
     const struct route_stream *stream = route_stream(route, (uint32_t)(shard >> 32));
     if (stream == NULL) {
         return (struct shard_retention){.is_unknown = route_version(route) == 0 ||
-                                                      route_settings(route)->archive != NULL};
+                                                      route_settings(route)->archive != NULL ||
+                                                      route_settings(route)->escrow_above != 0};
     }
+    bool may_have_archive =
+        stream->attributes->lacks_archive || route_settings(route)->escrow_above != 0;
     return (struct shard_retention){.hours = stream->retention_hours,
                                     .local_s = stream->attributes->archive_local_s,
-                                    .since_ms = stream->attributes->archive_since_ms};
+                                    .since_ms = stream->attributes->archive_since_ms,
+                                    .is_unknown = may_have_archive &&
+                                                  stream->attributes->archive_local_s == 0};
 }
 
 static uint64_t hook_skipped_end(void *context, uint64_t shard, uint64_t offset)

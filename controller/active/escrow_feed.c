@@ -247,6 +247,14 @@ void flows_sample_escrow(struct flows *all)
             flows_add_failure(all, FLOW_ROLE_ESCROW, name, 0, feed->failures[i].why.text);
         }
     }
+    size_t count = 0;
+    const struct db_stream *const *streams =
+        watch_streams_in(all->c->watch, WATCH_LACKS_ARCHIVE, &count);
+    for (size_t i = 0; i < count; i++) {
+        flows_add_failure(
+            all, FLOW_ROLE_RESTORE, streams[i]->name, 0,
+            "the restored backup does not know its archive, so readers of old records wait");
+    }
 }
 
 /* ---- polls ---- */

@@ -176,6 +176,14 @@ void escrow_add_stream(struct escrow_rows *rows, const struct controller *c, uin
         of_ledger.key = ledger.key;
         message.ledger = &of_ledger;
     }
+    const Weir__ArchiveSettings *archive = watch_settings(c->watch)->archive;
+    Weir__ArchiveSettings place = WEIR__ARCHIVE_SETTINGS__INIT;
+    if (archive != NULL && info.attributes != NULL && info.attributes->archive_since_ms != 0) {
+        place.target = archive->target;
+        place.bucket = archive->bucket;
+        place.prefix = archive->prefix;
+        message.archive = &place;
+    }
     add(rows, ROW(STREAM, stream, &message));
     weir__stream_attributes__free_unpacked(attributes, NULL);
 }

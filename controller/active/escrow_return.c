@@ -38,6 +38,7 @@ struct fetched {
     struct row *rows;
     size_t count, capacity, proposed;
     bool is_complete;
+    uint32_t needed_version; /* of commands, before which its rows are not proposed */
 };
 
 struct escrow_return {
@@ -239,6 +240,23 @@ static bool add_new_streams(const struct controller *c, struct fetched *f)
     return true;
 }
 
+/* Under older commands, a stream that was archived since the backup would lose its archive. */
+static void note_needed_version(const struct controller *c, const Weir__EscrowRow *row)
+{
+    struct fetched *f = &own(c)->fetched;
+    const Weir__StreamInfo *info =
+        row->kind_case == WEIR__ESCROW_ROW__KIND_STREAM ? row->stream->info : NULL;
+    if (f->needed_version == 0 && watch_settings(c->watch)->command_version < COMMAND_VERSION_6 &&
+        info != NULL && info->attributes != NULL && watch_stream(c->watch, info->id) != NULL &&
+        info->attributes->archive_since_ms >
+            watch_attributes(c->watch, info->id)->archive_since_ms) {
+        f->needed_version = COMMAND_VERSION_6;
+        trace(
+            TRACE_WARNING, "restore",
+            "a stream was archived since the backup: waiting until all controllers run this release");
+    }
+}
+
 /* Returns why not, or NULL. */
 static const char *take_page(struct controller *c, const Weir__EscrowPage *page)
 {
@@ -260,6 +278,7 @@ static const char *take_page(struct controller *c, const Weir__EscrowPage *page)
         }
         f->rows[f->count] = (struct row){row->kind_case, id_of(row), f->count, packed};
         f->count++;
+        note_needed_version(c, row);
     }
     f->copy = page->copy;
     f->pages++;
@@ -378,7 +397,8 @@ static uint64_t tick(struct controller *c)
         !db_is_to_be_renewed(c->db)) {
         choose(c);
     }
-    if (r->fetched.is_complete && !r->is_proposing) {
+    if (r->fetched.is_complete && !r->is_proposing &&
+        watch_settings(c->watch)->command_version >= r->fetched.needed_version) {
         propose(c);
     }
     return r->is_waiting ? controller_now(c) + EVERY_MS : 0;

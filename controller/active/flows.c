@@ -40,7 +40,8 @@ static bool sees_subject(struct controller *c, const struct session_call *call,
                          const Weir__Flow *flow)
 {
     const char *role = flow->detail;
-    if (strcmp(role, FLOW_ROLE_RESHARD) == 0 || strcmp(role, FLOW_ROLE_STREAM) == 0) {
+    if (strcmp(role, FLOW_ROLE_RESHARD) == 0 || strcmp(role, FLOW_ROLE_RESTORE) == 0 ||
+        strcmp(role, FLOW_ROLE_STREAM) == 0) {
         return rights_see(c, call, flow->name, NULL);
     }
     if (strcmp(role, FLOW_ROLE_QUEUE) == 0) {

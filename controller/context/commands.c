@@ -57,13 +57,19 @@ static bool deletes_principal(const Weir__CmdRights *in)
             in->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__ROLE);
 }
 
+static bool changes_archive_rows(const Weir__CmdArchive *in)
+{
+    return in->change != NULL ||
+           (in->control != NULL && in->control->action == WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON);
+}
+
 static bool changes_escrowed_rows(const Weir__Command *command)
 {
     Weir__Command__KindCase kind = command->kind_case;
     return kind == WEIR__COMMAND__KIND_RING || kind == WEIR__COMMAND__KIND_DATA_KEY ||
            kind == WEIR__COMMAND__KIND_RESHARD || kind == WEIR__COMMAND__KIND_SCALE ||
            (kind == WEIR__COMMAND__KIND_RIGHTS && deletes_principal(command->rights)) ||
-           (kind == WEIR__COMMAND__KIND_ARCHIVE && command->archive->change != NULL) ||
+           (kind == WEIR__COMMAND__KIND_ARCHIVE && changes_archive_rows(command->archive)) ||
            (kind == WEIR__COMMAND__KIND_QUEUE && command->queue->escrow == NULL) ||
            (kind == WEIR__COMMAND__KIND_STREAM_CONTROL &&
             command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION);

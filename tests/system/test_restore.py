@@ -190,28 +190,62 @@ def test_children_and_streams_since_the_backup_come_back_with_their_archive(arch
     archive.wait_healthy()
 
 
-def test_archiving_that_began_after_the_backup_goes_on(archive):
+def restore_controller(archive):
     cluster = archive.cluster
-    cluster.create("orders", 1)
+    cluster.local("kill", "controller-1")
+    shutil.rmtree(data_of(cluster, "controller-1"))
+    config, line = Path(cluster.dir, "controller-1", "config"), f"restore-file = {state_of(archive)}\n"
+    config.write_text(config.read_text(encoding="utf-8").replace(line, "") + line, encoding="utf-8")
+    cluster.local("start", "controller-1")
+
+
+@pytest.mark.parametrize("again", [False, True], ids=["first", "again"])
+def test_archiving_that_began_after_the_backup_goes_on(archive, again):
+    (archive if again else archive.cluster).create("orders", 1)
     wait_safe(archive)
     ctl(archive, f"controller backup --out {state_of(archive)}")
-    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    ctl(archive, "stream archive orders --off --accept-loss")
+    ctl(archive, "stream archive orders --local 6s --allow-clear")
     records = Records(archive, "orders")
     records.put(100)
     ctl(archive, "stream reshard orders 2")
     records.put(100)
     records.wait_dropped()
-    cluster.local("kill", "controller-1")
-    shutil.rmtree(data_of(cluster, "controller-1"))
-    with Path(cluster.dir, "controller-1", "config").open("a", encoding="utf-8") as config:
-        config.write(f"restore-file = {state_of(archive)}\n")
-    cluster.local("start", "controller-1")
-    archive.wait("the stream is archived", lambda: archive.status()["streams"])
+    restore_controller(archive)
+    archive.wait("the stream is archived", lambda: archive.cluster.json("weirctl", "stream", "describe", "orders").get("archive_local_s") == 6)
     wait_restored(archive)
     put_and_check(records, range(200))
     records.wait_dropped()
     records.check()
     no_problems(archive)
+
+
+@pytest.mark.parametrize("gives_up", [False, True], ids=["restored_again", "given_up"])
+@pytest.mark.parametrize("before", ["unset", "set --prefix former"], ids=["new", "moved"])
+def test_readers_wait_for_an_archive_that_the_backup_does_not_know(archive, before, gives_up):
+    cluster = archive.cluster
+    cluster.create("orders", 1)
+    ctl(archive, f"archive {before}")
+    ctl(archive, f"controller backup --out {state_of(archive)}")
+    cluster.run("weirctl", "archive", "set", "--target", "lake", *archive.store.bucket, "--prefix", PREFIX, "--lag", "1s")
+    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    records = Records(archive, "orders")
+    records.put(100)
+    records.wait_dropped()
+    wait_safe(archive)
+    restore_controller(archive)
+    archive.wait("health tells", lambda: "stream_without_archive" in archive.findings())
+    assert cluster.run("weir", "get", "orders", "--timeout", "3s", check=False).returncode != 0
+    assert "--accept-loss" in rejection(archive, "stream archive orders --off")
+    if gives_up:
+        ctl(archive, "stream archive orders --off --accept-loss")
+    else:
+        os.remove(state_of(archive))
+        fetch_state(archive)
+        restore_controller(archive)
+        wait_restored(archive)
+    put_and_check(records, range(0 if gives_up else 100))
+    archive.wait("the finding ends", lambda: "stream_without_archive" not in archive.findings())
 
 
 # ---- whole restores ----

@@ -108,7 +108,8 @@ static void ask_worker(struct api *api, struct session_call *call, const struct 
 void api_refuse_unknown(struct api *api, struct session_call *call, const struct shard *shard)
 {
     api_refuse(api, call, shard->id, STATUS_UNAVAILABLE,
-               "this broker has no metadata of the stream, so it does not know where it begins");
+               "this broker has no metadata of the stream or of its archive, so it does not know "
+               "where it begins: see weirctl health");
 }
 
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,

@@ -48,7 +48,7 @@ struct shard_retention {
     uint32_t hours;    /* 0: not known */
     uint32_t local_s;  /* it is archived, and brokers keep records for so long; 0: it is not */
     uint64_t since_ms; /* when archiving was switched on */
-    bool is_unknown;   /* the metadata lack the stream, and it may be archived */
+    bool is_unknown;   /* it may have an archive that the metadata lack */
 };
 
 struct shards_hooks {

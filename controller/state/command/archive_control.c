@@ -238,9 +238,20 @@ static uint64_t time_before(struct db *db, uint64_t seconds)
     return db_meta(db)->time_ms - min_u64(db_meta(db)->time_ms, seconds * 1000);
 }
 
+static void refuse_lacking(struct request *r)
+{
+    command_refuse(r->result, STATUS_INVALID,
+                   "the stream has an archive that the restored backup does not know: restore from "
+                   "that archive's backup, or give its records up with --off --accept-loss");
+}
+
 static void stream_on(struct request *r)
 {
     Weir__StreamAttributes *a = r->attributes;
+    if (a->lacks_archive) {
+        refuse_lacking(r);
+        return;
+    }
     bool is_new = a->archive_local_s == 0;
     uint32_t local_s = r->in->local_s != 0 ? r->in->local_s
                        : is_new            ? ARCHIVE_LOCAL_S
@@ -310,10 +321,16 @@ static bool brokers_hold_all(struct request *r)
 static void stream_off(struct request *r)
 {
     Weir__StreamAttributes *a = r->attributes;
-    if (a->archive_local_s == 0 || archive_holds_stream(r->db, r->stream.id, r->result) ||
+    if (a->lacks_archive && !r->in->accept_loss) {
+        refuse_lacking(r);
+        return;
+    }
+    if ((a->archive_local_s == 0 && !a->lacks_archive) ||
+        archive_holds_stream(r->db, r->stream.id, r->result) ||
         (!r->in->accept_loss && !brokers_hold_all(r))) {
         return;
     }
+    a->lacks_archive = false;
     a->archive_local_s = a->archive_former_hours = 0;
     a->archive_since_ms = a->archive_held_ms = 0;
     db_attributes_put(r->db, r->stream.id, a);
@@ -405,6 +422,17 @@ static void allow_fewer_zones(struct request *r)
     }
 }
 
+static bool needs_archive(struct db *db, const Weir__ArchiveControl *in)
+{
+    struct db_stream stream;
+    if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF &&
+        db_stream_find(db, in->stream, &stream)) {
+        AUTO(attributes_free) Weir__StreamAttributes *a = db_attributes_get(db, stream.id);
+        return a == NULL || !a->lacks_archive;
+    }
+    return in->action != WEIR__ARCHIVE_CONTROL__ACTION__SET;
+}
+
 void archive_control(struct db *db, const Weir__ArchiveControl *in, struct db_result *result)
 {
     static const struct {
@@ -429,7 +457,7 @@ void archive_control(struct db *db, const Weir__ArchiveControl *in, struct db_re
     } else if (action >= sizeof(actions) / sizeof(actions[0]) || actions[action].run == NULL) {
         command_refuse(result, STATUS_UNSUPPORTED,
                        "the controllers do not know this change of the archive");
-    } else if (r.settings->archive == NULL && in->action != WEIR__ARCHIVE_CONTROL__ACTION__SET) {
+    } else if (r.settings->archive == NULL && needs_archive(db, in)) {
         command_refuse(result, STATUS_INVALID,
                        "the cluster has no archive: set one up with weirctl archive set");
     } else if (!actions[action].has_stream || find_stream(&r)) {

@@ -1,6 +1,7 @@
 /* The streams in the brokers' copy. No hidden stream has had an election since the restore. The
  * others are in service, so the shards that the backup has only move on in their lineage. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"
@@ -201,11 +202,30 @@ static void rearchive_shard(const struct db_shard *shard, void *db)
     }
 }
 
+/* Whether the stream has objects at a place that these settings do not name. */
+static bool lacks_archive(const Weir__ArchiveSettings *known, const Weir__EscrowStream *in)
+{
+    const Weir__ArchiveSettings *place = in->archive;
+    if (in->info->attributes->archive_since_ms == 0) {
+        return in->info->attributes->lacks_archive; /* since an earlier restore */
+    }
+    return known == NULL || (place != NULL && (strcmp(place->target, known->target) != 0 ||
+                                               strcmp(place->bucket, known->bucket) != 0 ||
+                                               strcmp(place->prefix, known->prefix) != 0));
+}
+
+static void unarchive_shard(const struct db_shard *shard, void *db)
+{
+    archive_drop_shard(db, shard->id);
+}
+
 /* If archiving began after the backup, brokers may have dropped records that only the store has. */
 static void restore_archiving(struct db *db, const struct db_stream *stream,
-                              const Weir__StreamAttributes *from)
+                              const Weir__EscrowStream *in)
 {
-    if (from->archive_since_ms == 0 || stream->state == DB_STREAM_DELETING) {
+    const Weir__StreamAttributes *from = in->info->attributes;
+    if ((from->archive_since_ms == 0 && !from->lacks_archive) ||
+        stream->state == DB_STREAM_DELETING) {
         return;
     }
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
@@ -215,20 +235,20 @@ static void restore_archiving(struct db *db, const struct db_stream *stream,
         return;
     }
     if (settings->command_version < COMMAND_VERSION_6 ||
-        from->archive_since_ms <= a->archive_since_ms) {
+        (a->archive_since_ms != 0 && from->archive_since_ms <= a->archive_since_ms)) {
         return;
     }
-    if (settings->archive == NULL) {
-        db_event(db, DB_TOPIC_SETTING, stream->name,
-                 "the stream was restored without its archive, which the backup does not know");
-        return;
-    }
-    a->archive_since_ms = from->archive_since_ms;
-    a->archive_local_s = from->archive_local_s;
+    a->lacks_archive = lacks_archive(settings->archive, in);
+    a->archive_since_ms = a->lacks_archive ? 0 : from->archive_since_ms;
+    a->archive_local_s = a->lacks_archive ? 0 : from->archive_local_s;
     a->archive_held_ms = from->archive_held_ms;
     a->archive_plaintext = from->archive_plaintext;
     db_attributes_put(db, stream->id, a);
-    db_shard_each(db, stream->id, rearchive_shard, db);
+    db_shard_each(db, stream->id, a->lacks_archive ? unarchive_shard : rearchive_shard, db);
+    if (a->lacks_archive) {
+        db_event(db, DB_TOPIC_SETTING, stream->name,
+                 "the stream was restored without its archive, which the backup does not know");
+    }
 }
 
 /* Goes on with the copy's reshard, or ends the backup's. */
@@ -259,7 +279,7 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
             db_stream_put(c->db, &stream);
         }
         restore_encryption(c->db, stream.id, in->info->attributes);
-        restore_archiving(c->db, &stream, in->info->attributes);
+        restore_archiving(c->db, &stream, in);
         restore_reshard(c, stream, in);
     }
 }
@@ -315,7 +335,8 @@ void escrow_create_stream(struct queue_change *c, const Weir__EscrowStream *in)
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(c->db);
     CHECK(settings != NULL); /* going on without them would make controllers differ */
     Weir__StreamAttributes attributes = *info->attributes;
-    if (settings->archive == NULL) { /* restore_archiving() reports it */
+    attributes.lacks_archive = lacks_archive(settings->archive, in);
+    if (attributes.lacks_archive) {
         attributes.archive_since_ms = attributes.archive_local_s = 0;
     }
     use_stream_id(c->db, stream.id);

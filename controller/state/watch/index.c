@@ -216,6 +216,7 @@ bool watch_put_stream(struct watch *watch, const struct db_stream *stream,
         [WATCH_ON_DEMAND] = attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND,
         [WATCH_UNSETTLED] = stream->state != DB_STREAM_DELETING && is_unsettled(attributes),
         [WATCH_ARCHIVED] = attributes->archive_local_s != 0,
+        [WATCH_LACKS_ARCHIVE] = attributes->lacks_archive && stream->state != DB_STREAM_DELETING,
     };
     bool good = true;
     for (size_t set = 0; good && set < WATCH_STREAM_SETS; set++) {

@@ -72,6 +72,7 @@ enum watch_stream_set {
     WATCH_ON_DEMAND,
     WATCH_UNSETTLED, /* a change of it or of a consumer waits to reach the brokers */
     WATCH_ARCHIVED,
+    WATCH_LACKS_ARCHIVE,
     WATCH_STREAM_SETS
 };
 enum watch_shard_set {
