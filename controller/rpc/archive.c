@@ -1,8 +1,10 @@
 /* ARCHIVE_CONTROL: checks what a command cannot, because it differs between releases or is not in
  * the rows, and proposes the change. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/cleanup.h"
+#include "controller/active/archive.h"
 #include "controller/rpc/internal.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"
@@ -36,6 +38,23 @@ static enum status check_target(struct controller *c, const char *name, const ch
     return STATUS_OK;
 }
 
+/* Slashes at the ends do not count. */
+static bool names_other(const char *given, const char *old)
+{
+    const char *name = given + strspn(given, "/");
+    size_t length = strlen(old);
+    return given[0] != '\0' &&
+           (strncmp(name, old, length) != 0 || name[length + strspn(name + length, "/")] != '\0');
+}
+
+/* A copy of the store would lack what this restore has written and adopted. */
+static bool has_restore_written(struct controller *c)
+{
+    uint64_t state_bytes = 0;
+    (void)archive_state_lag_ms(c, &state_bytes);
+    return state_bytes != 0 && db_archive_count(c->db, ARCHIVE_RESTORING) > 0;
+}
+
 static enum status check_set(struct controller *c, const Weir__ArchiveSettings *in,
                              struct error *error)
 {
@@ -43,6 +62,13 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
     const Weir__ArchiveSettings *old = watch_settings(c->watch)->archive;
     in = in != NULL ? in : &none;
     old = old != NULL ? old : &none;
+    if ((names_other(in->target, old->target) || names_other(in->bucket, old->bucket) ||
+         names_other(in->prefix, old->prefix)) &&
+        has_restore_written(c)) {
+        return error_set(
+            error, STATUS_IN_USE,
+            "the archive's target, bucket and prefix cannot change after a restore has written there");
+    }
     enum status status = check_target(c, in->target[0] != '\0' ? in->target : old->target,
                                       in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
     return status == STATUS_OK ? brokers_check_feature(c, FEATURE_ARCHIVE, "archives", error)

@@ -271,6 +271,19 @@ def test_a_restore_from_a_copy_in_another_bucket(archive):
     assert "cannot change" in rejection(archive, "archive set --bucket third")
 
 
+def test_a_restore_keeps_the_store_that_it_has_written_to(archive):
+    archive.create("orders").put(100)
+    wait_safe(archive)
+    lose(archive.cluster)()
+    fetch_state(archive)
+    with archive.away():
+        archive.cluster.local("restore", "--state", state_of(archive))
+        for name in BROKERS:  # so that no shard resumes
+            archive.cluster.local("term", name)
+    archive.wait("a state is uploaded", lambda: archive.status()["state_bytes"])
+    assert "cannot change" in rejection(archive, "archive set --bucket replica")
+
+
 @pytest.mark.cluster(deliveries=1)
 def test_restores_from_one_state_repeat_no_number_and_replace_no_object(archive):
     cluster, records = archive.cluster, archive.create("orders", local="24h")
