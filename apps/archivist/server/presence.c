@@ -102,14 +102,20 @@ static enum status find_state(void *context, const char *key, uint64_t bytes)
     return STATUS_MORE;
 }
 
-/* With the lock: the row with the newest record, of those with a head in this line. NULL: none. */
+/* With the lock: the row with the newest record, of those with a head in this line. NULL: none.
+ * It is searched for once, since each request needs it. */
 static const struct archive_row *newest_row(struct worker *worker, uint64_t line)
 {
+    const struct slot *known = slot_find(worker, worker->presence.newest_shard);
+    if (known != NULL && known->row.head.line == line) {
+        return &known->row;
+    }
     const struct archive_row *newest = NULL;
     IDMAP_FOR_EACH (node, &worker->slots) {
         const struct archive_row *row = &CONTAINER_OF(node, struct slot, by_shard)->row;
         if (row->head.line == line && (newest == NULL || row->tip.last_ms > newest->tip.last_ms)) {
             newest = row;
+            worker->presence.newest_shard = row->shard;
         }
     }
     return newest;

@@ -259,6 +259,7 @@ static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *r
         worker->packs_forgotten++;
         worker->state = (Weir__ArchivedState)WEIR__ARCHIVED_STATE__INIT;
         worker->presence.state = (struct archive_name){0};
+        worker->presence.newest_shard = 0;
         worker->surveyed_line = worker->alone_until_ms = 0;
         view->generation = 0;
         view->has_siblings = false;

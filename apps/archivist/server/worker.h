@@ -75,6 +75,7 @@ struct presence {
     uint64_t version, confirmed_ms;              /* of the location; 0: it was empty */
     uint64_t marked_line, marked_ms, cluster_ms; /* this worker has seen that line's marker */
     struct archive_name state;                   /* the last one that it has found in a directory */
+    uint64_t newest_shard;                       /* its head stands in while no state is known */
 };
 
 /* Something that fails again and again, while other requests succeed. Times are steady. */
