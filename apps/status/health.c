@@ -97,6 +97,10 @@ static void look_at_metrics(struct judge *judge, const char *name, const char *t
         (void)snprintf(whose, sizeof(whose), "%.40s (%s)", name, label);
         judge_certificate(judge, whose, value > 0 ? (uint64_t)value * 1000 : 0, clock_unix_ms());
     }
+    value = prom_max(text, "weir_certificate_issuer_end_seconds");
+    if (value > 0) { /* release 1.0 does not report it */
+        judge_issuer(judge, name, (uint64_t)value * 1000, clock_unix_ms());
+    }
     at = text;
     while (prom_next(&at, "weir_limit_used_ratio", "limit", label, &value)) {
         judge_limit(judge, name, label, value);

@@ -35,6 +35,8 @@ void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
                   const struct weir_queue_ledger *ledger);
 /* A certificate that ends at `end_ms`; nothing when that is far. */
 void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, uint64_t now_ms);
+/* The same for a CA above the certificate of a broker or controller. */
+void judge_issuer(struct judge *judge, const char *process, uint64_t end_ms, uint64_t now_ms);
 
 /* `used` of a limit of a process or the cluster, 1: all; nothing when that is far. */
 void judge_limit(struct judge *judge, const char *where, const char *limit, double used);

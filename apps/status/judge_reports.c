@@ -120,6 +120,21 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
     }
 }
 
+void judge_issuer(struct judge *judge, const char *process, uint64_t end_ms, uint64_t now_ms)
+{
+    static const char todo[] =
+        "renew the root or intermediate CA (weirctl certificates renews its own), and give it to all processes and clients";
+    char left[DURATION_BYTES];
+    if (end_ms <= now_ms) {
+        judge_add(judge, ABOUT("issuer_expired", judge_kind_of(process), process), OUTAGE, todo,
+                  "a CA above the certificate of %s has expired: new connections fail", process);
+    } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
+        judge_duration(end_ms - now_ms, left);
+        judge_add(judge, ABOUT("issuer_expiring", judge_kind_of(process), process), WARNING, todo,
+                  "a CA above the certificate of %s expires in %s", process, left);
+    }
+}
+
 void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
                   const struct weir_queue_ledger *ledger)
 {

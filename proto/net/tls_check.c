@@ -1,5 +1,6 @@
 #include "proto/net/tls_check.h"
 
+#include <time.h>
 #include <unistd.h>
 
 #include <openssl/err.h>
@@ -74,6 +75,39 @@ static bool sends_only(const STACK_OF(X509) * sent, const STACK_OF(X509) * chain
     return found >= sk_X509_num(sent);
 }
 
+/* In Unix seconds. During a renewal, a later certificate for the same key is trusted too. */
+static int64_t authority_end_s(const X509 *authority, const STACK_OF(X509) * trusted)
+{
+    const ASN1_TIME *latest = X509_get0_notAfter(authority);
+    for (int i = 0; i < sk_X509_num(trusted); i++) {
+        const X509 *other = sk_X509_value(trusted, i);
+        if (X509_subject_name_cmp(other, authority) == 0 &&
+            EVP_PKEY_eq(X509_get0_pubkey(other), X509_get0_pubkey(authority)) == 1 &&
+            ASN1_TIME_compare(X509_get0_notAfter(other), latest) > 0) {
+            latest = X509_get0_notAfter(other);
+        }
+    }
+    struct tm end = {0};
+    return ASN1_TIME_to_tm(latest, &end) == 1 ? timegm(&end) : 0;
+}
+
+/* `chain` begins with our own certificate, and may be NULL. */
+static void write_chain_end(const STACK_OF(X509) * chain, const STACK_OF(X509) * trusted,
+                            struct metrics *m)
+{
+    int64_t first_s = INT64_MAX;
+    for (int i = 1; i < sk_X509_num(chain); i++) {
+        int64_t end_s = authority_end_s(sk_X509_value(chain, i), trusted);
+        first_s = end_s < first_s ? end_s : first_s;
+    }
+    if (first_s != INT64_MAX) {
+        metrics_one(
+            m, "weir_certificate_issuer_end_seconds", METRIC_GAUGE,
+            "Earliest expiry of a CA above the certificate of this process, in Unix seconds.",
+            (double)first_s);
+    }
+}
+
 void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(tls->ctx);
@@ -87,11 +121,13 @@ void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m)
         X509_verify_cert(check) == 1 && sends_only(sent, X509_STORE_CTX_get0_chain(check))) {
         put_keys(X509_STORE_CTX_get0_chain(check), 1, m);
     }
-    X509_STORE_CTX_free(check);
     metrics_family(m, "weir_certificate_trusted_info", METRIC_GAUGE,
                    "A CA that this process trusts, by a hash of its key.");
     STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store);
     put_keys(trusted, 0, m);
+    /* OpenSSL builds the chain before it checks dates, so an expired CA is in it too. */
+    write_chain_end(check == NULL ? NULL : X509_STORE_CTX_get0_chain(check), trusted, m);
+    X509_STORE_CTX_free(check);
     sk_X509_pop_free(trusted, X509_free);
     ERR_clear_error();
 }

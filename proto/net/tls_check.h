@@ -14,5 +14,5 @@ NODISCARD enum status net_tls_check_server(const char *ca_file, const char *cert
                                            struct error *error);
 
 /* The CAs above our certificate, and those that we trust, each by a hash of its public key. A peer
- * accepts us if it trusts one of the former. */
+ * accepts us if it trusts one of the former. Also when the first of the former expires. */
 void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m);

@@ -317,3 +317,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, flow: delivery/d}
             exp_annotations: {summary: delivery/d rejects much of its input, description: Run weirctl health.}
+  - name: a CA expires
+    interval: 1m
+    input_series:
+      - {series: 'weir_certificate_issuer_end_seconds{instance="broker-1"}', values: '864000x90'}
+      - {series: 'weir_certificate_issuer_end_seconds{instance="broker-2"}', values: '8640000x90'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: WeirIssuerEnds
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-1}
+            exp_annotations: {summary: 'a CA of broker-1 ends within 30 days', description: 'Then all new connections fail, even with valid certificates.'}

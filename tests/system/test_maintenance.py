@@ -3,6 +3,7 @@ import hashlib
 import os
 import pathlib
 import re
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -155,6 +156,26 @@ def test_a_disk_drain_ends_when_it_is_cancelled(own_cluster):
         drain.await_lines("broker-1: ")
         c.run("weirctl", "disk", "undrain", "broker-1", "1")
         expect_cancelled(drain)
+
+
+# ---- certificates ----
+
+@pytest.mark.cluster(controllers=1)
+def test_health_warns_until_an_expiring_ca_is_renewed(own_cluster):
+    c, ca = own_cluster, pathlib.Path(own_cluster.dir, "certs/ca.crt")
+
+    def trust(text):
+        ca.with_suffix(".next").write_text(text)
+        ca.with_suffix(".next").replace(ca)
+        for name in "controller-1", "broker-1", "broker-2", "broker-3":
+            os.kill(c.pid(name), signal.SIGHUP)
+
+    lasting = ca.read_text()
+    expiring = c.run("openssl", "x509", "-in", str(ca), "-signkey", str(ca.with_suffix(".key")), "-days", "3").stdout
+    trust(expiring)
+    wait_health(c, "issuer_expiring")
+    trust(expiring + lasting)
+    wait_healthy(c)
 
 
 # ---- backups ----

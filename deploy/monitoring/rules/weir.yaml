@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: 'a certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
           description: '{{ $labels.file }}: then nobody connects to it any more.'
+      - alert: WeirIssuerEnds
+        expr: 'weir_certificate_issuer_end_seconds - time() < 30 * 86400'
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'a CA of {{ $labels.instance }} ends within 30 days'
+          description: 'Then all new connections fail, even with valid certificates.'
       - alert: WeirFlowStopped
         expr: 'max by (flow) (weir_flow_unhealthy{reason=~"stalled|failing|unattended|unreported"} unless weir_flow_unhealthy{kind=~"app|kcl",reason="unattended"})'
         for: 2m
