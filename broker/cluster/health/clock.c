@@ -35,17 +35,21 @@ static uint32_t gather(const struct cluster_clock *clock, uint64_t now_ms,
     return count;
 }
 
-/* Of two in the middle, the one that changes less. */
+/* Of two in the middle, the one that changes less. Until a majority has answered, either side may be
+ * wrong, and the earlier time is safer: the timestamps of a shard never go back. */
 static void choose(struct cluster_clock *clock, uint32_t of, uint64_t now_ms, uint64_t wall_ms)
 {
     int64_t sorted[CLUSTER_CLOCK_SOURCES_MAX];
     uint32_t count = gather(clock, now_ms, sorted);
-    if (count == 0 || (clock->known && count <= of / 2)) {
+    bool has_majority = count > of / 2;
+    if (count == 0 || (clock->is_confirmed && !has_majority)) {
         return;
     }
-    int64_t before = clock->known ? clock->ahead_ms : (int64_t)(wall_ms - now_ms);
+    int64_t before = clock->is_confirmed ? clock->ahead_ms : (int64_t)(wall_ms - now_ms);
     int64_t low = sorted[(count - 1) / 2], high = sorted[count / 2];
-    clock->ahead_ms = apart(before, low) <= apart(before, high) ? low : high;
+    int64_t middle = apart(before, low) <= apart(before, high) ? low : high;
+    clock->ahead_ms = has_majority || middle < before ? middle : before;
+    clock->is_confirmed = has_majority;
     clock->known = true;
 }
 
@@ -70,7 +74,7 @@ void cluster_clock_heard(struct cluster_clock *clock, uint32_t i, uint32_t of, u
     }
     choose(clock, of, heard_ms, wall_ms);
     int64_t offset = cluster_clock_offset_ms(clock, heard_ms, wall_ms);
-    if (offset > CLUSTER_CLOCK_FAR_MS || offset < -CLUSTER_CLOCK_FAR_MS) {
+    if (clock->is_confirmed && (offset > CLUSTER_CLOCK_FAR_MS || offset < -CLUSTER_CLOCK_FAR_MS)) {
         clock->far_ms = heard_ms;
     }
 }

@@ -5,7 +5,7 @@
  * So the broker's own wall clock may be wrong, jump or stand still: append times are never further
  * from cluster time than CLUSTER_CLOCK_CLAMP_MS. Once known, cluster time goes on by the monotonic
  * clock while controllers are away; what less than half of them say then changes nothing. Before
- * anything is known, it is the wall clock.
+ * anything is known, it is the wall clock, and until a majority has answered it is no later.
  *
  * Pure: no clock, no I/O. One thread. Times are milliseconds. */
 #pragma once
@@ -31,8 +31,9 @@ struct cluster_clock {
         uint32_t trip_ms;
     } source[CLUSTER_CLOCK_SOURCES_MAX];
     bool known;
-    int64_t ahead_ms; /* cluster time is the monotonic clock and this */
-    uint64_t far_ms;  /* when our wall clock was too far off last; 0: never */
+    bool is_confirmed; /* a majority of the controllers has answered */
+    int64_t ahead_ms;  /* cluster time is the monotonic clock and this */
+    uint64_t far_ms;   /* when our wall clock was too far off last; 0: never */
 };
 
 void cluster_clock_init(struct cluster_clock *clock);

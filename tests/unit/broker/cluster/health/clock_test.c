@@ -114,3 +114,26 @@ TEST(a_clock_that_is_2_s_off_is_far_and_for_5_min_afterwards)
     hear(&c, 0, over, 0, 2, TRUE_MS + (over - NOW));
     assert_false(cluster_clock_is_far(&c, over));
 }
+
+TEST(a_wrong_controller_that_answers_first_has_no_lasting_effect)
+{
+    for (int off_ms = -HOUR; off_ms <= HOUR; off_ms += 2 * HOUR) {
+        struct cluster_clock c;
+        cluster_clock_init(&c);
+        hear(&c, 0, NOW, off_ms, 2, TRUE_MS);
+        assert_true(cluster_clock_clamped_ms(&c, NOW, TRUE_MS) <= TRUE_MS);
+        hear(&c, 1, NOW, 0, 2, TRUE_MS); /* the third is down */
+        assert_int_equal(cluster_clock_ms(&c, NOW, TRUE_MS), TRUE_MS);
+        assert_false(cluster_clock_is_far(&c, NOW));
+    }
+}
+
+TEST(one_controller_holds_back_a_broker_that_starts_in_the_future)
+{
+    struct cluster_clock c;
+    cluster_clock_init(&c);
+    hear(&c, 0, NOW, 0, 2, TRUE_MS + HOUR);
+    assert_int_equal(cluster_clock_ms(&c, NOW, TRUE_MS + HOUR), TRUE_MS);
+    hear(&c, 1, NOW, 0, 2, TRUE_MS + HOUR);
+    assert_true(cluster_clock_is_far(&c, NOW));
+}
