@@ -328,3 +328,52 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: broker-1}
             exp_annotations: {summary: 'a CA of broker-1 ends within 30 days', description: 'Then all new connections fail, even with valid certificates.'}
+  - name: servers that run, but are not healthy
+    interval: 1m
+    input_series:
+      - {series: 'weir_damaged_replicas{instance="broker-1"}', values: '1x60'}
+      - {series: 'weir_damaged_replicas{instance="broker-2"}', values: '0x60'}
+      - {series: 'weir_controller_active{instance="controller-1"}', values: '0x60'}
+      - {series: 'weir_filesystem_bytes{instance="controller-1"}', values: '1000x60'}
+      - {series: 'weir_filesystem_free_bytes{instance="controller-1"}', values: '50x60'}
+      - {series: 'weir_filesystem_bytes{instance="broker-1"}', values: '1000x60'}
+      - {series: 'weir_filesystem_free_bytes{instance="broker-1"}', values: '50x60'}
+      - {series: 'weir_filesystem_inodes{instance="broker-1"}', values: '1000x60'}
+      - {series: 'weir_filesystem_free_inodes{instance="broker-1"}', values: '50x60'}
+      - {series: 'weir_filesystem_inodes{instance="broker-2"}', values: '0x60'}
+      - {series: 'weir_filesystem_free_inodes{instance="broker-2"}', values: '0x60'}
+      - {series: 'weir_build_info{instance="broker-1"}', values: '1x60'}
+      - {series: 'process_max_fds{instance="broker-1"}', values: '1000x60'}
+      - {series: 'process_open_fds{instance="broker-1"}', values: '950x60'}
+      - {series: 'process_max_fds{instance="other"}', values: '1000x60'}
+      - {series: 'process_open_fds{instance="other"}', values: '950x60'}
+      - {series: 'weir_ready{instance="controller-1"}', values: '0x60'}
+      - {series: 'weir_ready{instance="broker-1"}', values: '1x60'}
+      - {series: 'weir_under_replicated_shards{instance="broker-1"}', values: '0x30 1x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: WeirReplicaDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: broker-1}
+            exp_annotations: {summary: 'broker-1 has damaged replicas that are not repaired', description: 'Some records may be unreadable. Run weirctl health.'}
+      - eval_time: 20m
+        alertname: WeirControllerDiskLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: controller-1}
+            exp_annotations: {summary: 'the disk of controller-1 is nearly full', description: 'A controller exits when its disk is full.'}
+      - eval_time: 20m
+        alertname: WeirInodesLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-1}
+            exp_annotations: {summary: 'broker-1 is running out of inodes', description: 'Without them, its disk counts as full.'}
+      - eval_time: 20m
+        alertname: WeirDescriptorsLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-1}
+            exp_annotations: {summary: 'broker-1 is running out of file descriptors', description: 'Without them, it opens no connection or file.'}
+      - eval_time: 20m
+        alertname: WeirNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: controller-1}
+            exp_annotations: {summary: 'controller-1 is not ready', description: 'A restart is not safe now. Run weirctl health.'}
+      - {eval_time: 40m, alertname: WeirNotReady, exp_alerts: []}

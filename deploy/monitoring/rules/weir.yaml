@@ -72,6 +72,41 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.instance }} is full within a day'
           description: 'At the pace of the last six hours.'
+      - alert: WeirReplicaDamaged
+        expr: 'weir_damaged_replicas > 0'
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has damaged replicas that are not repaired'
+          description: 'Some records may be unreadable. Run weirctl health.'
+      - alert: WeirControllerDiskLow
+        expr: 'weir_filesystem_free_bytes < 0.1 * weir_filesystem_bytes and weir_filesystem_free_bytes < 4 * 2^30 and on (instance) weir_controller_active'
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is nearly full'
+          description: 'A controller exits when its disk is full.'
+      - alert: WeirInodesLow
+        expr: 'weir_filesystem_free_inodes < 0.1 * weir_filesystem_inodes and weir_filesystem_free_inodes < 100000'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is running out of inodes'
+          description: 'Without them, its disk counts as full.'
+      - alert: WeirDescriptorsLow
+        expr: 'process_open_fds > 0.9 * process_max_fds and on (instance, job) weir_build_info'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is running out of file descriptors'
+          description: 'Without them, it opens no connection or file.'
+      - alert: WeirNotReady
+        expr: 'weir_ready == 0 unless on () sum(weir_under_replicated_shards) > 0'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is not ready'
+          description: 'A restart is not safe now. Run weirctl health.'
       - alert: WeirBrokerSlow
         expr: 'weir_unfit_to_lead{reason=~"slow_.*"} == 1'
         for: 0s
