@@ -96,6 +96,9 @@ static void write_brokers(const struct controller *c, struct metrics *m)
     char name[NODE_NAME_BYTES];
     metrics_family(m, "weir_broker_up", METRIC_GAUGE, "1: the metadata say that it is alive.");
     for (size_t i = 0; i < count; i++) {
+        if (broker[i].mode == DB_BROKER_REMOVED) {
+            continue;
+        }
         (void)snprintf(name, sizeof(name), "broker-%u", broker[i].id);
         metrics_put(m, broker[i].alive ? 1 : 0, "broker", name, "broker_zone", broker[i].zone,
                     NULL);
@@ -243,12 +246,15 @@ static bool has_all_voters(const struct controller *c, const struct raft_node_st
 static bool is_metadata_outdated(const struct controller *c)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    size_t count = 0, ahead = 0;
+    size_t count = 0, members = 0, ahead = 0;
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        ahead += origin_has_disk_ahead(settings, get_u64(brokers[i].disk));
+        if (brokers[i].mode != DB_BROKER_REMOVED) {
+            members++;
+            ahead += origin_has_disk_ahead(settings, get_u64(brokers[i].disk));
+        }
     }
-    return ahead > count / 2;
+    return ahead > members / 2;
 }
 
 static const char *why_unready(void *context, char why[PROCESS_WHY_BYTES])

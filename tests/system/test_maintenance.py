@@ -125,6 +125,7 @@ def test_health_names_drains_that_block_each_other(blocked):
     c.run("weirctl", "broker", "drain", "broker-1")
     c.may_exit.add("broker-1")
     c.run("weirctl", "broker", "remove", "broker-1")
+    assert re.findall(r'weir_broker_up{broker="broker-(\d)', c.run("weirctl", "metrics", "controller-1").stdout) == ["2", "3", "4"]
     assert c.run("weir", "get", "orders").stdout == "kept\n"
     wait_healthy(c)
 
