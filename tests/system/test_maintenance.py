@@ -146,6 +146,21 @@ def test_commands_end_when_their_work_is_cancelled(blocked):
 
 
 @pytest.mark.cluster(controllers=1)
+def test_a_drain_outlasts_a_replacement(blocked):
+    def plan():
+        return c.json("weirctl", "moves", "list")["brokers"][0]
+    c = blocked
+    c.run("weirctl", "broker", "drain", "broker-1", "--no-wait")
+    c.local("kill", "broker-1")
+    wait_for("it counts as dead", 30, lambda: plan()["down_since_ms"] != 0)
+    c.run("weirctl", "broker", "replace", "broker-1", "--no-wait")
+    assert plan()["mode"] == "replaced"
+    c.local("start", "broker-1")
+    wait_for("it is back", 30, lambda: plan()["down_since_ms"] == 0)
+    assert plan()["mode"] == "draining"
+
+
+@pytest.mark.cluster(controllers=1)
 def test_a_disk_drain_ends_when_it_is_cancelled(own_cluster):
     c = own_cluster
     c.create("orders", 1)

@@ -118,6 +118,8 @@ static void replace(struct db *db, struct db_broker *broker, struct db_result *r
                        broker->id);
     } else if (broker->mode != DB_BROKER_REPLACED &&
                others_suffice(db, broker, "replaced", result)) {
+        broker->was_draining =
+            broker->mode == DB_BROKER_DRAINING && command_has_reached(db, COMMAND_VERSION_6);
         broker->mode = DB_BROKER_REPLACED;
         db_broker_plan_put(db, broker);
     }

@@ -223,7 +223,8 @@ void command_register_broker(struct db *db, const Weir__Command *command, struct
     }
     if (known) {
         /* Whoever is back is not replaced any more; whoever was removed begins anew. */
-        row.mode = before.mode == DB_BROKER_DRAINING ? DB_BROKER_DRAINING : DB_BROKER_NORMAL;
+        bool drains = before.mode == DB_BROKER_DRAINING || before.was_draining;
+        row.mode = drains ? DB_BROKER_DRAINING : DB_BROKER_NORMAL;
         if (before.mode != DB_BROKER_REMOVED || !command_has_reached(db, COMMAND_VERSION_6)) {
             memcpy(row.label, before.label, sizeof(row.label));
         }

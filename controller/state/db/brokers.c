@@ -3,10 +3,13 @@
 static bool read_broker(struct db *db, sqlite3_stmt *row, struct db_broker *out)
 {
     struct db_broker b = {0};
+    uint32_t mode = 0;
     if (!DB_NEXT(db, row, b.id, b.zone, b.host, b.port, b.boot, b.disk_gen, b.disk, b.alive,
-                 b.replicas, b.preferred, b.mode, b.label, b.down_ms)) {
+                 b.replicas, b.preferred, mode, b.label, b.down_ms)) {
         return false;
     }
+    b.was_draining = mode == DB_PLAN_REPLACED_DRAINING;
+    b.mode = b.was_draining ? DB_BROKER_REPLACED : (enum db_broker_mode)mode;
     db_disks_read(db, &b);
     *out = b;
     return true;

@@ -214,6 +214,7 @@ struct db_broker {
     enum db_broker_mode mode;
     uint16_t port;
     bool alive;
+    bool was_draining; /* with DB_BROKER_REPLACED: it is drained again if it returns */
     uint8_t disk[DB_DISK_ID_BYTES];
     char zone[ZONE_BYTES];
     char label[ZONE_BYTES]; /* the zone that an administrator gave it; empty: its own word counts */

@@ -122,3 +122,6 @@ void db_reload(struct db *db);
 
 /* Fills in broker->disks. */
 void db_disks_read(struct db *db, struct db_broker *broker);
+
+/* In broker_plans.mode, from command version 6: DB_BROKER_REPLACED with `was_draining`. */
+enum { DB_PLAN_REPLACED_DRAINING = 4 };

@@ -41,7 +41,11 @@ void db_shard_move_put(struct db *db, const struct db_shard *shard)
 void db_broker_plan_put(struct db *db, const struct db_broker *broker)
 {
     db_note(db, DB_KIND_BROKER, broker->id);
-    DB_RUN(db, DB_PLAN_PUT, broker->id, broker->mode, broker->label, broker->down_ms);
+    uint32_t mode = broker->mode;
+    if (broker->mode == DB_BROKER_REPLACED && broker->was_draining) {
+        mode = DB_PLAN_REPLACED_DRAINING;
+    }
+    DB_RUN(db, DB_PLAN_PUT, broker->id, mode, broker->label, broker->down_ms);
 }
 
 bool db_rebalancing(struct db *db)
