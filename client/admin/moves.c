@@ -60,6 +60,7 @@ static void fill(struct weir_moves *out, const Weir__MovesStatus *from)
     out->broker_count = from->n_brokers;
     out->move_count = from->n_moves;
     out->rebalancing = from->rebalancing;
+    out->rebalance_stopped = from->rebalance_stopped;
     out->under_replicated = from->under_replicated;
     (void)snprintf(out->waits_for, sizeof(out->waits_for), "%s", from->waits_for);
 }

@@ -121,6 +121,7 @@ static void reply_status(struct controller *c, struct session_call *call)
         message.status.waits_for =
             (char *)(uintptr_t)moves_wait_for(c); /* protobuf-c has no const */
         message.status.rebalancing = db_rebalancing(c->db);
+        message.status.rebalance_stopped = db_rebalance_is_stopped(c->db);
         reply_message(call, &message.status.base);
     } else {
         session_reply_error(call, status, NULL, "the controller is out of memory");

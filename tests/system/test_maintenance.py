@@ -161,6 +161,18 @@ def test_a_drain_outlasts_a_replacement(blocked):
 
 
 @pytest.mark.cluster(controllers=1)
+def test_a_stopped_rebalance_fails(blocked):
+    c = blocked
+    c.run("weirctl", "broker", "drain", "broker-1", "--no-wait")  # a rebalance waits for it
+    with Running(c.env, "weirctl", "rebalance") as rebalance:
+        rebalance.await_lines("0 replicas moving; waits: ")
+        c.run("weirctl", "moves", "stop")
+        expect_cancelled(rebalance)
+    c.run("weirctl", "broker", "undrain", "broker-1")
+    c.run("weirctl", "rebalance")
+
+
+@pytest.mark.cluster(controllers=1)
 def test_a_disk_drain_ends_when_it_is_cancelled(own_cluster):
     c = own_cluster
     c.create("orders", 1)

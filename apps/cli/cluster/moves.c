@@ -150,7 +150,8 @@ static void show(const struct program *program, const struct weir_moves *moves, 
                       plan->replicas, moves->move_count, plan->drops,
                       moves->waits_for[0] != '\0' ? "; waits: " : "", moves->waits_for);
     } else {
-        (void)fprintf(stderr, "%zu replicas moving\n", moves->move_count);
+        (void)fprintf(stderr, "%zu replicas moving%s%s\n", moves->move_count,
+                      moves->waits_for[0] != '\0' ? "; waits: " : "", moves->waits_for);
     }
 }
 
@@ -173,6 +174,12 @@ static int follow(struct program *program, uint32_t broker, struct weir_moves *m
             was_blocked = is_blocked;
             show(program, moves, broker);
             shown = state;
+        }
+        if (broker == 0 && moves->rebalance_stopped) {
+            weir_moves_free(moves);
+            return program_fail(
+                program, WEIR_IN_USE,
+                "cancelled: the rebalance was stopped, and only the moves that have begun continue");
         }
         if (left == 0 || program->no_wait) {
             int code = program->json ? print_moves(program, moves) : EXIT_CODE_OK;

@@ -58,6 +58,7 @@ struct weir_moves {
     struct weir_broker_plan *brokers; /* by id */
     struct weir_move *moves;          /* by shard */
     bool rebalancing;
+    bool rebalance_stopped;    /* the last one was stopped before it was done */
     uint32_t under_replicated; /* shards with a replica whose broker or disk is not there */
     char waits_for[160];       /* why something does not begin; "": nothing waits */
 };

@@ -262,6 +262,11 @@ static void control(struct db *db, const Weir__BrokerControl *in, struct db_resu
 void command_broker_control(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     const Weir__BrokerControl *in = command->broker_control->control;
+    if (in->action == WEIR__BROKER_CONTROL__ACTION__STOP_REBALANCE &&
+        command_has_reached(db, COMMAND_VERSION_6)) {
+        db_rebalance_stop(db);
+        return;
+    }
     if (in->action == WEIR__BROKER_CONTROL__ACTION__REBALANCE ||
         in->action == WEIR__BROKER_CONTROL__ACTION__STOP_REBALANCE) {
         db_rebalancing_set(db, in->action == WEIR__BROKER_CONTROL__ACTION__REBALANCE);

@@ -315,6 +315,9 @@ void db_broker_plan_put(struct db *db, const struct db_broker *broker);
 /* Whether numbers of replicas are being made even. */
 bool db_rebalancing(struct db *db);
 void db_rebalancing_set(struct db *db, bool rebalancing);
+/* Ends a rebalance, and remembers that until db_rebalancing_set(). From command version 6. */
+void db_rebalance_stop(struct db *db);
+bool db_rebalance_is_stopped(struct db *db);
 
 bool db_stream_get(struct db *db, uint32_t id, struct db_stream *out);
 bool db_stream_find(struct db *db, const char *name, struct db_stream *out); /* never a ledger */

@@ -48,14 +48,28 @@ void db_broker_plan_put(struct db *db, const struct db_broker *broker)
     DB_RUN(db, DB_PLAN_PUT, broker->id, mode, broker->label, broker->down_ms);
 }
 
+enum { REBALANCE_RUNS = 1, REBALANCE_STOPPED = 2 }; /* the mode of broker 0 */
+
 bool db_rebalancing(struct db *db)
 {
-    return DB_NUMBER(db, DB_REBALANCE_GET) != 0;
+    return DB_NUMBER(db, DB_REBALANCE_GET) == REBALANCE_RUNS;
 }
 
 void db_rebalancing_set(struct db *db, bool rebalancing)
 {
     DB_RUN(db, DB_PLAN_PUT, 0, rebalancing, "", 0);
+}
+
+void db_rebalance_stop(struct db *db)
+{
+    if (db_rebalancing(db)) {
+        DB_RUN(db, DB_PLAN_PUT, 0, REBALANCE_STOPPED, "", 0);
+    }
+}
+
+bool db_rebalance_is_stopped(struct db *db)
+{
+    return DB_NUMBER(db, DB_REBALANCE_GET) == REBALANCE_STOPPED;
 }
 
 uint32_t db_moves_to(struct db *db, uint32_t broker)
