@@ -100,6 +100,21 @@ static void write_certificates(const struct process *p, struct metrics *m)
     }
 }
 
+static void write_issuer_end(const struct process *p, struct metrics *m)
+{
+    int64_t first_s = INT64_MAX;
+    for (size_t i = 0; i < NET_RELOAD_MAX; i++) {
+        int64_t end_s =
+            p->options.tls[i] != NULL ? net_tls_issuer_end_s(p->options.tls[i]) : INT64_MAX;
+        first_s = end_s < first_s ? end_s : first_s;
+    }
+    if (first_s != INT64_MAX) {
+        metrics_one(m, "weir_certificate_issuer_end_seconds", METRIC_GAUGE,
+                    "Earliest expiry of a CA above a certificate of this process, in Unix seconds.",
+                    (double)first_s);
+    }
+}
+
 static void write_metrics(const struct process *p, bool is_ready, bool is_summary,
                           struct metrics *m)
 {
@@ -112,6 +127,7 @@ static void write_metrics(const struct process *p, bool is_ready, bool is_summar
                 (double)p->options.boot);
     write_usage(p, m);
     write_certificates(p, m);
+    write_issuer_end(p, m);
     if (owns_certificates(p)) {
         net_tls_write_authorities(p->options.tls[0], m);
     }

@@ -91,21 +91,51 @@ static int64_t authority_end_s(const X509 *authority, const STACK_OF(X509) * tru
     return ASN1_TIME_to_tm(latest, &end) == 1 ? timegm(&end) : 0;
 }
 
-/* `chain` begins with our own certificate, and may be NULL. */
-static void write_chain_end(const STACK_OF(X509) * chain, const STACK_OF(X509) * trusted,
-                            struct metrics *m)
+/* Clients of a public port have their own roots, and may ignore cross-signed certificates. So only
+ * the direct issuer counts. */
+static int64_t public_issuer_end_s(SSL_CTX *ctx)
 {
+    STACK_OF(X509) *sent = NULL;
+    (void)SSL_CTX_get0_chain_certs(ctx, &sent);
+    X509 *issuer = sk_X509_num(sent) > 0 ? sk_X509_value(sent, 0) : NULL;
+    return issuer != NULL && X509_self_signed(issuer, 0) == 0 ? authority_end_s(issuer, sent)
+                                                              : INT64_MAX;
+}
+
+static int64_t chain_end_s(SSL_CTX *ctx)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(ctx);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    X509 *own = SSL_CTX_get0_certificate(ctx);
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store);
+    STACK_OF(X509) *sent = NULL;
     int64_t first_s = INT64_MAX;
-    for (int i = 1; i < sk_X509_num(chain); i++) {
-        int64_t end_s = authority_end_s(sk_X509_value(chain, i), trusted);
-        first_s = end_s < first_s ? end_s : first_s;
+    (void)SSL_CTX_get0_chain_certs(ctx, &sent);
+    if (check != NULL && own != NULL && X509_STORE_CTX_init(check, store, own, sent) == 1) {
+        (void)X509_verify_cert(check); /* it builds the chain before it checks dates */
+        const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+        for (int i = 1; i < sk_X509_num(chain); i++) {
+            int64_t end_s = authority_end_s(sk_X509_value(chain, i), trusted);
+            first_s = end_s < first_s ? end_s : first_s;
+        }
     }
-    if (first_s != INT64_MAX) {
-        metrics_one(
-            m, "weir_certificate_issuer_end_seconds", METRIC_GAUGE,
-            "Earliest expiry of a CA above the certificate of this process, in Unix seconds.",
-            (double)first_s);
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(trusted, X509_free);
+    return first_s;
+}
+
+int64_t net_tls_issuer_end_s(const struct net_tls *tls)
+{
+    /* It keeps the context through a reload, and changes only the lock. */
+    SSL *ssl = tls_new_ssl((struct net_tls *)(uintptr_t)tls);
+    if (ssl == NULL) {
+        return INT64_MAX;
     }
+    SSL_CTX *ctx = SSL_get_SSL_CTX(ssl);
+    int64_t end_s = tls->is_public ? public_issuer_end_s(ctx) : chain_end_s(ctx);
+    SSL_free(ssl);
+    ERR_clear_error();
+    return end_s;
 }
 
 void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m)
@@ -121,13 +151,11 @@ void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m)
         X509_verify_cert(check) == 1 && sends_only(sent, X509_STORE_CTX_get0_chain(check))) {
         put_keys(X509_STORE_CTX_get0_chain(check), 1, m);
     }
+    X509_STORE_CTX_free(check);
     metrics_family(m, "weir_certificate_trusted_info", METRIC_GAUGE,
                    "A CA that this process trusts, by a hash of its key.");
     STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store);
     put_keys(trusted, 0, m);
-    /* OpenSSL builds the chain before it checks dates, so an expired CA is in it too. */
-    write_chain_end(check == NULL ? NULL : X509_STORE_CTX_get0_chain(check), trusted, m);
-    X509_STORE_CTX_free(check);
     sk_X509_pop_free(trusted, X509_free);
     ERR_clear_error();
 }

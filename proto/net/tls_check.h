@@ -14,5 +14,9 @@ NODISCARD enum status net_tls_check_server(const char *ca_file, const char *cert
                                            struct error *error);
 
 /* The CAs above our certificate, and those that we trust, each by a hash of its public key. A peer
- * accepts us if it trusts one of the former. Also when the first of the former expires. */
+ * accepts us if it trusts one of the former. */
 void net_tls_write_authorities(const struct net_tls *tls, struct metrics *m);
+
+/* When the first CA above our certificate expires, in Unix seconds; INT64_MAX: none is known. On any
+ * thread. */
+int64_t net_tls_issuer_end_s(const struct net_tls *tls);

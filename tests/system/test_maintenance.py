@@ -206,6 +206,18 @@ def test_health_warns_until_an_expiring_ca_is_renewed(own_cluster):
     wait_healthy(c)
 
 
+@pytest.mark.cluster(controllers=1)
+def test_health_warns_of_an_expiring_intermediate_of_the_aws_port(own_cluster, tmp_path):
+    c, issuer = own_cluster, pathlib.Path(own_cluster.dir, "certs/ca")
+    for name, days in ("middle", 3), ("port", 300):
+        c.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-days", str(days),
+              "-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key", "-keyout", f"{tmp_path}/{name}.key", "-out", f"{tmp_path}/{name}.crt")
+        issuer = tmp_path / name
+    (tmp_path / "chain.crt").write_text((tmp_path / "port.crt").read_text() + (tmp_path / "middle.crt").read_text())
+    c.configure("broker-1", f"kinesis-cert-file = {tmp_path}/chain.crt\nkinesis-key-file = {tmp_path}/port.key")
+    wait_health(c, "issuer_expiring")
+
+
 # ---- backups ----
 
 @pytest.mark.cluster(controllers=1)
