@@ -377,3 +377,27 @@ tests:
           - exp_labels: {severity: warning, instance: controller-1}
             exp_annotations: {summary: 'controller-1 is not ready', description: 'A restart is not safe now. Run weirctl health.'}
       - {eval_time: 40m, alertname: WeirNotReady, exp_alerts: []}
+  - name: a second machine joins, with another CA
+    interval: 1m
+    input_series:
+      - {series: 'weir_filesystem_unsafe{instance="broker-1"}', values: '1x60'}
+      - {series: 'weir_machine_info{instance="broker-1",boot="a"}', values: '1x60'}
+      - {series: 'weir_certificate_issuer_info{instance="broker-1",authority="old"}', values: '1x60'}
+      - {series: 'weir_certificate_trusted_info{instance="broker-1",authority="old"}', values: '1x60'}
+      - {series: 'weir_machine_info{instance="broker-2",boot="b"}', values: '_x30 1x30'}
+      - {series: 'weir_certificate_issuer_info{instance="broker-2",authority="new"}', values: '_x30 1x30'}
+      - {series: 'weir_certificate_trusted_info{instance="broker-2",authority="old"}', values: '_x30 1x30'}
+      - {series: 'weir_certificate_trusted_info{instance="broker-2",authority="new"}', values: '_x30 1x30'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: WeirFilesystemUnsafe, exp_alerts: []}
+      - {eval_time: 20m, alertname: WeirIssuerNotTrusted, exp_alerts: []}
+      - eval_time: 50m
+        alertname: WeirFilesystemUnsafe
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-1}
+            exp_annotations: {summary: 'broker-1 has data on an unsafe file system', description: 'It can lose acknowledged data. Run weirctl health.'}
+      - eval_time: 50m
+        alertname: WeirIssuerNotTrusted
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: broker-2}
+            exp_annotations: {summary: 'a server does not trust the CA of broker-2', description: 'Their next connection fails. Run weirctl health.'}

@@ -80,7 +80,7 @@ groups:
           summary: '{{ $labels.instance }} has damaged replicas that are not repaired'
           description: 'Some records may be unreadable. Run weirctl health.'
       - alert: WeirControllerDiskLow
-        expr: 'weir_filesystem_free_bytes < 0.1 * weir_filesystem_bytes and weir_filesystem_free_bytes < 4 * 2^30 and on (instance) weir_controller_active'
+        expr: 'weir_filesystem_free_bytes < 0.1 * weir_filesystem_bytes and weir_filesystem_free_bytes < 4 * 2^30 and on (instance, job) weir_controller_active'
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -100,6 +100,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is running out of file descriptors'
           description: 'Without them, it opens no connection or file.'
+      - alert: WeirFilesystemUnsafe
+        expr: 'weir_filesystem_unsafe == 1 and on () count(count by (boot) (weir_machine_info)) > 1'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has data on an unsafe file system'
+          description: 'It can lose acknowledged data. Run weirctl health.'
+      - alert: WeirIssuerNotTrusted
+        expr: 'max by (instance) (weir_certificate_issuer_info * on (authority) group_left () count by (authority) (weir_certificate_trusted_info)) < scalar(count(count by (instance, job) (weir_certificate_trusted_info)))'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a server does not trust the CA of {{ $labels.instance }}'
+          description: 'Their next connection fails. Run weirctl health.'
       - alert: WeirNotReady
         expr: 'weir_ready == 0 unless on () sum(weir_under_replicated_shards) > 0'
         for: 15m
