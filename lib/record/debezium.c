@@ -1,7 +1,10 @@
 #include "lib/record/debezium.h"
 
+#include <stdio.h>
+
 #include "base/cleanup.h"
 #include "base/date.h"
+#include "base/hex.h"
 #include "base/text.h"
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
@@ -142,6 +145,41 @@ static bool write_logical_time(struct bytes type, struct bytes value, struct jso
     return false;
 }
 
+/* In ISO 8601, since a database would take the bare number for seconds. False: it is no integer. */
+static bool write_micro_duration(struct bytes value, struct json *out)
+{
+    char seconds[NUMERAL_TEXT_BYTES], text[NUMERAL_TEXT_BYTES + sizeof("PTS")];
+    int64_t us = 0;
+    if (!integer_in(value, INT64_MAX, &us)) {
+        return false;
+    }
+    (void)snprintf(text, sizeof(text), "PT%sS", numeral_write(us, 6, seconds));
+    json_string(out, NULL, text);
+    return true;
+}
+
+/* As X'3F', which both SQL and deliveries read as bytes. False: it is no string in base64. */
+static bool write_hex_literal(struct bytes value, struct json *out)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct json_reader json = scan_of(value, &arena);
+    struct scan_string string;
+    size_t size = base64_decoded_max(value.size);
+    uint8_t *bytes = arena_take(&arena, size + 1);
+    char *text = arena_take(&arena, 2 * size + sizeof("X''"));
+    if (bytes == NULL || text == NULL || json_peek(&json) != '"' || !scan_string(&json, &string) ||
+        scan_decode(&json, &string, &value) != STATUS_OK ||
+        base64_decode(value, bytes, &size) != BASE64_OK) {
+        out->failed |= arena.failed;
+        return false;
+    }
+    hex_write_upper(bytes, size, text + 2);
+    text[0] = 'X';
+    text[1] = text[2 + 2 * size] = '\'';
+    json_text(out, NULL, bytes_of(text, 2 * size + 3));
+    return true;
+}
+
 /* False: it is a decimal that cannot be read. */
 static bool write_logical(struct bytes schema, struct bytes value, struct json *out)
 {
@@ -154,7 +192,11 @@ static bool write_logical(struct bytes schema, struct bytes value, struct json *
     if (value_is(type, "VariableScaleDecimal") && begins_object(value)) {
         return write_decimal(value_at(value, "value"), value_at(value, "scale"), out);
     }
-    if (type.size == 0 || !write_logical_time(type, value, out)) {
+    bool is_written =
+        value_is(value_at(schema, "type"), "\"bytes\"") ? write_hex_literal(value, out)
+        : value_is(type, "MicroDuration")               ? write_micro_duration(value, out)
+                                          : type.size > 0 && write_logical_time(type, value, out);
+    if (!is_written) {
         json_raw(out, NULL, value);
     }
     return true;

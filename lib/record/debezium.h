@@ -5,7 +5,8 @@
 #include "base/json.h"
 
 /* Appends the change: the event's `after`, or for a deletion its `before` with CHANGE_DELETED. If the
- * event has its schema, decimals, dates and times become ordinary numbers and ISO 8601.
+ * event has its schema, decimals become ordinary numbers, dates, times and intervals ISO 8601, and
+ * bytes X'3F'.
  *
  * NOT_FOUND  it changes no row: a tombstone, a heartbeat, a message or a transaction's marker
  * INVALID    with a message: it is no such event, or one that cannot be applied by key

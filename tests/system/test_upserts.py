@@ -243,3 +243,16 @@ def test_debezium_events_are_applied(table):
               {"op": "d", "before": {"id": 2, "v": None}}, None]
     table.deliver("auto", events, options=("--backup", "lake", "--input-format", "debezium-json"))
     table.becomes([(1, "c")])
+
+
+@pytest.mark.parametrize("columns", ["auto", "id binary, parts array<binary>, took string"])
+def test_debezium_bytes_and_intervals_keep_their_values(table, columns):
+    def event(op, side, **row):
+        fields = [{"field": "id", "type": "bytes"}, {"field": "parts", "type": "array", "items": {"type": "bytes"}},
+                  {"field": "took", "type": "int64", "name": "io.debezium.time.MicroDuration"}]
+        return {"schema": {"fields": [{"field": side, "fields": fields}]}, "payload": {"op": op, side: row}}
+    table.sql(r"CREATE TABLE $t (id bytea PRIMARY KEY, parts bytea[], took interval); INSERT INTO $t VALUES ('\x02')")
+    table.deliver(columns, [event("c", "after", id="AP8=", parts=["////", "", None], took=90_000_001),
+                            event("c", "after", id="AQ==", parts=None, took=-500_000), event("d", "before", id="Ag==")],
+                  options=("--backup", "lake", "--input-format", "debezium-json"))
+    table.becomes([(r"\x00ff", [r"\xffffff", r"\x", None], "00:01:30.000001"), (r"\x01", None, "-00:00:00.5")])

@@ -7,6 +7,7 @@
 /* Of the catalog pg_type; they never change. */
 enum {
     OID_BOOL = 16,
+    OID_BYTEA = 17,
     OID_INT8 = 20,
     OID_INT2 = 21,
     OID_INT4 = 23,

@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 #include "lib/record/times.h"
 
@@ -97,6 +98,18 @@ static enum status add_binary(struct bytes data, struct buf *out)
     return status;
 }
 
+/* The server would store the characters of X'3F', which inferred columns take for a string. */
+static enum status add_bytea_string(struct bytes text, struct buf *out)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    if (scalar_read_hex(text, &arena, &text)) {
+        return add_binary(text, out);
+    }
+    return arena.failed     ? STATUS_NO_MEMORY
+           : text.size == 0 ? STATUS_OK
+                            : buf_append(out, text.data, text.size);
+}
+
 static void write_moment(int64_t us, bool with_time, char out[CELL_BYTES])
 {
     int64_t seconds = times_floor(us, SECOND_US), days = times_floor(seconds, DAY_S);
@@ -134,8 +147,8 @@ static enum status add_number(const struct cell *cell, bool is_integer, struct b
 }
 
 /* A value that is not null, before any escaping. Nested ones are the record's JSON. */
-static enum status add_value(const struct column *column, const struct cell *cell, bool is_integer,
-                             struct buf *out)
+static enum status add_value(const struct column *column, const struct cell *cell,
+                             struct rows_column in_table, struct buf *out)
 {
     char text[CELL_BYTES];
     enum status status = STATUS_OK;
@@ -151,7 +164,7 @@ static enum status add_value(const struct column *column, const struct cell *cel
     case COLUMN_FLOAT:
     case COLUMN_DOUBLE:
     case COLUMN_DECIMAL:
-        return add_number(cell, is_integer, out);
+        return add_number(cell, in_table.is_integer, out);
     case COLUMN_DATE:
         write_moment(cell->number * DAY_S * SECOND_US, false, text);
         return add_text(out, text);
@@ -169,6 +182,10 @@ static enum status add_value(const struct column *column, const struct cell *cel
         }
         break;
     case COLUMN_STRING:
+        if (in_table.type.oid == OID_BYTEA) {
+            return add_bytea_string(cell->text, out);
+        }
+        break;
     case COLUMN_MAP:
     case COLUMN_STRUCT:
     case COLUMN_TYPES:
@@ -198,8 +215,8 @@ static enum status add_element(struct bytes text, struct buf *out)
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
-static enum status add_array(const struct column *column, const struct cell *cell, bool is_integer,
-                             struct buf *out)
+static enum status add_array(const struct column *column, const struct cell *cell,
+                             struct rows_column in_table, struct buf *out)
 {
     AUTO(buf_release) struct buf text = {0};
     const struct column *element = &column->children[0];
@@ -209,9 +226,9 @@ static enum status add_array(const struct column *column, const struct cell *cel
         if (!at->is_set) {
             status = add_text(out, "NULL");
         } else if (element->type == COLUMN_ARRAY) {
-            status = add_array(element, at, is_integer, out);
+            status = add_array(element, at, in_table, out);
         } else {
-            status = add_value(element, at, is_integer, &text);
+            status = add_value(element, at, in_table, &text);
             status = status == STATUS_OK ? add_element(buf_bytes(&text), out) : status;
         }
         status = status == STATUS_OK && at->next != NULL ? add_text(out, ",") : status;
@@ -310,16 +327,16 @@ static enum status add_cell(const struct column *column, struct rows_column in_t
     struct json_reader json = scan_of(cell->text, &arena);
     enum status status = STATUS_OK;
     scratch->size = 0;
-    if (column->type == COLUMN_STRING) {
+    if (column->type == COLUMN_STRING && (in_table.is_array || in_table.type.oid != OID_BYTEA)) {
         bool is_list = in_table.is_array && !cell->is_quoted && json_take(&json, '[');
         status = is_list ? add_json_array(&json, 1, scratch) : STATUS_INVALID;
         if (status == STATUS_INVALID) { /* the database judges it */
             return add_string(in_table, cell, out);
         }
     } else if (column->type == COLUMN_ARRAY && in_table.is_array) {
-        status = add_array(column, cell, in_table.is_integer, scratch);
+        status = add_array(column, cell, in_table, scratch);
     } else {
-        status = add_value(column, cell, in_table.is_integer, scratch);
+        status = add_value(column, cell, in_table, scratch);
     }
     return status == STATUS_OK ? add_escaped(buf_bytes(scratch), out) : status;
 }
