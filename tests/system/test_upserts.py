@@ -37,13 +37,20 @@ class Table:
 
     def __init__(self, rig, database):
         self.rig, self.database, self.name = rig, database, f"t{next(NUMBERS)}"
+        self.target = "db"
+
+    def use_own_role(self):
+        """It has the table's name, and is neither its owner nor a superuser."""
+        self.sql("CREATE ROLE $t LOGIN IN ROLE pg_read_all_data, pg_write_all_data; GRANT CREATE ON SCHEMA public TO $t")
+        self.target = self.name
+        self.rig.ctl("target", "create", self.target, "--postgres", self.database.url.replace("weir@", f"{self.name}@"))
 
     def sql(self, statements):
         return self.database.ask(statements.replace("$t", self.name))
 
     def deliver(self, columns, records, keys="id", options=("--backup", "lake"), **more):
         options += ("--unique-keys", keys) if keys else ()
-        self.rig.deliver(self.name, records, "--target", "db", "--table", self.name, "--columns", columns, *options, **more)
+        self.rig.deliver(self.name, records, "--target", self.target, "--table", self.name, "--columns", columns, *options, **more)
 
     def put(self, *records):
         self.rig.put(self.name, records)
@@ -256,3 +263,12 @@ def test_debezium_bytes_and_intervals_keep_their_values(table, columns):
                             event("c", "after", id="AQ==", parts=None, took=-500_000), event("d", "before", id="Ag==")],
                   options=("--backup", "lake", "--input-format", "debezium-json"))
     table.becomes([(r"\x00ff", [r"\xffffff", r"\x", None], "00:01:30.000001"), (r"\x01", None, "-00:00:00.5")])
+
+
+@pytest.mark.parametrize("configured, used", [("off", "local"), ("remote_apply", "remote_apply")])
+def test_commits_wait_for_the_disk(table, configured, used):
+    table.use_own_role()
+    table.sql(f"ALTER ROLE $t SET synchronous_commit = {configured}")
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, how text DEFAULT current_setting('synchronous_commit'))")
+    table.deliver("id int", [{"id": 1}])
+    table.becomes([(1, used)])

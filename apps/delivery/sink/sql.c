@@ -24,17 +24,21 @@ enum {
 
 /* The timeouts keep a frozen worker from holding the mark's lock against the one that takes over.
  * They are LOCAL because behind a pooler the session is not ours. Deferred constraints are checked
- * by each COPY, where the row can be found. */
+ * by each COPY, where the row can be found. A checkpoint follows the commit, so that has to wait for
+ * the server's disk. */
 static enum status begin(struct sql *sql, const struct target *target, struct error *error)
 {
     if (target->type == TARGET_REDSHIFT) {
         return sql_run(sql, target, "BEGIN", error);
     }
-    char text[256];
+    static const char optional[] = "; SET CONSTRAINTS ALL IMMEDIATE; "
+                                   "SELECT set_config('synchronous_commit', 'local', true) "
+                                   "WHERE current_setting('synchronous_commit') = 'off'";
+    char text[128 + sizeof(optional)];
     (void)snprintf(text, sizeof(text),
                    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '30s'; "
                    "SET LOCAL lock_timeout = '10s'%s",
-                   sql->lacks_set_constraints ? "" : "; SET CONSTRAINTS ALL IMMEDIATE");
+                   sql->lacks_set_constraints ? "" : optional);
     enum status status = sql_run(sql, target, text, error);
     if (strcmp(sql->code, "42601") == 0 || strcmp(sql->code, "0A000") == 0) {
         sql->lacks_set_constraints = true; /* for the next attempt */
