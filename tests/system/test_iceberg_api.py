@@ -114,6 +114,19 @@ def test_records_choose_their_operation(admin, lakehouse, subscribers, query, ha
                                                                    6: "The operation must be insert, update or delete"})
 
 
+def test_changes_by_key_outlast_an_outage_of_the_function(admin, lakehouse, subscribers):
+    failures = [503] * 5
+
+    def respond(request):
+        return failures.pop() if failures and b"recordId" in request.body else route_by_function(request)
+    admin.run("weirctl", "delivery", "target", "create", "restarting", "--function", subscribers(respond).url)
+    lakehouse.create("db.outage", COLUMNS)
+    create(admin.firehose, "outage", destination("outage", UniqueKeys=["id"]) | processing(function="restarting"))
+    put(admin.firehose, "outage", row := {"id": 1, "name": "a"})
+    wait_for("the record is settled", 90, lambda: lakehouse.rows("db.outage") or errors(lakehouse, "outage"))
+    assert (lakehouse.rows("db.outage"), errors(lakehouse, "outage"), failures) == ([row], {}, [])
+
+
 def test_a_deletion_without_keys_is_an_error(admin, lakehouse):
     lakehouse.create("db.keyless", COLUMNS)
     create(admin.firehose, "keyless", destination("keyless") | processing("{operation: .op}"))

@@ -267,7 +267,10 @@ static enum status take_function(const struct value *processor, struct spec *out
         take_number(processor, "NumberOfRetries", &retries, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
-    out->function_tries = (uint64_t)retries + 1;
+    /* Changes by key cannot be redriven from the backup, so they have no limit by default. */
+    bool has_limit =
+        out->unique_keys[0] == '\0' || parameter(processor, "NumberOfRetries").size > 0;
+    out->function_tries = has_limit ? (uint64_t)retries + 1 : 0;
     out->function_bytes = (uint64_t)(mib * MIB);
     return config_text(name, "LambdaArn", out->function, sizeof(out->function), error);
 }
