@@ -272,3 +272,19 @@ def test_commits_wait_for_the_disk(table, configured, used):
     table.sql("CREATE TABLE $t (id int PRIMARY KEY, how text DEFAULT current_setting('synchronous_commit'))")
     table.deliver("id int", [{"id": 1}])
     table.becomes([(1, used)])
+
+
+def test_deletions_wait_for_a_policy(table):
+    table.use_own_role()
+    table.sql("""CREATE TABLE $t (id int PRIMARY KEY, v int); ALTER TABLE $t ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY s ON $t FOR SELECT USING (true); CREATE POLICY i ON $t FOR INSERT WITH CHECK (true);
+        CREATE POLICY u ON $t FOR UPDATE USING (true); CREATE POLICY d ON $t FOR DELETE TO weir USING (true)""")
+    table.deliver("id int, v int", [{"id": 1}, {"id": 2}])
+    table.becomes([(1, None), (2, None)])
+    table.put({"id": 1, **GONE})
+    table.rig.waits(table.name, "no policy")
+    assert "no policy" in table.ctl("test", check=False).stdout
+    table.sql("ALTER POLICY d ON $t TO $t")
+    table.becomes([(2, None)])
+    table.sql("ALTER POLICY d ON $t TO PUBLIC")
+    table.ctl("test")

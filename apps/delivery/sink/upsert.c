@@ -6,7 +6,16 @@
 #include "base/cleanup.h"
 #include "lib/delivery/spec/usable.h"
 
-enum { PART_NAME, PART_ARRAY, PART_TYPE, PART_INTERVAL, PART_COLLATION, PART_REFERS_TO_ITSELF };
+enum {
+    PART_NAME,
+    PART_ARRAY,
+    PART_TYPE,
+    PART_INTERVAL,
+    PART_COLLATION,
+    PART_REFERS_TO_ITSELF,
+    PART_LACKS_DELETE_POLICY,
+    PART_COUNT
+};
 
 /* For each name in $2, the parts of the expression that reads its values. They travel in an array of
  * their own type, or else as text. A cast rounds numbers and times as the table does, so that a
@@ -19,7 +28,10 @@ static const char parts_query[] =
     "CASE WHEN atttypid = 'interval'::regtype THEN atttypmod END, "
     "(SELECT ' COLLATE ' || collnamespace::regnamespace || '.' || quote_ident(collname) "
     "FROM pg_collation o WHERE o.oid = attcollation), "
-    "EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = $1::regclass AND confrelid = conrelid) "
+    "EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = $1::regclass AND confrelid = conrelid), "
+    "row_security_active($1::regclass::oid) AND NOT EXISTS (SELECT 1 "
+    "FROM pg_policy, unnest(polroles) r(id) WHERE polrelid = $1::regclass AND polpermissive "
+    "AND polcmd IN ('d', '*') AND coalesce(pg_has_role(nullif(r.id, 0::oid), 'USAGE'), true)) "
     "FROM json_array_elements_text($2) WITH ORDINALITY c(name, n) "
     "LEFT JOIN pg_attribute ON attrelid = $1::regclass AND attname = c.name::name "
     "LEFT JOIN pg_type t ON t.oid = atttypid ORDER BY n";
@@ -134,11 +146,11 @@ enum status upsert_open(struct sql *sql, const struct target *target, const stru
     if (status == STATUS_OK) {
         status = sql_query_with(sql, target, parts_query, parameters, 2, &parts, error);
     }
-    if (status == STATUS_OK &&
-        (PQnfields(parts) <= PART_REFERS_TO_ITSELF || PQntuples(parts) == 0)) {
+    if (status == STATUS_OK && (PQnfields(parts) < PART_COUNT || PQntuples(parts) == 0)) {
         status = error_set(error, STATUS_INVALID, "%s has no catalog of PostgreSQL", target->url);
     } else if (status == STATUS_OK) {
         out->refers_to_itself = *PQgetvalue(parts, 0, PART_REFERS_TO_ITSELF) == 't';
+        out->lacks_delete_policy = *PQgetvalue(parts, 0, PART_LACKS_DELETE_POLICY) == 't';
         write_statements(out, table, parts);
     }
     PQclear(parts);
@@ -179,6 +191,12 @@ static enum status run_insert(const struct upsert *u, const struct changes *chan
 static enum status run_delete(const struct upsert *u, const char *statement,
                               const struct changes *changes, struct error *error)
 {
+    if (u->lacks_delete_policy) {
+        memcpy(u->sql->code, "42501", SQL_CODE_BYTES); /* as for a missing privilege */
+        return error_set(error, STATUS_DENIED,
+                         "%s: %s has row-level security, and no policy lets the user DELETE",
+                         u->target->url, u->parcel->spec->table);
+    }
     size_t count = 0;
     u->parameters[count++] = (const char *)changes->order.data;
     for (size_t i = 0; i < changes->column_count; i++) {

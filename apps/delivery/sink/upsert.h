@@ -11,8 +11,9 @@ struct upsert {
     const struct target *target;
     const struct parcel *parcel;
     struct arena arena;
-    bool *is_key;          /* for each column of the definition */
-    bool refers_to_itself; /* the table, by a foreign key */
+    bool *is_key;             /* for each column of the definition */
+    bool refers_to_itself;    /* the table, by a foreign key */
+    bool lacks_delete_policy; /* row-level security would hide all rows from a DELETE */
     const char **parameters;
     const char *insert, *delete_reinserted, *delete_others; /* statements */
 };
