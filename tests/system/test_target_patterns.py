@@ -1,6 +1,7 @@
 """Once an operator has said where buckets and functions are, AWS's calls alone are enough."""
 import base64
 import functools
+import json
 import pathlib
 
 import pytest
@@ -161,3 +162,20 @@ def test_patterns_confine_a_target(cluster, admin, subscribers, tmp_path):
     assert error_of(admin.firehose.create_delivery_stream, DeliveryStreamName="copy", RedshiftDestinationConfiguration={
         "RoleARN": s3("open")["RoleARN"], "ClusterJDBCURL": f"jdbc:redshift://{database}", "Username": "u", "Password": "password",
         "CopyCommand": {"DataTableName": "t"}, "S3Configuration": s3("open")}) == INVALID
+
+
+def test_an_endpoint_and_a_domain_replace_each_other(admin, subscribers, tmp_path):
+    old, new = (subscribers().url.removesuffix("/hook") for _ in range(2))
+    admin.run("weirctl", "delivery", "target", "create", "old-domain", "--search", old)
+    admin.run("weirctl", "delivery", "target", "create", "search-backup", "--folder", tmp_path)
+    name, role = {"DeliveryStreamName": "moving"}, {"RoleARN": f"arn:aws:iam::{ACCOUNT}:role/search-backup"}
+    domain = {"DomainARN": f"arn:aws:es:us-east-1:{ACCOUNT}:domain/old-domain"}
+    admin.firehose.create_delivery_stream(**name, AmazonopensearchserviceDestinationConfiguration={
+        **role, **domain, "IndexName": "log", "S3Configuration": {**role, "BucketARN": "arn:aws:s3:::failed"}})
+    for version, place, target in (("1", {"ClusterEndpoint": new.replace("http:", "https:")}, "moving"), ("2", domain, "old-domain")):
+        admin.firehose.update_destination(**name, CurrentDeliveryStreamVersionId=version, DestinationId="destinationId-000000000001",
+                                          AmazonopensearchserviceDestinationUpdate=place)
+        (described,) = admin.firehose.describe_delivery_stream(**name)["DeliveryStreamDescription"]["Destinations"]
+        assert described["AmazonopensearchserviceDestinationDescription"].keys() & {"DomainARN", "ClusterEndpoint"} == place.keys()
+        assert json.loads(admin.run("weirctl", "delivery", "describe", "moving", "--json").stdout)["definition"]["target"] == target
+    admin.firehose.delete_delivery_stream(**name)

@@ -374,6 +374,12 @@ static const struct value *merge_all(struct arena *arena, const struct value *ol
             (void)value_put(merged, bytes_of_string(inner[i][1]), both);
         }
     }
+    /* A search destination has either of these, so one replaces the other. */
+    bool has_domain = value_bytes(update, "DomainARN").size > 0,
+         has_endpoint = value_bytes(update, "ClusterEndpoint").size > 0;
+    if (merged != NULL && has_domain != has_endpoint) {
+        value_remove(merged, has_domain ? "ClusterEndpoint" : "DomainARN");
+    }
     return merged;
 }
 

@@ -86,7 +86,7 @@ static bool is_redirected(const struct call *call, const struct target *before)
                                     {a->function_name, b->function_name},
                                     {before->url, call->config.own.url},
                                     {before->access_key, call->config.own.access_key}};
-    bool differs = b->backup_all && !a->backup_all;
+    bool differs = (b->backup_all && !a->backup_all) || a->own_target != b->own_target;
     for (size_t i = 0; i < sizeof(pairs) / sizeof(*pairs); i++) {
         differs = differs || strcmp(pairs[i][0], pairs[i][1]) != 0;
     }
