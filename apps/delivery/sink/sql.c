@@ -33,7 +33,7 @@ static enum status begin(struct sql *sql, const struct target *target, struct er
     }
     static const char optional[] = "; SET CONSTRAINTS ALL IMMEDIATE; "
                                    "SELECT set_config('synchronous_commit', 'local', true) "
-                                   "WHERE current_setting('synchronous_commit') = 'off'";
+                                   "WHERE current_setting('synchronous_commit', true) = 'off'";
     char text[128 + sizeof(optional)];
     (void)snprintf(text, sizeof(text),
                    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '30s'; "
