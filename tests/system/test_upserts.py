@@ -288,3 +288,15 @@ def test_deletions_wait_for_a_policy(table):
     table.becomes([(2, None)])
     table.sql("ALTER POLICY d ON $t TO PUBLIC")
     table.ctl("test")
+
+
+def test_deletions_wait_for_a_wider_policy(table):
+    table.use_own_role()
+    table.sql("""CREATE TABLE $t (id int PRIMARY KEY); INSERT INTO $t VALUES (1), (2), (3); ALTER TABLE $t ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY a ON $t USING (true); CREATE POLICY d ON $t AS RESTRICTIVE FOR DELETE USING (id = 1)""")
+    table.deliver("id int", [{"id": 1, **GONE}, {"id": 9, **GONE}])
+    table.becomes([(2,), (3,)])
+    table.put({"id": 2, **GONE})
+    table.rig.waits(table.name, "no policy")
+    table.sql("DROP POLICY d ON $t")
+    table.becomes([(3,)])

@@ -14,6 +14,7 @@ enum {
     PART_COLLATION,
     PART_REFERS_TO_ITSELF,
     PART_LACKS_DELETE_POLICY,
+    PART_CHECKS_DELETIONS,
     PART_COUNT
 };
 
@@ -31,7 +32,11 @@ static const char parts_query[] =
     "EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = $1::regclass AND confrelid = conrelid), "
     "row_security_active($1::regclass::oid) AND NOT EXISTS (SELECT 1 "
     "FROM pg_policy, unnest(polroles) r(id) WHERE polrelid = $1::regclass AND polpermissive "
-    "AND polcmd IN ('d', '*') AND coalesce(pg_has_role(nullif(r.id, 0::oid), 'USAGE'), true)) "
+    "AND polcmd IN ('d', '*') AND coalesce(pg_has_role(nullif(r.id, 0::oid), 'USAGE'), true)), "
+    /* A rule or a trigger BEFORE DELETE may keep rows on purpose. */
+    "row_security_active($1::regclass::oid) AND NOT EXISTS ("
+    "SELECT 1 FROM pg_trigger WHERE tgrelid = $1::regclass AND tgtype & 11 = 11 UNION ALL "
+    "SELECT 1 FROM pg_rewrite WHERE ev_class = $1::regclass AND ev_type = '4') "
     "FROM json_array_elements_text($2) WITH ORDINALITY c(name, n) "
     "LEFT JOIN pg_attribute ON attrelid = $1::regclass AND attname = c.name::name "
     "LEFT JOIN pg_type t ON t.oid = atttypid ORDER BY n";
@@ -151,6 +156,7 @@ enum status upsert_open(struct sql *sql, const struct target *target, const stru
     } else if (status == STATUS_OK) {
         out->refers_to_itself = *PQgetvalue(parts, 0, PART_REFERS_TO_ITSELF) == 't';
         out->lacks_delete_policy = *PQgetvalue(parts, 0, PART_LACKS_DELETE_POLICY) == 't';
+        out->checks_deletions = *PQgetvalue(parts, 0, PART_CHECKS_DELETIONS) == 't';
         write_statements(out, table, parts);
     }
     PQclear(parts);
@@ -188,14 +194,36 @@ static enum status run_insert(const struct upsert *u, const struct changes *chan
                            u->target->url, u->parcel->spec->table, u->parcel->spec->unique_keys);
 }
 
+static enum status deny_deletion(const struct upsert *u, struct error *error)
+{
+    memcpy(u->sql->code, "42501", SQL_CODE_BYTES); /* as for a missing privilege */
+    return error_set(error, STATUS_DENIED,
+                     "%s: %s has row-level security, and no policy lets the user DELETE these rows",
+                     u->target->url, u->parcel->spec->table);
+}
+
+/* A DELETE skips the rows that its policies exclude, without an error. */
+static enum status check_deleted(const struct upsert *u, const char *statement,
+                                 size_t parameter_count, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes query = arena_format(&arena, "SELECT 1%s", statement + strlen("DELETE"));
+    if (query.data == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    PGresult *kept = NULL;
+    enum status status = sql_query_with(u->sql, u->target, (const char *)query.data, u->parameters,
+                                        parameter_count, &kept, error);
+    status = status == STATUS_OK && PQntuples(kept) > 0 ? deny_deletion(u, error) : status;
+    PQclear(kept);
+    return status;
+}
+
 static enum status run_delete(const struct upsert *u, const char *statement,
                               const struct changes *changes, struct error *error)
 {
     if (u->lacks_delete_policy) {
-        memcpy(u->sql->code, "42501", SQL_CODE_BYTES); /* as for a missing privilege */
-        return error_set(error, STATUS_DENIED,
-                         "%s: %s has row-level security, and no policy lets the user DELETE",
-                         u->target->url, u->parcel->spec->table);
+        return deny_deletion(u, error);
     }
     size_t count = 0;
     u->parameters[count++] = (const char *)changes->order.data;
@@ -204,7 +232,9 @@ static enum status run_delete(const struct upsert *u, const char *statement,
             u->parameters[count++] = (const char *)changes->keys[i].data;
         }
     }
-    return execute(u, statement, count, error);
+    enum status status = execute(u, statement, count, error);
+    return status == STATUS_OK && u->checks_deletions ? check_deleted(u, statement, count, error)
+                                                      : status;
 }
 
 static enum status apply_together(const struct upsert *upsert, const struct rows *rows,

@@ -14,6 +14,7 @@ struct upsert {
     bool *is_key;             /* for each column of the definition */
     bool refers_to_itself;    /* the table, by a foreign key */
     bool lacks_delete_policy; /* row-level security would hide all rows from a DELETE */
+    bool checks_deletions;    /* it may hide some */
     const char **parameters;
     const char *insert, *delete_reinserted, *delete_others; /* statements */
 };
