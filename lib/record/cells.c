@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "lib/record/change.h"
+#include "lib/record/debezium.h"
 #include "lib/record/duplicates.h"
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
@@ -68,6 +69,25 @@ static enum status new_cells(struct reading *r, size_t count, struct cell **out)
 
 /* ---- scalars ---- */
 
+static enum status decode_binary(struct reading *r, const struct column *column, struct bytes *text)
+{
+    struct arena *arena = r->json.arena;
+    if (scalar_read_hex(*text, arena, text) || !r->reader->columns->is_debezium ||
+        column->variant == COLUMN_UUID) {
+        return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
+    }
+    size_t size = 0;
+    uint8_t *bytes = arena_take_bytes(arena, base64_decoded_max(text->size) + 1);
+    if (bytes == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    if (base64_decode(*text, bytes, &size) != BASE64_OK) {
+        return mismatch(r, column, *text, "it is not base64");
+    }
+    *text = bytes_of(bytes, size);
+    return STATUS_OK;
+}
+
 static enum status convert_string(struct reading *r, const struct column *column,
                                   const struct scan_string *string, struct cell *cell)
 {
@@ -76,9 +96,9 @@ static enum status convert_string(struct reading *r, const struct column *column
     if (status != STATUS_OK) {
         return status == STATUS_INVALID ? mismatch(r, column, string->raw, not_unicode) : status;
     }
-    if (column->type == COLUMN_BINARY && !scalar_read_hex(cell->text, r->json.arena, &cell->text) &&
-        r->json.arena->failed) {
-        return STATUS_NO_MEMORY;
+    status = column->type == COLUMN_BINARY ? decode_binary(r, column, &cell->text) : STATUS_OK;
+    if (status != STATUS_OK) {
+        return status;
     }
     const char *why = cell_parse_scalar(column, cell);
     return why == NULL ? STATUS_OK : mismatch(r, column, string->raw, why);
@@ -98,6 +118,10 @@ static enum status read_scalar(struct reading *r, const struct column *column, s
     }
     bool is_unicode = (first != '{' && first != '[') || utf8_is_valid(cell->text);
     const char *why = is_unicode ? cell_parse_scalar(column, cell) : not_unicode;
+    if (why == NULL && column->type == COLUMN_TIMESTAMP && column->time_formats == NULL &&
+        r->reader->columns->is_debezium) {
+        why = debezium_check_time(cell->text);
+    }
     return why == NULL ? STATUS_OK : mismatch(r, column, cell->text, why);
 }
 

@@ -446,7 +446,8 @@ enum status columns_parse_with(const char *text, const struct column_options *op
                                struct columns *out, struct error *error)
 {
     struct columns columns = {.is_case_sensitive = options->is_case_sensitive,
-                              .converts_dots = options->converts_dots};
+                              .converts_dots = options->converts_dots,
+                              .is_debezium = options->is_debezium};
     struct parser p = {.at = text, .arena = &columns.arena, .error = error};
     p.options.members = copy_option(p.arena, options->members);
     p.options.time_formats = copy_option(p.arena, options->time_formats);

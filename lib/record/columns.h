@@ -79,6 +79,7 @@ struct column_options {
     const char *time_formats; /* lines for times_read_formatted() */
     bool is_case_sensitive;
     bool converts_dots; /* the member a.b fills the field a_b */
+    bool is_debezium;   /* bytes may be base64, and times must pass debezium_check_time() */
 };
 
 /* A zeroed struct has no columns. */
@@ -89,7 +90,7 @@ struct columns {
         *all; /* depth first, parents before children; all[0] is the row's struct */
     size_t total;
     const struct column *rest; /* COLUMN_REST; NULL: there is none */
-    bool is_case_sensitive, converts_dots;
+    bool is_case_sensitive, converts_dots, is_debezium;
     struct arena arena;
 };
 

@@ -145,6 +145,30 @@ static bool write_logical_time(struct bytes type, struct bytes value, struct jso
     return false;
 }
 
+const char *debezium_check_time(struct bytes number)
+{
+    /* times_read_timestamp() would choose a unit that is too coarse for the years around 1970. The
+     * gaps are for what is far more likely: seconds since 2001, and the years 1 and 9999. */
+    static const int64_t doubtful[][2] = {
+        {1, 1000000000},
+        {4300000000, 100000000000},
+        {10000000000000, 62135500000000},
+        {62135700000000, 253370000000000},
+        {10000000000000000, 62135500000000000},
+        {62135700000000000, 253370000000000000},
+    };
+    int64_t count = 0;
+    if (!integer_in(number, INT64_MAX, &count) || count == INT64_MIN) {
+        return NULL;
+    }
+    count = count < 0 ? -count : count;
+    bool is_doubtful = count >= INT64_C(9223372036800000000); /* infinity */
+    for (size_t i = 0; i < sizeof(doubtful) / sizeof(doubtful[0]); i++) {
+        is_doubtful |= count >= doubtful[i][0] && count < doubtful[i][1];
+    }
+    return is_doubtful ? DEBEZIUM_UNKNOWN_UNIT : NULL;
+}
+
 /* In ISO 8601, since a database would take the bare number for seconds. False: it is no integer. */
 static bool write_micro_duration(struct bytes value, struct json *out)
 {
@@ -163,13 +187,11 @@ static bool write_hex_literal(struct bytes value, struct json *out)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct json_reader json = scan_of(value, &arena);
-    struct scan_string string;
     size_t size = base64_decoded_max(value.size);
     uint8_t *bytes = arena_take(&arena, size + 1);
     char *text = arena_take(&arena, 2 * size + sizeof("X''"));
-    if (bytes == NULL || text == NULL || json_peek(&json) != '"' || !scan_string(&json, &string) ||
-        scan_decode(&json, &string, &value) != STATUS_OK ||
-        base64_decode(value, bytes, &size) != BASE64_OK) {
+    if (bytes == NULL || text == NULL || json_peek(&json) != '"' ||
+        scan_text(&json, &value) != STATUS_OK || base64_decode(value, bytes, &size) != BASE64_OK) {
         out->failed |= arena.failed;
         return false;
     }

@@ -15,5 +15,10 @@
  * After a failure, part of a change may have been appended. */
 NODISCARD enum status debezium_read(struct bytes event, struct json *out, struct error *error);
 
+#define DEBEZIUM_UNKNOWN_UNIT "its unit is unknown; include the schema in Debezium's events"
+
+/* Why a number from an event without a schema cannot be read as a timestamp; NULL: it can. */
+const char *debezium_check_time(struct bytes number);
+
 /* Whether the record begins with an event that changes a row. */
 bool debezium_is_event(struct bytes record);

@@ -300,3 +300,13 @@ def test_deletions_wait_for_a_wider_policy(table):
     table.rig.waits(table.name, "no policy")
     table.sql("DROP POLICY d ON $t")
     table.becomes([(3,)])
+
+
+@pytest.mark.parametrize("declared, stored, good, value, bad", [
+    ("binary", "bytea", "AP8=", r"\x00ff", "?"), ("string", "bytea", None, None, "AP8="), ("string", "interval", "PT90S", "00:01:30", 90_000_000),
+    ("timestamp", "timestamp", 1700000000000, "2023-11-14T22:13:20", 365 * 86400000)])
+def test_debezium_without_a_schema_is_decoded_or_rejected(table, declared, stored, good, value, bad):
+    table.sql(f"CREATE TABLE $t (id int PRIMARY KEY, v {stored})")
+    table.deliver(f"id int, v {declared}", [{"op": "c", "after": {"id": i, "v": v}} for i, v in enumerate((good, bad))],
+                  options=("--backup", "lake", "--input-format", "debezium-json"))
+    assert (table.counted(2), table.rows()) == ((1, 1), [(0, value)])

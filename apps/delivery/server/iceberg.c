@@ -84,12 +84,14 @@ static enum status make_writer(const struct open_table *table, struct iceberg_wr
                                                             [FORMAT_ZSTD] = PARQUET_ZSTD,
                                                             [FORMAT_SNAPPY] = PARQUET_SNAPPY};
     const struct spec *spec = &table->plan->spec;
-    const struct iceberg_options options = {.unique_keys = spec->unique_keys,
-                                            .columns = {.members = spec->members,
-                                                        .time_formats = spec->time_formats,
-                                                        .is_case_sensitive = spec->case_sensitive,
-                                                        .converts_dots = spec->convert_dots},
-                                            .codec = codecs[spec->format]};
+    const struct iceberg_options options = {
+        .unique_keys = spec->unique_keys,
+        .columns = {.members = spec->members,
+                    .time_formats = spec->time_formats,
+                    .is_case_sensitive = spec->case_sensitive,
+                    .converts_dots = spec->convert_dots,
+                    .is_debezium = spec->input == INPUT_DEBEZIUM},
+        .codec = codecs[spec->format]};
     return iceberg_writer_new(&table->metadata, &options, out, error);
 }
 

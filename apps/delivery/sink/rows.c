@@ -12,6 +12,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "lib/record/debezium.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 #include "lib/record/times.h"
@@ -302,12 +303,37 @@ static const char *why_misread(const struct column *column, struct rows_column i
     return NULL;
 }
 
+/* The same for what Debezium writes without a schema: microseconds, and base64. */
+static const char *why_still_encoded(const struct column *column, struct rows_column in_table,
+                                     const struct cell *cell)
+{
+    while (cell != NULL && cell->is_set && column->type == COLUMN_ARRAY) {
+        column = &column->children[0];
+        cell = cell->first;
+        while (cell != NULL && !cell->is_set) {
+            cell = cell->next;
+        }
+    }
+    struct numeral number;
+    if (cell == NULL || !cell->is_set || cell->text.size == 0) {
+        return NULL;
+    }
+    if (in_table.type.oid == OID_INTERVAL && numeral_read(cell->text, &number)) {
+        return DEBEZIUM_UNKNOWN_UNIT;
+    }
+    bool is_text = in_table.type.oid == OID_BYTEA && column->type == COLUMN_STRING;
+    return is_text && cell->text.data[cell->text.size - 1] != '\'' ? "declare it as binary" : NULL;
+}
+
 /* VALIDATION. */
 static enum status check_values(const struct columns *columns, const struct rows_column *table,
                                 const struct cell *cells, struct error *error)
 {
     for (size_t i = 0; table != NULL && i < columns->count; i++) {
         const char *why = why_misread(&columns->column[i], table[i], &cells[i]);
+        if (why == NULL && columns->is_debezium) {
+            why = why_still_encoded(&columns->column[i], table[i], &cells[i]);
+        }
         if (why != NULL) {
             struct bytes shown = utf8_cut(cells[i].text, SHOWN_BYTES);
             return error_set(error, STATUS_VALIDATION,

@@ -154,7 +154,8 @@ enum status spec_columns(const struct spec *spec, struct columns *out, struct er
     const struct column_options options = {.members = spec->members,
                                            .time_formats = spec->time_formats,
                                            .is_case_sensitive = spec->case_sensitive,
-                                           .converts_dots = spec->convert_dots};
+                                           .converts_dots = spec->convert_dots,
+                                           .is_debezium = spec->input == INPUT_DEBEZIUM};
     return columns_parse_with(spec->columns, &options, out, error);
 }
 
