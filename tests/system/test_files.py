@@ -170,6 +170,12 @@ def test_debezium_events_become_changes(stream):
                      {"id": 2, "price": -19.99, "day": "1969-12-31", "at": "1970-01-01T00:00:00.0015"}], bad)
 
 
+def test_a_column_that_begins_empty_has_numbers(stream):
+    assert stream.put(b"k,n,unused\n" + (b"x" * 200 + b",,\n") * 2000 + b"a,100,\nb,9,\n", "--rows")[0] == 0
+    assert stream.sql("SELECT MAX(n) FROM $s")[0][-1] == (100,)
+    assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
+
+
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)

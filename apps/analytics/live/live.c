@@ -314,6 +314,37 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
 
 /* ---- samples ---- */
 
+static bool wants_further_records(const struct sample *sample)
+{
+    return !sample_is_full(sample) && sample_has_empty_column(sample);
+}
+
+/* The first read adds up to *most records. Later ones are made only for empty columns. */
+static enum weir_status sample_shard(struct weir_reader *reader, size_t *most, uint32_t timeout_ms,
+                                     struct sample *sample, struct weir_error *error)
+{
+    for (bool is_first = true, goes_on = true; goes_on; is_first = false) {
+        struct weir_records *records = NULL;
+        enum weir_status status = weir_reader_get(reader, timeout_ms, &records, error);
+        if (status != WEIR_OK) {
+            return status;
+        }
+        for (size_t k = 0; k < records->count; k++) {
+            struct bytes record = bytes_of(records->records[k].data, records->records[k].data_size);
+            if (is_first && *most > 0) {
+                sample_add(sample, record);
+                (*most)--;
+            } else {
+                sample_add_further(sample, record);
+            }
+        }
+        goes_on =
+            records->count > 0 && records->records_behind > 0 && wants_further_records(sample);
+        weir_records_free(records);
+    }
+    return WEIR_OK;
+}
+
 enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
                              uint32_t timeout_ms, struct sample *sample, struct weir_error *error)
 {
@@ -324,21 +355,18 @@ enum weir_status live_sample(struct weir_client *client, const char *name, size_
                                              .uncounted = true};
     struct weir_stream *stream = NULL;
     enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
-    for (uint32_t i = 0; status == WEIR_OK && most > 0 && i < stream->shard_count; i++) {
+    for (uint32_t i = 0; status == WEIR_OK && (most > 0 || wants_further_records(sample)) &&
+                         i < stream->shard_count;
+         i++) {
         struct weir_reader *reader = NULL;
-        struct weir_records *records = NULL;
         if (strcmp(stream->shards[i].state, "DELETED") == 0 ||
             strcmp(stream->shards[i].state, "WAITING") == 0) {
             continue;
         }
         status = weir_reader_open(client, name, i, &from, timeout_ms, &reader, error);
         if (status == WEIR_OK) {
-            status = weir_reader_get(reader, timeout_ms, &records, error);
+            status = sample_shard(reader, &most, timeout_ms, sample, error);
         }
-        for (size_t k = 0; status == WEIR_OK && k < records->count && most > 0; k++, most--) {
-            sample_add(sample, bytes_of(records->records[k].data, records->records[k].data_size));
-        }
-        weir_records_free(records);
         weir_reader_close(reader);
     }
     weir_stream_free(stream);

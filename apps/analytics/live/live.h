@@ -83,6 +83,7 @@ uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size
 enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
                           struct weir_error *error);
 
-/* Adds records of the stream to a sample, up to `most`; NOT_FOUND: there is no such stream. */
+/* Adds records of the stream to a sample, up to `most`, and further ones while a column is empty.
+ * NOT_FOUND: there is no such stream. */
 enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
                              uint32_t timeout_ms, struct sample *sample, struct weir_error *error);

@@ -32,6 +32,17 @@ static void take_signals(void)
 
 /* ---- what the streams are ---- */
 
+static void warn_of_empty_columns(const struct program *program, const char *name,
+                                  const struct sample *sample)
+{
+    if (sample_is_full(sample) && sample_has_empty_column(sample)) {
+        (void)fprintf(
+            stderr,
+            "%s: warning: some columns of %s have no value in the sample, and count as text: declare those that have numbers\n",
+            program->name, name);
+    }
+}
+
 static enum status sample_into(struct program *program, const char *name, struct statement *input,
                                struct arena *arena, struct error *error)
 {
@@ -45,6 +56,7 @@ static enum status sample_into(struct program *program, const char *name, struct
         WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
     }
+    warn_of_empty_columns(program, name, sample);
     size_t count = sample_columns(sample, &input->format, &columns);
     struct definition **end = &input->columns;
     for (size_t i = 0; i < count; i++) {
@@ -128,6 +140,7 @@ int run_sql_discover(struct program *program, const char *const *words)
         exit_code = sample ? program_error(program, &error)
                            : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     } else {
+        warn_of_empty_columns(program, words[0], sample);
         sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
         if (program->json) {
             exit_code = print_columns(program, sample, buf_bytes(&text));

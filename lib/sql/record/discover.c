@@ -8,7 +8,7 @@
 #include "lib/record/infer.h"
 #include "lib/sql/record/internal.h"
 
-enum { COLUMNS_MAX = 800, NESTED_MAX = 8, LINES_MAX = 200 };
+enum { COLUMNS_MAX = 800, NESTED_MAX = 8, LINES_MAX = 200, FURTHER_BYTES_MAX = 32 << 20 };
 
 struct sample {
     struct arena *arena;
@@ -20,7 +20,9 @@ struct sample {
     struct inferred rows[COLUMNS_MAX]; /* the fields of all other lines */
     bool has_rows_below_header;        /* in the same record */
     bool has_gzip, has_debezium;
-    bool is_declaration; /* the columns are proposed to a person, and need not be those of 1.0 */
+    bool is_declaration;    /* the columns are proposed to a person, and need not be those of 1.0 */
+    struct sample *further; /* only for the types of columns that have no value here; or NULL */
+    size_t bytes;           /* of its records, unpacked */
     /* What sample_columns() has made of them: */
     struct record_column columns[COLUMNS_MAX];
     const struct inferred *values[COLUMNS_MAX];
@@ -112,6 +114,7 @@ void sample_add(struct sample *sample, struct bytes record)
         return;
     }
     record = utf8_unmarked(record);
+    sample->bytes += record.size;
     sample->has_gzip |= room.size > 0;
     sample->has_debezium |= debezium_is_event(record);
     struct json_reader json = {record.data, record.data + record.size, sample->arena, 0,
@@ -128,6 +131,70 @@ void sample_add(struct sample *sample, struct bytes record)
     if (sample->delimiter.size > 0) {
         see_csv(sample, record);
     }
+}
+
+/* ---- columns without a value ---- */
+
+/* NULL: there is no such field, or no object. */
+static const struct inferred *field_named(const struct inferred *object, struct bytes name)
+{
+    const struct inferred *field = object ? object->fields : NULL;
+    while (field && !bytes_equal(field->name, name)) {
+        field = field->next;
+    }
+    return field;
+}
+
+static const struct inferred *further_root(const struct sample *sample)
+{
+    return sample->further ? infer_root(sample->further->json) : NULL;
+}
+
+static const struct inferred *further_field(const struct sample *sample, size_t i)
+{
+    return sample->further ? &sample->further->rows[i] : NULL;
+}
+
+static bool lacks_value(const struct inferred *values, const struct inferred *further)
+{
+    bool lacks = values->seen == 0 && (!further || further->seen == 0);
+    for (const struct inferred *field = values->fields; field && !lacks; field = field->next) {
+        lacks = lacks_value(field, field_named(further, field->name));
+    }
+    return lacks;
+}
+
+bool sample_has_empty_column(const struct sample *sample)
+{
+    bool has = false;
+    for (size_t i = 0; i < sample->field_count; i++) {
+        has |= lacks_value(&sample->rows[i], further_field(sample, i));
+    }
+    for (const struct inferred *f = infer_root(sample->json)->fields; f && !has; f = f->next) {
+        has = lacks_value(f, field_named(further_root(sample), f->name));
+    }
+    return has;
+}
+
+bool sample_is_full(const struct sample *sample)
+{
+    return sample->arena->failed ||
+           (sample->further && sample->further->bytes >= FURTHER_BYTES_MAX);
+}
+
+void sample_add_further(struct sample *sample, struct bytes record)
+{
+    sample->further = sample->further ? sample->further : sample_new(sample->arena);
+    if (sample->further && !sample_is_full(sample)) {
+        sample_add(sample->further, record);
+    }
+}
+
+/* Only numbers would compare wrongly as text, so other columns keep the type that they had in 1.0. */
+static const struct inferred *deciding_values(const struct inferred *values,
+                                              const struct inferred *further)
+{
+    return values->seen == 0 && further && inferred_kind(further) == SEEN_NUMBER ? further : values;
 }
 
 /* ---- columns ---- */
@@ -190,8 +257,9 @@ static void add_column(struct sample *sample, struct bytes name, struct bytes pa
 }
 
 /* Members of objects within are columns, too. `outer` is the object's name. */
-static void add_members(struct sample *sample, const struct inferred *object, struct bytes outer,
-                        struct bytes path, unsigned depth)
+static void add_members(struct sample *sample, const struct inferred *object,
+                        const struct inferred *further, struct bytes outer, struct bytes path,
+                        unsigned depth)
 {
     for (const struct inferred *field = object->fields;
          field && sample->count < COLUMNS_MAX && !sample->arena->failed; field = field->next) {
@@ -202,15 +270,16 @@ static void add_members(struct sample *sample, const struct inferred *object, st
             arena_format(sample->arena, "%s%s%s%s%s%s", (const char *)path.data,
                          is_plain ? "." : "[", quote, member, quote, is_plain ? "" : "]");
         struct bytes name = good_name(sample, field->name);
+        const struct inferred *same = field_named(further, field->name);
         if (depth > 0) {
             name = arena_format(sample->arena, "%.*s.%.*s", (int)outer.size,
                                 (const char *)outer.data, NAME_ARGUMENTS(name));
         }
         if (field->seen != SEEN_OBJECT || field->has_null || depth == NESTED_MAX) {
-            add_column(sample, name, below, field);
+            add_column(sample, name, below, deciding_values(field, same));
         }
         if (depth < NESTED_MAX) {
-            add_members(sample, field, name, below, depth + 1);
+            add_members(sample, field, same, name, below, depth + 1);
         }
     }
 }
@@ -249,9 +318,11 @@ size_t sample_columns(struct sample *sample, struct record_format *out_format,
             (void)csv_next(&header, &name, &is_last);
         }
         add_column(sample, good_name(sample, name), bytes_of(NULL, 0),
-                   has_names ? &sample->rows[i] : &sample->fields[i]);
+                   deciding_values(has_names ? &sample->rows[i] : &sample->fields[i],
+                                   further_field(sample, i)));
     }
-    add_members(sample, infer_root(sample->json), bytes_of("", 0), bytes_of_string("$"), 0);
+    add_members(sample, infer_root(sample->json), further_root(sample), bytes_of("", 0),
+                bytes_of_string("$"), 0);
     if (sample->count == 0) { /* nothing fits: the record is a text */
         add_column(sample, bytes_of_string("RECORD"), bytes_of_string("$"), sample->fields);
     }

@@ -93,6 +93,11 @@ void record_write_deletion(struct record_writer *writer, const struct batch *bat
 struct sample;
 struct sample *sample_new(struct arena *arena);
 void sample_add(struct sample *sample, struct bytes record);
+/* A column without any value becomes text. Further records can show that it has numbers, and change
+ * nothing else. The sample is full after 32 MiB of them. */
+bool sample_has_empty_column(const struct sample *sample);
+void sample_add_further(struct sample *sample, struct bytes record);
+bool sample_is_full(const struct sample *sample);
 /* Columns with the widest types of their kinds. A nested member's name is its path: "user.id". Queries without a declaration rely on arrays, and all strings but ISO times, being text. */
 size_t sample_columns(struct sample *sample, struct record_format *out_format,
                       struct record_column **out);
