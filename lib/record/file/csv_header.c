@@ -45,6 +45,29 @@ static void split_at_tabs(struct file_reader *reader, struct bytes text, struct 
     }
 }
 
+/* Whether a row of tab-separated values has several lines, each with all the columns. Then two stray
+ * quotes have joined rows: the lines of one row would share its fields. */
+static bool joins_whole_rows(const struct file_reader *reader, struct bytes row)
+{
+    if (reader->options.delimiter != '\t' || reader->count < 2 ||
+        first_line_size(row) == row.size) {
+        return false;
+    }
+    size_t whole = 0;
+    while (row.size > 0) {
+        size_t size = first_line_size(row), fields = 1;
+        for (size_t i = 0; i < size; i++) {
+            fields += row.data[i] == '\t';
+        }
+        if (fields != reader->count && scalar_trimmed(bytes_of(row.data, size)).size > 0) {
+            return false;
+        }
+        whole += fields == reader->count;
+        row = bytes_of(row.data + size, row.size - size);
+    }
+    return whole > 1;
+}
+
 struct csv_line csv_line_split(struct file_reader *reader, struct bytes text)
 {
     struct csv csv = {.rest = utf8_unmarked(text),
@@ -66,7 +89,9 @@ struct csv_line csv_line_split(struct file_reader *reader, struct bytes text)
     line.size = got == CSV_FIELD ? text.size - csv.rest.size : first_line_size(text);
     line.is_open =
         got == CSV_NO_CLOSING_QUOTE || (line.size == text.size && text.data[text.size - 1] != '\n');
-    if (got != CSV_FIELD && reader->options.delimiter == '\t') {
+    if (got == CSV_FIELD ? joins_whole_rows(reader, bytes_of(text.data, line.size))
+                         : reader->options.delimiter == '\t') {
+        line.size = first_line_size(text);
         split_at_tabs(reader, utf8_unmarked(text), &line);
     } else if (got != CSV_FIELD) {
         line.wrong = got == CSV_NO_CLOSING_QUOTE || text.size - csv.rest.size > line.size

@@ -75,6 +75,13 @@ TEST(delimiters_and_line_ends_are_detected)
     assert_rows("k,n\n", "");
 }
 
+TEST(stray_quotes_join_no_tab_separated_rows)
+{
+    assert_rows("n\tk\n1\t\"a\n2\tb\n3\tc\"\n",
+                "{'n':1,'k':'\\'a'}{'n':2,'k':'b'}{'n':3,'k':'c\\''}");
+    assert_rows("n\tk\n1\t\"a\nb\"\n", "{'n':1,'k':'a\\nb'}");
+}
+
 TEST(titles_are_skipped)
 {
     assert_rows("Report\nk,n\na,1\nb,2\n", TWO);
