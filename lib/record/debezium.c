@@ -63,6 +63,8 @@ static struct bytes value_at(struct bytes object, const char *name)
 
 /* ---- logical types ---- */
 
+#define INFINITE_COUNT INT64_C(9223372036800000000)
+
 /* Fields come in the order of their schemas, so the search goes on from *cursor. */
 static struct bytes schema_of_field(struct bytes fields, struct json_reader *cursor,
                                     struct bytes name)
@@ -110,7 +112,8 @@ static bool write_decimal(struct bytes value, struct bytes scale_text, struct js
     return true;
 }
 
-/* `type` is the last part of a logical type's name. False: it is no time, or out of range. */
+/* `type` is the last part of a logical type's name. False: it is no time, or a duration. A date that
+ * is out of range becomes a word, since its number would be read as a Unix time in another unit. */
 static bool write_logical_time(struct bytes type, struct bytes value, struct json *out)
 {
     static const struct {
@@ -136,9 +139,18 @@ static bool write_logical_time(struct bytes type, struct bytes value, struct jso
         const struct iso_time time = {.has_date = kinds[i].has_date,
                                       .has_clock = kinds[i].has_clock,
                                       .local_us = (int64_t)us};
+        /* Debezium writes infinity as a number near the limit of 64 bits, in any unit. */
+        if (time.has_date && (count >= INFINITE_COUNT || count <= -INFINITE_COUNT)) {
+            json_string(out, NULL, count > 0 ? "infinity" : "-infinity");
+            return true;
+        }
         if (us >= (time.has_date ? date_days(1, 1, 1) : 0) * day_us &&
             us < (time.has_date ? date_days(10000, 1, 1) : 1) * day_us) {
             json_string(out, NULL, times_write_iso(&time, text));
+            return true;
+        }
+        if (time.has_date) {
+            json_string(out, NULL, "out of range");
             return true;
         }
     }
@@ -271,12 +283,40 @@ static struct envelope envelope_of(struct bytes event)
     return envelope;
 }
 
-/* PostgreSQL does not log a large value that an update leaves unchanged. The second is in base64. */
+#define PLACEHOLDER "__debezium_unavailable_value"
+
+/* An array of numbers has the placeholder's bytes as its elements. */
+static bool spells_placeholder(struct bytes array)
+{
+    struct json_reader json = scan_of(array, NULL);
+    struct bytes element;
+    const char *next = PLACEHOLDER;
+    for (int64_t byte = 0; next_element(&json, &element); next++) {
+        if (*next == '\0' || !integer_in(element, INT64_MAX, &byte) || byte != *next) {
+            return false;
+        }
+    }
+    return *next == '\0';
+}
+
+/* PostgreSQL does not log a large value that an update leaves unchanged. Debezium has a placeholder
+ * for it: as text, in base64, as a UUID or as an hstore, and each of them in an array. */
 static bool is_placeholder(struct bytes value)
 {
-    return value_is(value, "\"__debezium_unavailable_value\"") ||
+    struct json_reader json = scan_of(value, NULL);
+    if (value.data[0] == '[') {
+        if (spells_placeholder(value)) {
+            return true;
+        }
+        if (!next_element(&json, &value)) {
+            return false;
+        }
+    }
+    return value_is(value, "\"" PLACEHOLDER "\"") ||
            value_is(value, "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"") ||
-           value_is(value, "[\"__debezium_unavailable_value\"]");
+           value_is(value, "\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"") ||
+           value_is(value, "\"{\\\"" PLACEHOLDER "\\\":\\\"" PLACEHOLDER "\\\"}\"") ||
+           (begins_object(value) && value_at(value, PLACEHOLDER).size > 0);
 }
 
 static enum status write_change(const struct envelope *event, bool is_deletion, struct json *out,

@@ -176,6 +176,16 @@ def test_a_column_that_begins_empty_has_numbers(stream):
     assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
 
 
+def test_debeziums_special_values_are_not_data(stream):
+    word = "__debezium_unavailable_value"
+    values = (list(word.encode()), ["b68a35a7-17ad-35b3-af2a-ae46edb4545a"], {word: word}, f'{{"{word}":"{word}"}}')
+    schema = {"fields": [{"field": "after", "fields": [{"field": "x", "name": "io.debezium.time.MicroTimestamp"}]}]}
+    stream.put_records(*(json.dumps(event("u", after={"id": 1, "x": x})) for x in (*values, [95], [])),
+                       *(json.dumps({"schema": schema, "payload": event("c", after={"id": 2, "x": x})}) for x in (9223372036825200000, 10**18)))
+    rows, said = stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, x STRING) WITH ('format' = 'debezium-json'); SELECT x FROM $s")
+    assert rows == [("[95]",), ("[]",), ("infinity",), ("out of range",)] and "REPLICA IDENTITY" in said
+
+
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)
