@@ -255,7 +255,7 @@ static bool write_field(struct bytes schema, struct bytes value, struct json *ou
 /* ---- events ---- */
 
 struct envelope {
-    struct bytes schema, payload, op, before, after;
+    struct bytes schema, payload, op, before, after, source;
     size_t members;
 };
 
@@ -269,6 +269,7 @@ static void read_envelope(struct bytes object, struct envelope *out)
         out->payload = value_is(name.raw, "payload") ? value : out->payload;
         out->before = value_is(name.raw, "before") ? value : out->before;
         out->after = value_is(name.raw, "after") ? value : out->after;
+        out->source = value_is(name.raw, "source") ? value : out->source;
         out->op = value_is(name.raw, "op") ? without_quotes(value) : out->op;
     }
 }
@@ -319,10 +320,11 @@ static bool is_placeholder(struct bytes value)
            (begins_object(value) && value_at(value, PLACEHOLDER).size > 0);
 }
 
-static enum status write_change(const struct envelope *event, bool is_deletion, struct json *out,
-                                struct error *error)
+static enum status write_change(const struct envelope *event, struct debezium_options options,
+                                struct json *out, struct error *error)
 {
     AUTO(arena_release) struct arena arena = {0};
+    bool is_deletion = value_is(event->op, "d");
     const char *side = is_deletion ? "before" : "after";
     struct json_reader row = scan_of(is_deletion ? event->before : event->after, &arena);
     struct bytes fields = value_at(event->schema, "fields"), name, value;
@@ -351,6 +353,10 @@ static enum status write_change(const struct envelope *event, bool is_deletion, 
                              (const char *)name.data, wrong);
         }
     }
+    if (options.adds_source_time && begins_object(event->source)) {
+        value = value_at(event->source, "ts_ms");
+        json_raw(out, DEBEZIUM_SOURCE_TIME, value.size > 0 ? value : bytes_of_string("null"));
+    }
     if (is_deletion) {
         json_bool(out, CHANGE_DELETED, true);
     }
@@ -364,11 +370,12 @@ static bool changes_row(const struct envelope *event)
            strchr("crud", event->op.data[0]) != NULL;
 }
 
-enum status debezium_read(struct bytes event, struct json *out, struct error *error)
+enum status debezium_read(struct bytes event, struct debezium_options options, struct json *out,
+                          struct error *error)
 {
     const struct envelope e = envelope_of(event);
     if (changes_row(&e)) {
-        return write_change(&e, value_is(e.op, "d"), out, error);
+        return write_change(&e, options, out, error);
     }
     if (value_is(e.op, "t")) {
         return error_set(error, STATUS_INVALID,

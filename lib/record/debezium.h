@@ -4,6 +4,13 @@
 
 #include "base/json.h"
 
+/* The event's source.ts_ms, under the name that Debezium gives it in a flattened event. */
+#define DEBEZIUM_SOURCE_TIME "__source_ts_ms"
+
+struct debezium_options {
+    bool adds_source_time;
+};
+
 /* Appends the change: the event's `after`, or for a deletion its `before` with CHANGE_DELETED. If the
  * event has its schema, decimals become ordinary numbers, dates, times and intervals ISO 8601, and
  * bytes X'3F'.
@@ -13,7 +20,8 @@
  * NO_MEMORY
  *
  * After a failure, part of a change may have been appended. */
-NODISCARD enum status debezium_read(struct bytes event, struct json *out, struct error *error);
+NODISCARD enum status debezium_read(struct bytes event, struct debezium_options options,
+                                    struct json *out, struct error *error);
 
 #define DEBEZIUM_UNKNOWN_UNIT "its unit is unknown; include the schema in Debezium's events"
 

@@ -186,6 +186,21 @@ def test_debeziums_special_values_are_not_data(stream):
     assert rows == [("[95]",), ("[]",), ("infinity",), ("out of range",)] and "REPLICA IDENTITY" in said
 
 
+def test_a_debezium_row_is_joined_until_its_deletion(stream, rig):
+    orders, start = Stream(rig), 1700000000000
+    row = {"id": 1, "price": 5, "t": start}
+    stream.put_records(json.dumps(event("c", after=row) | {"source": {"ts_ms": start}}),
+                       json.dumps(event("d", before=row) | {"source": {"ts_ms": start + 2000}}))
+    orders.put_records(*(json.dumps({"id": 1, "t": start + ms}) for ms in (1000, 3000)))
+    query = f"""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, price INT, t TIMESTAMP %s, WATERMARK FOR t AS t) WITH ('format' = 'debezium-json');
+        CREATE TABLE {orders.name} (id INT, t TIMESTAMP, WATERMARK FOR t AS t);
+        SELECT o.id, p.price FROM {orders.name} o LEFT JOIN $s FOR SYSTEM_TIME AS OF o.t AS p ON o.id = p.id"""
+    rows, said = stream.sql(query % "METADATA FROM 'value.source.timestamp' VIRTUAL")
+    assert rows == [(1, 5), (1, None)] and "time of the deleted row" not in said
+    assert "time of the deleted row" in stream.sql(query % "")[1]
+    assert "only Debezium" in stream.sql("CREATE TABLE $s (t TIMESTAMP METADATA FROM 'source.timestamp'); SELECT * FROM $s")[1]
+
+
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)

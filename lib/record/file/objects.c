@@ -52,10 +52,11 @@ static enum status reject_part(const struct file_row *row, const struct object_s
     return sink->reject(sink->context, buf_bytes(&part), why);
 }
 
-static enum status give_change(struct file_row *row, const struct object_sink *sink)
+static enum status give_change(struct file_row *row, struct debezium_options options,
+                               const struct object_sink *sink)
 {
     AUTO(json_release) struct json change = {.compact = true};
-    enum status status = debezium_read(row->data, &change, &row->error);
+    enum status status = debezium_read(row->data, options, &change, &row->error);
     return status == STATUS_OK          ? sink->object(sink->context, buf_bytes(&change.out))
            : status == STATUS_INVALID   ? reject_part(row, sink)
            : status == STATUS_NOT_FOUND ? STATUS_OK
@@ -63,7 +64,7 @@ static enum status give_change(struct file_row *row, const struct object_sink *s
 }
 
 static enum status give_rows(struct file_reader *reader, struct bytes record,
-                             enum input_format format, const struct object_sink *sink)
+                             const struct input_options *input, const struct object_sink *sink)
 {
     enum status status = STATUS_OK;
     struct file_row row;
@@ -79,9 +80,9 @@ static enum status give_rows(struct file_reader *reader, struct bytes record,
         if (expanded > EXPANDED_MAX) {
             file_abandon(reader, "the rows of the record take more than 128 MiB");
         }
-        status = event == FILE_BAD_ROW      ? reject_part(&row, sink)
-                 : format == INPUT_DEBEZIUM ? give_change(&row, sink)
-                                            : sink->object(sink->context, row.data);
+        status = event == FILE_BAD_ROW             ? reject_part(&row, sink)
+                 : input->format == INPUT_DEBEZIUM ? give_change(&row, input->debezium, sink)
+                                                   : sink->object(sink->context, row.data);
     }
     /* Otherwise a file that was put line by line would vanish. */
     return status == STATUS_OK && expanded == 0 && row.header.size > 0
@@ -119,7 +120,7 @@ enum status record_objects(struct bytes record, struct input_options input,
     }
     file_feed(reader, record);
     file_feed(reader, bytes_of("", 0));
-    status = give_rows(reader, record, format, sink);
+    status = give_rows(reader, record, &input, sink);
     file_reader_free(reader);
     return status;
 }

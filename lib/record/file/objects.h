@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "lib/record/debezium.h"
 
 struct columns;
 
@@ -39,6 +40,8 @@ struct input_options {
     uint8_t delimiter;             /* 0: a comma, or the one that the header has */
     const struct columns *columns; /* as in struct file_options; only INPUT_CSV needs them */
     bool finds_types;              /* for inference; otherwise a field without a column is text */
+    /* Of Debezium: */
+    struct debezium_options debezium;
 };
 
 /* Returns the sink's failure, or NO_MEMORY. */

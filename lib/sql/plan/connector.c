@@ -291,6 +291,12 @@ void check_format(struct planner *planner, const struct statement *s,
                   const struct record_column *columns, size_t count)
 {
     const struct record_format *format = &s->format;
+    for (const struct definition *d = s->columns; d; d = d->next) {
+        if (d->is_metadata && !d->computed && !format->is_debezium) {
+            plan_error(planner, d->place, "write 'format' = 'debezium-json'",
+                       "only Debezium's events have a source timestamp");
+        }
+    }
     if (s->kind != STATEMENT_INPUT &&
         (format->has_gzip || format->is_debezium || format->kind == RECORD_RAW)) {
         plan_error(planner, s->name_place, "use plain JSON or CSV",
@@ -312,7 +318,7 @@ void check_format(struct planner *planner, const struct statement *s,
 static void drop_computed_columns(struct statement *table)
 {
     for (struct definition **at = &table->columns; *at;) {
-        if ((*at)->computed && (!(*at)->is_metadata || (*at)->is_virtual)) {
+        if ((*at)->is_metadata ? (*at)->is_virtual : (*at)->computed != NULL) {
             *at = (*at)->next;
         } else {
             at = &(*at)->next;

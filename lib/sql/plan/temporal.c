@@ -147,6 +147,26 @@ static bool choose_time(struct table_join *join)
     return offset.is_known && offset.high_ms <= 0;
 }
 
+/* Debezium's deletions have the columns of the old row, including its time. */
+static void warn_of_deletion_times(const struct table_join *join)
+{
+    const struct source *source = join->source->right;
+    const struct statement *table =
+        source->query ? NULL : keyed_table_find(join->planner, source->name);
+    if (!table || !table->format.is_debezium) {
+        return;
+    }
+    for (const struct definition *d = table->columns; d; d = d->next) {
+        if (d->is_metadata && mentions_name(table->event_time.time, d->name)) {
+            return;
+        }
+    }
+    plan_warn(
+        join->planner->plan, source->place,
+        "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'value.source.timestamp'",
+        "a deletion in this table has the time of the deleted row, so earlier rows lose their partner");
+}
+
 static bool bind_times(struct table_join *join)
 {
     struct planner *planner = join->planner;
@@ -165,6 +185,7 @@ static bool bind_times(struct table_join *join)
     }
     if (version) {
         column_note_read(planner, version);
+        warn_of_deletion_times(join);
     }
     times[TEMPORAL_STREAM] = bind_as(&binder, join->as_of, type_of(TYPE_TIMESTAMP), "AS OF");
     times[TEMPORAL_TABLE] = expression_column(&planner->plan->arena, type_of(TYPE_TIMESTAMP),

@@ -38,7 +38,8 @@ void wrapped_record(struct record_reader *reader, struct bytes record,
     AUTO(buf_release) struct buf room = {0};
     struct unwrapping u = {reader, sink};
     const struct object_sink objects = {read_copy, report_malformed, &u};
-    const struct input_options events = {.format = INPUT_DEBEZIUM};
+    const struct input_options events = {.format = INPUT_DEBEZIUM,
+                                         .debezium = {.adds_source_time = true}};
     struct error error;
     enum status status = record_unpack(&record, &room, &error);
     if (status == STATUS_OK) {

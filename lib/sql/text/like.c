@@ -91,8 +91,8 @@ static void inherit_columns(struct parser *parser, struct statement *table,
 {
     struct definition *own = table->columns, **end = &table->columns;
     for (const struct definition *d = base->columns; d; d = d->next) {
-        bool is_excluded =
-            d->computed && excluded[d->is_metadata ? FEATURE_METADATA : FEATURE_GENERATED];
+        bool is_excluded = (d->computed || d->is_metadata) &&
+                           excluded[d->is_metadata ? FEATURE_METADATA : FEATURE_GENERATED];
         if (!is_excluded && !has_column(own, d->name) &&
             (*end = copy_part(parser, d, sizeof(*d))) != NULL) {
             end = &(*end)->next;

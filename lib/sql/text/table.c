@@ -1,4 +1,5 @@
 /* The parts of a declaration: columns, WATERMARK, PRIMARY KEY and options. */
+#include "lib/record/debezium.h"
 #include "lib/sql/text/parser.h"
 
 /* INTERVAL …, or NONE for 0. */
@@ -62,6 +63,11 @@ static void metadata(struct parser *parser, struct definition *column, struct by
                                            {"partition-key", "PARTITION_KEY"},
                                            {"shard-id", "SHARD_ID"},
                                            {"sequence-number", "SEQUENCE_NUMBER"}};
+    if (is_among(key, " value.source.timestamp source.timestamp ")) {
+        column->mapping = bytes_of_string("$." DEBEZIUM_SOURCE_TIME);
+        column->is_metadata = true;
+        return;
+    }
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (is_same_in_any_case(key, bytes_of_string(names[i][0]))) {
             struct node *hidden = node_new(parser, NODE_NAME, column->place);

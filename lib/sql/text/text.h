@@ -197,7 +197,7 @@ struct definition {
     struct place place;
     struct bytes name, spelling;
     struct node *computed; /* name AS expression */
-    bool is_metadata;      /* `computed` is a property of the record */
+    bool is_metadata;      /* `computed` or `mapping` is a property of the record */
     bool is_virtual;       /* which is only read */
     struct type type;
     bool not_null;
