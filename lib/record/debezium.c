@@ -395,3 +395,13 @@ bool debezium_is_event(struct bytes record)
     const struct envelope event = envelope_of(record);
     return changes_row(&event) && (begins_object(event.before) || begins_object(event.after));
 }
+
+struct bytes debezium_row(struct bytes record)
+{
+    if (record.size == 0 || memmem(record.data, record.size, "\"op\"", 4) == NULL) {
+        return bytes_of("", 0);
+    }
+    const struct envelope event = envelope_of(record);
+    struct bytes row = value_is(event.op, "d") ? event.before : event.after;
+    return changes_row(&event) && begins_object(row) ? row : bytes_of("", 0);
+}

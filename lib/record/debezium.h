@@ -30,3 +30,5 @@ const char *debezium_check_time(struct bytes number);
 
 /* Whether the record begins with an event that changes a row. */
 bool debezium_is_event(struct bytes record);
+/* Such an event's `after`, or for a deletion its `before`, as it is in the record; otherwise empty. */
+struct bytes debezium_row(struct bytes record);

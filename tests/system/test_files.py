@@ -201,6 +201,16 @@ def test_a_debezium_row_is_joined_until_its_deletion(stream, rig):
     assert "only Debezium" in stream.sql("CREATE TABLE $s (t TIMESTAMP METADATA FROM 'source.timestamp'); SELECT * FROM $s")[1]
 
 
+def test_a_file_of_changes_stays_in_order(stream):
+    events = json.dumps([event("c", after={"id": 7}), event("d", before={"id": 7})]).encode()
+    assert stream.put(events, "--rows")[0] == stream.put(events, "--rows", "--key-field", "id")[0] == 0
+    assert [key for key in stream.get("--format", "%k\\n") if key] == ["debezium", "debezium", "7", "7"]
+    assert "no order" not in stream.put(b"k,n\na,1\n", "--rows")[1]
+    stream.name += "-wide"
+    stream.cluster.create(stream.name, shards=2)
+    assert "no order" in stream.put(b"k,n\na,1\n", "--rows")[1]
+
+
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)

@@ -7,6 +7,7 @@
 #include "apps/cli/common/signals.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/csv.h"
+#include "lib/record/debezium.h"
 #include "lib/record/file/file.h"
 #include "lib/record/path.h"
 #include "lib/record/scalar.h"
@@ -164,7 +165,9 @@ const char *input_key(struct input *input, struct bytes line, struct bytes *out)
     uint8_t delimiter = input->lines.delimiter;
     enum status status = STATUS_OK;
     if (input->has_rows) {
-        return row_key(input, line, out);
+        struct bytes changed = debezium_row(line);
+        return changed.size > 0 && row_key(input, changed, out) == NULL ? NULL
+                                                                        : row_key(input, line, out);
     }
     if (input->position == 0) {
         status = path_text(bytes_of_string(input->field), line, &input->keys, out);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/random.h"
+#include "lib/record/debezium.h"
 
 enum {
     ERRORS_SHOWN = 5,
@@ -38,6 +39,7 @@ struct put {
     FILE *log;
     uint64_t begin_ms;
     uint64_t random; /* state of the random keys */
+    bool has_random_keys;
 
     /* Of the third thread, while it runs. */
     uint64_t settled, settled_ms;    /* records that were acknowledged or failed, and since when */
@@ -236,7 +238,10 @@ static void add_line(struct put *put, struct together *some, uint64_t number, st
         }
     } else if (put->program->key != NULL) {
         key = bytes_of_string(put->program->key);
+    } else if (put->input.has_rows && !put->program->key_random && debezium_row(line).size > 0) {
+        key = bytes_of_string("debezium"); /* changes must stay in order */
     } else {
+        put->has_random_keys = true;
         random_key(put, some->keys[some->count]);
         key = bytes_of_string(some->keys[some->count]);
     }
@@ -466,6 +471,21 @@ static enum weir_status open_producer(struct put *put, const char *stream, struc
                               error);
 }
 
+static void note_lost_order(struct put *put, const char *name)
+{
+    const struct program *program = put->program;
+    struct weir_stream *stream = NULL;
+    struct weir_error error;
+    if (put->input.has_rows && put->has_random_keys && !program->key_random && !program->quiet &&
+        weir_stream_describe(program->client, name, false, WHY_MS, &stream, &error) == WEIR_OK &&
+        stream->shard_count > 1) {
+        print_file_note(
+            put,
+            "the rows are spread over shards in no order: if later rows replace or delete earlier ones, give --key-field");
+    }
+    weir_stream_free(stream);
+}
+
 int run_put(struct program *program, const char *const *words)
 {
     static struct put put;
@@ -498,6 +518,7 @@ int run_put(struct program *program, const char *const *words)
     } else {
         put.begin_ms = clock_steady_ms();
         code = put_all(&put);
+        note_lost_order(&put, words[0]);
         weir_producer_close(put.producer);
     }
     if (put.log != NULL && fclose(put.log) != 0 && code == EXIT_CODE_OK) {
