@@ -341,6 +341,9 @@ static enum status write_change(const struct envelope *event, struct debezium_op
             return error_set(error, arena.failed ? STATUS_NO_MEMORY : STATUS_INVALID,
                              "the Debezium event has too many columns, or an invalid name");
         }
+        if (options.wants_column != NULL && !options.wants_column(options.context, name)) {
+            continue;
+        }
         json_key(out, name);
         const char *wrong =
             !is_deletion && is_placeholder(value)

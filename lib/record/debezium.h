@@ -9,6 +9,9 @@
 
 struct debezium_options {
     bool adds_source_time;
+    /* Other columns are left out, and cause no error. NULL: all are wanted. */
+    bool (*wants_column)(const void *context, struct bytes name);
+    const void *context;
 };
 
 /* Appends the change: the event's `after`, or for a deletion its `before` with CHANGE_DELETED. If the

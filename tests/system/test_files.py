@@ -158,7 +158,7 @@ def test_debezium_events_become_changes(stream):
     fields = [{"field": "id"}, {"field": "price", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}},
               {"field": "day", "name": "io.debezium.time.Date"}, {"field": "at", "name": "io.debezium.time.MicroTimestamp"}]
     typed = {"id": 2, "price": base64.b64encode((-1999).to_bytes(2, signed=True)).decode(), "day": -1, "at": 1500}
-    bad = [json.dumps(one) for one in (event("t"), event("u", after={"id": 3, "x": "__debezium_unavailable_value"}))]
+    bad = [json.dumps(one) for one in (event("t"), event("u", after={"id": 3, "price": "__debezium_unavailable_value"}))]
     stream.put_records(*map(json.dumps, [event("c", after={"id": 1, "price": 5}), event("d", before={"id": 1}), None, {"ts_ms": 1},
                                          {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": event("r", after=typed)}]), *bad)
     query = "CREATE TABLE $s (id INT %s, price DECIMAL(6,2)) WITH ('format' = 'debezium-json'); SELECT SUM(price) FROM $s"
@@ -209,6 +209,11 @@ def test_a_file_of_changes_stays_in_order(stream):
     stream.name += "-wide"
     stream.cluster.create(stream.name, shards=2)
     assert "no order" in stream.put(b"k,n\na,1\n", "--rows")[1]
+
+
+def test_an_undeclared_column_may_be_unavailable(stream):
+    stream.put_records(json.dumps(event("u", after={"ID": 1, "body": "__debezium_unavailable_value", "n": 2})))
+    assert stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, n INT) WITH ('format' = 'debezium-json'); SELECT * FROM $s")[0] == [(1, 2)]
 
 
 def test_a_delivery_assumes_nothing(stream):

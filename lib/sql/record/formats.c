@@ -32,6 +32,12 @@ static enum status read_copy(void *context, struct bytes text)
     return text.data ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
+static bool is_declared_field(const void *context, struct bytes name)
+{
+    const struct record_reader *reader = context;
+    return reader->root.column != SIZE_MAX || json_find_member(reader->root.members, name) != NULL;
+}
+
 void wrapped_record(struct record_reader *reader, struct bytes record,
                     const struct record_sink *sink)
 {
@@ -39,7 +45,9 @@ void wrapped_record(struct record_reader *reader, struct bytes record,
     struct unwrapping u = {reader, sink};
     const struct object_sink objects = {read_copy, report_malformed, &u};
     const struct input_options events = {.format = INPUT_DEBEZIUM,
-                                         .debezium = {.adds_source_time = true}};
+                                         .debezium = {.adds_source_time = true,
+                                                      .wants_column = is_declared_field,
+                                                      .context = reader}};
     struct error error;
     enum status status = record_unpack(&record, &room, &error);
     if (status == STATUS_OK) {
