@@ -174,7 +174,7 @@ const char *debezium_check_time(struct bytes number)
         return NULL;
     }
     count = count < 0 ? -count : count;
-    bool is_doubtful = count >= INT64_C(9223372036800000000); /* infinity */
+    bool is_doubtful = count >= INFINITE_COUNT;
     for (size_t i = 0; i < sizeof(doubtful) / sizeof(doubtful[0]); i++) {
         is_doubtful |= count >= doubtful[i][0] && count < doubtful[i][1];
     }

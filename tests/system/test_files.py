@@ -201,6 +201,14 @@ def test_a_debezium_row_is_joined_until_its_deletion(stream, rig):
     assert "only Debezium" in stream.sql("CREATE TABLE $s (t TIMESTAMP METADATA FROM 'source.timestamp'); SELECT * FROM $s")[1]
 
 
+def test_a_debezium_time_in_a_doubtful_unit_is_an_error(stream):
+    times = (1700000000000, 1700000000000000, 0, 253402214400000, 365 * 86400000, -365 * 86400000000)
+    stream.put_records(*(json.dumps(event("c", after={"id": i, "t": t})) for i, t in enumerate(times)))
+    rows, said = stream.sql("""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, t TIMESTAMP) WITH ('format' = 'debezium-json');
+        SELECT id, EXTRACT(YEAR FROM t) FROM $s""")
+    assert rows == [(0, 2023), (1, 2023), (2, 1970), (3, 9999)] and "unit is unknown" in said
+
+
 def test_a_file_of_changes_stays_in_order(stream):
     events = json.dumps([event("c", after={"id": 7}), event("d", before={"id": 7})]).encode()
     assert stream.put(events, "--rows")[0] == stream.put(events, "--rows", "--key-field", "id")[0] == 0

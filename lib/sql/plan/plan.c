@@ -41,17 +41,18 @@ static struct record_column *columns_of(struct planner *planner, const struct st
             continue;
         }
         bool is_spelled = s->dialect == DIALECT_STANDARD && d->spelling.size > 0;
-        columns[i] =
-            (struct record_column){.name = is_spelled ? d->spelling : d->name,
-                                   .spelling = d->spelling,
-                                   .takes_epoch = d->type.kind == TYPE_TIMESTAMP && !is_lenient,
-                                   .type = d->type,
-                                   .reading = reading,
-                                   .shapes = planner->script->shapes,
-                                   .not_null = d->not_null,
-                                   .is_instant = d->is_instant,
-                                   .path = d->mapping,
-                                   .any_case = d->is_unquoted};
+        columns[i] = (struct record_column){
+            .name = is_spelled ? d->spelling : d->name,
+            .spelling = d->spelling,
+            .takes_epoch = d->type.kind == TYPE_TIMESTAMP && !is_lenient,
+            .type = d->type,
+            .reading = reading,
+            .shapes = planner->script->shapes,
+            .not_null = d->not_null,
+            .is_instant = d->is_instant,
+            .is_debezium_time = s->format.is_debezium && d->type.kind == TYPE_TIMESTAMP,
+            .path = d->mapping,
+            .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
             if (bytes_equal(columns[k].name, columns[i].name)) {
                 plan_error(planner, d->place, NULL, "column \"%.*s\" is defined twice",

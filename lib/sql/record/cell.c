@@ -1,6 +1,7 @@
 /* A scalar of a record as a cell. What it means is lib/record's decision; here it is fitted to SQL's
  * types, which round decimals, count milliseconds and have no NaN. */
 #include "base/text.h"
+#include "lib/record/debezium.h"
 #include "lib/record/scalar.h"
 #include "lib/record/times.h"
 #include "lib/sql/record/internal.h"
@@ -100,6 +101,10 @@ bool cell_from_text(const struct record_column *column, struct bytes text, bool 
         return cell_from_nested(column, &json, out, error) &&
                ((json_peek(&json) == 0 && out->text.data[0] != 'n') ||
                 coercion(column, text, error));
+    }
+    if (column->is_debezium_time && !is_quoted && debezium_check_time(text)) {
+        coercion_with(column, text, ": " DEBEZIUM_UNKNOWN_UNIT, error);
+        return false;
     }
     return (column->reading != READING_STANDARD &&
             read_strictly(column, text, is_quoted, arena, out)) ||

@@ -78,9 +78,9 @@ static enum step_action action_for(const struct record_column *column)
     if (type_is_text(column->type) && !type_is_json(column->type)) {
         return STEP_STRING;
     }
-    return kind == TYPE_INTEGER || kind == TYPE_BIGINT ? STEP_INTEGER
-           : kind == TYPE_TIMESTAMP                    ? STEP_TIMESTAMP
-                                                       : STEP_OTHER;
+    return kind == TYPE_INTEGER || kind == TYPE_BIGINT           ? STEP_INTEGER
+           : kind == TYPE_TIMESTAMP && !column->is_debezium_time ? STEP_TIMESTAMP
+                                                                 : STEP_OTHER;
 }
 
 /* Whether its value is read once, and in a way that does not depend on other values. */
