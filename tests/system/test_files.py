@@ -198,6 +198,8 @@ def test_a_debezium_row_is_joined_until_its_deletion(stream, rig):
     rows, said = stream.sql(query % "METADATA FROM 'value.source.timestamp' VIRTUAL")
     assert rows == [(1, 5), (1, None)] and "time of the deleted row" not in said
     assert "time of the deleted row" in stream.sql(query % "")[1]
+    through_view = query.replace("SELECT o.id", "CREATE VIEW v AS SELECT id, price, t FROM $s; SELECT o.id").replace("JOIN $s", "JOIN v")
+    assert "time of the deleted row" in stream.sql(through_view % "")[1]
     assert "only Debezium" in stream.sql("CREATE TABLE $s (t TIMESTAMP METADATA FROM 'source.timestamp'); SELECT * FROM $s")[1]
 
 

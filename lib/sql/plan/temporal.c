@@ -148,11 +148,8 @@ static bool choose_time(struct table_join *join)
 }
 
 /* Debezium's deletions have the columns of the old row, including its time. */
-static void warn_of_deletion_times(const struct table_join *join)
+static void warn_of_deletion_times(struct plan *plan, const struct statement *table)
 {
-    const struct source *source = join->source->right;
-    const struct statement *table =
-        source->query ? NULL : keyed_table_find(join->planner, source->name);
     if (!table || !table->format.is_debezium) {
         return;
     }
@@ -162,7 +159,7 @@ static void warn_of_deletion_times(const struct table_join *join)
         }
     }
     plan_warn(
-        join->planner->plan, source->place,
+        plan, table->name_place,
         "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'value.source.timestamp'",
         "a deletion in this table has the time of the deleted row, so earlier rows lose their partner");
 }
@@ -185,7 +182,13 @@ static bool bind_times(struct table_join *join)
     }
     if (version) {
         column_note_read(planner, version);
-        warn_of_deletion_times(join);
+        struct plan *plan = planner->plan;
+        for (size_t i = 0; i < plan->input_count; i++) {
+            if (planner->awaited_inputs >> i & 1) {
+                struct bytes name = plan->streams[plan->inputs[i].stream].name;
+                warn_of_deletion_times(plan, keyed_table_find(planner, name));
+            }
+        }
     }
     times[TEMPORAL_STREAM] = bind_as(&binder, join->as_of, type_of(TYPE_TIMESTAMP), "AS OF");
     times[TEMPORAL_TABLE] = expression_column(&planner->plan->arena, type_of(TYPE_TIMESTAMP),
