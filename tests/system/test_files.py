@@ -176,6 +176,11 @@ def test_a_column_that_begins_empty_has_numbers(stream):
     assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
 
 
+def test_later_lines_keep_the_delimiter_of_the_sample(stream):
+    assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
+    assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)
+
+
 def test_debeziums_special_values_are_not_data(stream):
     word = "__debezium_unavailable_value"
     values = (list(word.encode()), ["b68a35a7-17ad-35b3-af2a-ae46edb4545a"], {word: word}, f'{{"{word}":"{word}"}}')

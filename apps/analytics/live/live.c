@@ -314,20 +314,28 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
 
 /* ---- samples ---- */
 
-static bool wants_further_records(const struct sample *sample)
+enum { FURTHER_SAMPLE_MS = 5000 };
+
+static bool wants_further_records(struct sample *sample, uint64_t until_ms)
 {
+    if (clock_steady_ms() >= until_ms) {
+        sample_cut_short(sample);
+    }
     return !sample_is_full(sample) && sample_has_empty_column(sample);
 }
 
-/* The first read adds up to *most records. Later ones are made only for empty columns. */
+/* The first read adds up to *most records. Later ones are only for empty columns, and may fail. */
 static enum weir_status sample_shard(struct weir_reader *reader, size_t *most, uint32_t timeout_ms,
-                                     struct sample *sample, struct weir_error *error)
+                                     uint64_t until_ms, struct sample *sample,
+                                     struct weir_error *error)
 {
     for (bool is_first = true, goes_on = true; goes_on; is_first = false) {
         struct weir_records *records = NULL;
-        enum weir_status status = weir_reader_get(reader, timeout_ms, &records, error);
+        enum weir_status status =
+            weir_reader_get(reader, is_first ? timeout_ms : FURTHER_SAMPLE_MS, &records, error);
         if (status != WEIR_OK) {
-            return status;
+            sample_cut_short(sample);
+            return is_first ? status : WEIR_OK;
         }
         for (size_t k = 0; k < records->count; k++) {
             struct bytes record = bytes_of(records->records[k].data, records->records[k].data_size);
@@ -338,8 +346,8 @@ static enum weir_status sample_shard(struct weir_reader *reader, size_t *most, u
                 sample_add_further(sample, record);
             }
         }
-        goes_on =
-            records->count > 0 && records->records_behind > 0 && wants_further_records(sample);
+        goes_on = records->count > 0 && records->records_behind > 0 &&
+                  wants_further_records(sample, until_ms);
         weir_records_free(records);
     }
     return WEIR_OK;
@@ -355,17 +363,25 @@ enum weir_status live_sample(struct weir_client *client, const char *name, size_
                                              .uncounted = true};
     struct weir_stream *stream = NULL;
     enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
-    for (uint32_t i = 0; status == WEIR_OK && (most > 0 || wants_further_records(sample)) &&
-                         i < stream->shard_count;
+    uint64_t until_ms = clock_steady_ms() + FURTHER_SAMPLE_MS;
+    for (uint32_t i = 0;
+         status == WEIR_OK && (most > 0 || wants_further_records(sample, until_ms)) &&
+         i < stream->shard_count;
          i++) {
         struct weir_reader *reader = NULL;
         if (strcmp(stream->shards[i].state, "DELETED") == 0 ||
             strcmp(stream->shards[i].state, "WAITING") == 0) {
             continue;
         }
-        status = weir_reader_open(client, name, i, &from, timeout_ms, &reader, error);
+        bool is_needed = most > 0;
+        uint32_t wait_ms = is_needed ? timeout_ms : FURTHER_SAMPLE_MS;
+        status = weir_reader_open(client, name, i, &from, wait_ms, &reader, error);
         if (status == WEIR_OK) {
-            status = sample_shard(reader, &most, timeout_ms, sample, error);
+            status = sample_shard(reader, &most, wait_ms, until_ms, sample, error);
+        }
+        if (status != WEIR_OK && !is_needed) {
+            sample_cut_short(sample);
+            status = WEIR_OK;
         }
         weir_reader_close(reader);
     }

@@ -19,7 +19,7 @@ struct sample {
     struct bytes header;               /* the first line of a record that looks like one */
     struct inferred rows[COLUMNS_MAX]; /* the fields of all other lines */
     bool has_rows_below_header;        /* in the same record */
-    bool has_gzip, has_debezium;
+    bool has_gzip, has_debezium, is_cut_short;
     bool is_declaration;    /* the columns are proposed to a person, and need not be those of 1.0 */
     struct sample *further; /* only for the types of columns that have no value here; or NULL */
     size_t bytes;           /* of its records, unpacked */
@@ -178,14 +178,21 @@ bool sample_has_empty_column(const struct sample *sample)
 
 bool sample_is_full(const struct sample *sample)
 {
-    return sample->arena->failed ||
+    return sample->is_cut_short || sample->arena->failed ||
            (sample->further && sample->further->bytes >= FURTHER_BYTES_MAX);
+}
+
+void sample_cut_short(struct sample *sample)
+{
+    sample->is_cut_short = true;
 }
 
 void sample_add_further(struct sample *sample, struct bytes record)
 {
     sample->further = sample->further ? sample->further : sample_new(sample->arena);
     if (sample->further && !sample_is_full(sample)) {
+        sample->further->delimiter = sample->delimiter;
+        sample->further->field_count = sample->field_count;
         sample_add(sample->further, record);
     }
 }

@@ -95,9 +95,10 @@ struct sample;
 struct sample *sample_new(struct arena *arena);
 void sample_add(struct sample *sample, struct bytes record);
 /* A column without any value becomes text. Further records can show that it has numbers, and change
- * nothing else. The sample is full after 32 MiB of them. */
+ * nothing else. The sample is full after 32 MiB of them, or once it is cut short. */
 bool sample_has_empty_column(const struct sample *sample);
 void sample_add_further(struct sample *sample, struct bytes record);
+void sample_cut_short(struct sample *sample);
 bool sample_is_full(const struct sample *sample);
 /* Columns with the widest types of their kinds. A nested member's name is its path: "user.id". Queries without a declaration rely on arrays, and all strings but ISO times, being text. */
 size_t sample_columns(struct sample *sample, struct record_format *out_format,
