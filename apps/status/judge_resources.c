@@ -88,13 +88,15 @@ static bool first_label(const struct weir_process_answer *answer, const char *me
 
 static bool has_several_machines(const struct weir_process_answer *answers, size_t count)
 {
-    char last[PROM_LABEL_BYTES] = "", boot[PROM_LABEL_BYTES] = "";
+    char last[PROM_LABEL_BYTES] = "", boot[PROM_LABEL_BYTES] = "", kind[PROM_LABEL_BYTES];
     for (size_t i = 0; i < count; i++) {
         if (first_label(&answers[i], "weir_machine_info", "boot", boot)) {
             if (last[0] != '\0' && strcmp(last, boot) != 0) {
                 return true;
             }
             memcpy(last, boot, sizeof(last));
+        } else if (first_label(&answers[i], "weir_filesystem_unsafe", "kind", kind)) {
+            return true; /* a sandbox hides its boot ID, so it may be anywhere */
         }
     }
     return false;
