@@ -15,7 +15,7 @@ controller:
   quotas: {topics-bytes: 192MiB, queues-bytes: 96MiB, tables-bytes: 64MiB}
 
 broker:
-  replicas: 6
+  initialReplicas: 6
   resources:
     requests: {cpu: "2", memory: 4Gi}
     limits: {memory: 4Gi}

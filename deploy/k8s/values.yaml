@@ -47,7 +47,7 @@ ingress:
 #   extraVolumeMounts: [{name: lake, mountPath: /srv/lake}]
 # `config` takes the keys of docs/reference/configuration.md.
 controller:
-  replicas: 3 # 1, 3 or 5, at the first install only
+  initialReplicas: 3 # 1, 3 or 5; as for brokers, but another number needs a membership change
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 256Mi}
@@ -57,7 +57,9 @@ controller:
   config: {} # {region: eu-west-1, account-id: "123456789012"}
 
 broker:
-  replicas: 3 # drain brokers before you lower this
+  # Set `replicas` to scale, and drain brokers before you lower it. Without it, `helm upgrade` keeps the number that runs, and
+  # `helm install`, `helm template` and Argo CD use this one.
+  initialReplicas: 3
   resources:
     requests: {cpu: 100m, memory: 384Mi}
     limits: {memory: 384Mi}

@@ -33,6 +33,21 @@
   {{- end }}
 {{- end }}
 
+{{- /* `helm upgrade --set` forgets the values of earlier commands. That must not stop servers that hold data. */}}
+{{- $counts := dict }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "broker" }}
+  {{- if ge (int .spec.replicas) 3 }}{{ $_ := set $counts "broker" .spec.replicas }}{{ end }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "controller" }}
+  {{- range (first .spec.template.spec.containers).env }}
+    {{- if eq .name "WEIR_CONTROLLER_COUNT" }}{{ $_ := set $counts "controller" (atoi .value) }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- range list "controller" "broker" }}
+  {{- $values := index $.Values . }}
+  {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) $values.initialReplicas) }}
+{{- end }}
+
 {{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
 {{- $more := print (include "weir.storeObjects" $) (include "weir.alerts" $)
       (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
