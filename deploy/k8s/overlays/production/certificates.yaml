@@ -22,7 +22,7 @@ spec:
               csi.cert-manager.io/issuer-name: weir
               csi.cert-manager.io/issuer-kind: Issuer
               csi.cert-manager.io/common-name: "${POD_NAME}"
-              csi.cert-manager.io/uri-names: "spiffe://00000000-0000-4000-8000-000000000000/controller/${POD_NAME}"
+              csi.cert-manager.io/uri-sans: "spiffe://00000000-0000-4000-8000-000000000000/controller/${POD_NAME}"
               csi.cert-manager.io/dns-names: "${POD_NAME}.controller.${POD_NAMESPACE}.svc"
               csi.cert-manager.io/key-usages: "digital signature,server auth,client auth"
               csi.cert-manager.io/duration: 2160h
@@ -47,7 +47,7 @@ spec:
               csi.cert-manager.io/issuer-name: weir
               csi.cert-manager.io/issuer-kind: Issuer
               csi.cert-manager.io/common-name: "${POD_NAME}"
-              csi.cert-manager.io/uri-names: "spiffe://00000000-0000-4000-8000-000000000000/broker/${POD_NAME}"
+              csi.cert-manager.io/uri-sans: "spiffe://00000000-0000-4000-8000-000000000000/broker/${POD_NAME}"
               csi.cert-manager.io/dns-names: "weir-api.${POD_NAMESPACE}.svc,weir-api.${POD_NAMESPACE}.svc.cluster.local,\
                 ${POD_NAME}.broker.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc,kinesis.${POD_NAMESPACE}.svc.cluster.local"
               csi.cert-manager.io/key-usages: "digital signature,server auth,client auth"

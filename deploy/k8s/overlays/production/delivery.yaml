@@ -16,7 +16,7 @@ spec:
               csi.cert-manager.io/issuer-name: weir
               csi.cert-manager.io/issuer-kind: Issuer
               csi.cert-manager.io/common-name: "${POD_NAME}"
-              csi.cert-manager.io/uri-names: "spiffe://00000000-0000-4000-8000-000000000000/worker/${POD_NAME}"
+              csi.cert-manager.io/uri-sans: "spiffe://00000000-0000-4000-8000-000000000000/worker/${POD_NAME}"
               csi.cert-manager.io/key-usages: "digital signature,client auth"
               csi.cert-manager.io/duration: 2160h
               csi.cert-manager.io/fs-group: "7311"

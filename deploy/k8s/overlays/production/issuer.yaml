@@ -15,7 +15,8 @@ spec:
   commonName: weir
   secretName: weir-authority
   duration: 87600h
-  privateKey: {algorithm: ECDSA, size: 256}
+  # With a new key, renewed pods and the others would not trust each other.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   issuerRef: {name: weir-root, kind: Issuer, group: cert-manager.io}
 ---
 apiVersion: cert-manager.io/v1
