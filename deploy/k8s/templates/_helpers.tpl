@@ -98,14 +98,14 @@
   {{- if not (or $values.legacySelectors $service.spec.clusterIP) }}{{ $_ := unset $service.spec "publishNotReadyAddresses" }}{{ end }}
 {{- end }}
 
-{{- /* (root, Job): a Job is immutable, so each revision has its own. */}}
+{{- /* (root, Job): a Job is immutable, so each revision has its own. So has each content: for `helm template`, the revision is always 1. */}}
 {{- define "weir.job" }}
   {{- $root := first . }}
   {{- $job := last . }}
-  {{- $_ := set $job.metadata "name" (print "certificates-" $root.Release.Revision) }}
   {{- $settings := dict "controller-count" $root.Values.controller.replicas "broker-count" (max 6 $root.Values.broker.replicas) }}
   {{- with $root.Values.clusterId }}{{ $_ := set $settings "cluster-uuid" . }}{{ end }}
   {{- include "weir.env" (list (first $job.spec.template.spec.containers) $settings) }}
+  {{- $_ := set $job.metadata "name" (printf "certificates-%v-%s" $root.Release.Revision (toJson $job.spec | sha256sum | trunc 8)) }}
 {{- end }}
 
 {{- /* (root, StatefulSet or Deployment) */}}
