@@ -336,6 +336,12 @@ def signing_in(world):
     same(browser.sign_in(access_key_id=key, secret_access_key=secret, role="idle")["user"], "idle/admin", "with a role")
     before("GET /session", 401)
     browser("POST /streams", 403, name="by-role")
+    arn = world.client("iam").create_role(RoleName="nested", Path="/team/a/", AssumeRolePolicyDocument=json.dumps(
+        {"Version": "2012-10-17", "Statement": [trust]}))["Role"]["Arn"]
+    for role in "nested", "role/nested", "team/a/nested", "/team/a/nested", arn:
+        same(browser.sign_in(access_key_id=key, secret_access_key=secret, role=role)["user"], "nested/admin", role)
+    denial = Browser(browser.url)("POST /session", 403, access_key_id=key, secret_access_key=secret, role="absent")
+    expect("PATH/NAME" in denial["message"], str(denial))
     browser("DELETE /session")
     browser("GET /session", 401)
     temporary = world.cluster.json("weirctl", "key", "session")

@@ -43,6 +43,18 @@ const struct node *iam_request(struct call *call, struct weir_client *client,
     return call->fault == FAULT_NONE ? root : NULL;
 }
 
+const char *iam_find_arn(struct call *call, struct weir_client *client, const char *kind,
+                         const char *name)
+{
+    AUTO(buf_release) struct buf form = {0};
+    enum fault_code before = call->fault;
+    query_put(call, &form, "Action", bytes_of_string(call_format(call, "Get%s", kind)));
+    query_put(call, &form, call_format(call, "%sName", kind), bytes_of_string(name));
+    const char *arn = member_text(call, node_get(iam_request(call, client, &form), kind), "Arn");
+    call->fault = before;
+    return arn[0] != '\0' ? arn : NULL;
+}
+
 static bool only_reads(const char *operation)
 {
     static const char *const verbs[] = {"Get", "List", "Simulate", "Check"};

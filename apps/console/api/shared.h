@@ -60,6 +60,9 @@ void query_put(struct call *call, struct buf *form, const char *name, struct byt
 /* The result of an IAM or STS operation, in the call's arena. */
 const struct node *iam_request(struct call *call, struct weir_client *client,
                                const struct buf *form);
+/* The ARN of a "User", "Group" or "Role", with its path. NULL: unknown, which does not fail the call. */
+const char *iam_find_arn(struct call *call, struct weir_client *client, const char *kind,
+                         const char *name);
 /* "" if there is no such member. */
 const char *member_text(struct call *call, const struct node *object, const char *name);
 

@@ -82,23 +82,51 @@ static struct user_session *prove(struct call *call, const struct user_credentia
     return call_ok(call, status) ? session : NULL;
 }
 
+static const struct node *request_role(struct call *call, const struct user_session *user,
+                                       const char *arn)
+{
+    AUTO(buf_release) struct buf form = {0};
+    const char *name = user->identity->name, *slash = strrchr(name, '/');
+    query_put(call, &form, "Action", bytes_of_string("AssumeRole"));
+    query_put(call, &form, "RoleArn", bytes_of_string(arn));
+    query_put(call, &form, "RoleSessionName", bytes_of_string(slash != NULL ? slash + 1 : name));
+    return node_get(iam_request(call, user->client, &form), "Credentials");
+}
+
+/* `role` is an ARN, NAME or PATH/NAME. The path is looked up only after a denial, because few users may
+ * call GetRole. NULL: the call has failed. */
+static const struct node *role_credentials(struct call *call, const struct user_session *user,
+                                           const char *role)
+{
+    if (strncmp(role, "arn:", 4) == 0) {
+        return request_role(call, user, role);
+    }
+    role += strncmp(role, "role/", 5) == 0 ? 5 : strspn(role, "/");
+    const char *arn =
+        arn_new(&call->arena, (struct arn_scope){"", user->identity->account}, ARN_ROLE, role);
+    const struct node *given = request_role(call, user, arn);
+    if (call->fault != FAULT_DENIED || strchr(role, '/') != NULL) {
+        return given;
+    }
+    const char *denial = call->message;
+    call->fault = FAULT_NONE;
+    const char *found = iam_find_arn(call, user->client, "Role", role);
+    if (found != NULL && strcmp(found, arn) != 0) {
+        return request_role(call, user, found);
+    }
+    call_fail(call, FAULT_DENIED, "%s%s", denial,
+              found == NULL ? " If the role has a path, enter PATH/NAME or its ARN." : "");
+    return NULL;
+}
+
 /* For an hour, which every role allows. */
 static struct user_session *assume_role(struct call *call, const struct user_session *user,
                                         const char *role)
 {
-    AUTO(buf_release) struct buf form = {0};
     AUTO(credentials_wipe)
     struct user_credentials credentials = {
         .expires_ms = min_u64(user->credentials.expires_ms, clock_unix_ms() + HOUR_MS)};
-    const char *name = user->identity->name, *slash = strrchr(name, '/');
-    if (strncmp(role, "arn:", 4) != 0) {
-        role = arn_new(&call->arena, (struct arn_scope){"", user->identity->account},
-                       strncmp(role, "role/", 5) == 0 ? ARN_IAM : ARN_ROLE, role);
-    }
-    query_put(call, &form, "Action", bytes_of_string("AssumeRole"));
-    query_put(call, &form, "RoleArn", bytes_of_string(role));
-    query_put(call, &form, "RoleSessionName", bytes_of_string(slash != NULL ? slash + 1 : name));
-    const struct node *given = node_get(iam_request(call, user->client, &form), "Credentials");
+    const struct node *given = role_credentials(call, user, role);
     if (given == NULL || !credentials_set(&credentials, member_text(call, given, "AccessKeyId"),
                                           member_text(call, given, "SecretAccessKey"),
                                           member_text(call, given, "SessionToken"))) {
