@@ -340,6 +340,10 @@ def signing_in(world):
         {"Version": "2012-10-17", "Statement": [trust]}))["Role"]["Arn"]
     for role in "nested", "role/nested", "team/a/nested", "/team/a/nested", arn:
         same(browser.sign_in(access_key_id=key, secret_access_key=secret, role=role)["user"], "nested/admin", role)
+    world.client("iam").put_role_policy(RoleName="nested", PolicyName="team", PolicyDocument=json.dumps(
+        {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "iam:*", "Resource": "arn:aws:iam::*:role/team/*"}]}))
+    checks = [{"action": "iam:PutRolePolicy", "resource": arn.replace("team/a/nested", name)} for name in ("nested", "idle")]
+    browser.until(lambda reply: reply["allowed"] == [True, False], "POST /may", checks=checks)
     denial = Browser(browser.url)("POST /session", 403, access_key_id=key, secret_access_key=secret, role="absent")
     expect("PATH/NAME" in denial["message"], str(denial))
     browser("DELETE /session")

@@ -94,6 +94,33 @@ void handle_iam(struct call *call)
     }
 }
 
+/* Pages know users, groups and roles by name, but policies see their paths. Adds those to the denied
+ * permissions, and returns whether any has changed. */
+static bool add_paths(struct call *call, struct weir_permission *permissions,
+                      const struct weir_identity *identity)
+{
+    static const char *const kinds[][2] = {{"user", "User"}, {"group", "Group"}, {"role", "Role"}};
+    bool has_changed = false;
+    for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++) {
+        const char *prefix =
+            call_format(call, "arn:aws:iam::%s:%s/", identity->account, kinds[k][0]);
+        size_t size = strlen(prefix);
+        for (size_t i = 0; i < identity->count; i++) {
+            const char *asked = permissions[i].resource;
+            if (identity->allowed[i] || strncmp(asked, prefix, size) != 0 ||
+                strchr(asked + size, '/') != NULL) {
+                continue;
+            }
+            const char *found = iam_find_arn(call, call->client, kinds[k][1], asked + size);
+            if (found != NULL && strcmp(found, asked) != 0) {
+                permissions[i].resource = found;
+                has_changed = true;
+            }
+        }
+    }
+    return has_changed;
+}
+
 void handle_may(struct call *call)
 {
     const struct node *checks = params_node(&call->params, "checks");
@@ -116,6 +143,12 @@ void handle_may(struct call *call)
     }
     enum weir_status status = weir_identity_get(call->client, permissions, count,
                                                 call_left_ms(call), &identity, &call->error);
+    if (status == WEIR_OK && add_paths(call, permissions, identity)) {
+        weir_identity_free(identity);
+        identity = NULL;
+        status = weir_identity_get(call->client, permissions, count, call_left_ms(call), &identity,
+                                   &call->error);
+    }
     if (fault_of_status(status) == FAULT_UNAVAILABLE || call_ok(call, status)) {
         json_array_begin(&call->json, "allowed");
         for (size_t i = 0; i < count; i++) {
