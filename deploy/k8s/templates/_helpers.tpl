@@ -166,6 +166,7 @@
   {{- $root := first . }}
   {{- $container := last . }}
   {{- $running := lookup "apps/v1" "StatefulSet" $root.Release.Namespace "controller" }}
+  {{- if and $root.Release.IsUpgrade (not $running) }}{{ $running = lookup "v1" "Pod" $root.Release.Namespace "controller-1" }}{{ end }}
   {{- include "weir.env" (list $container $root.Values.controller.quotas) }}
   {{- range list "topics" "queues" "tables" }}
     {{- if and $running (not (contains (printf "WEIR_%s_BYTES" (upper .)) (toJson $running.spec))) }}

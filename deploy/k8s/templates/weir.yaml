@@ -35,14 +35,23 @@
 
 {{- /* `helm upgrade --set` forgets the values of earlier commands. That must not stop servers that hold data. */}}
 {{- $counts := dict }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "broker" }}
-  {{- if ge (int .spec.replicas) 3 }}{{ $_ := set $counts "broker" .spec.replicas }}{{ end }}
-{{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "controller" }}
-  {{- range (first .spec.template.spec.containers).env }}
-    {{- if eq .name "WEIR_CONTROLLER_COUNT" }}{{ $_ := set $counts "controller" (atoi .value) }}{{ end }}
+{{- range $name := list "broker" "controller" }}
+  {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $name }}
+    {{- if eq $name "broker" }}{{ $_ := set $counts "broker" (int .spec.replicas) }}{{ end }}
+    {{- range (first .spec.template.spec.containers).env }}
+      {{- if eq .name "WEIR_CONTROLLER_COUNT" }}{{ $_ := set $counts "controller" (atoi .value) }}{{ end }}
+    {{- end }}
   {{- end }}
 {{- end }}
+{{- /* For larger volumes, a StatefulSet is deleted while its pods run on. */}}
+{{- if and .Release.IsUpgrade (not (hasKey $counts "broker")) }}
+  {{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+    {{- if regexMatch "^broker-[0-9]+$" .metadata.name }}
+      {{- $_ := set $counts "broker" (max (get $counts "broker" | default 0) (trimPrefix "broker-" .metadata.name | atoi)) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if lt (get $counts "broker" | default 0 | int) 3 }}{{ $_ := unset $counts "broker" }}{{ end }}
 {{- range list "controller" "broker" }}
   {{- $values := index $.Values . }}
   {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) $values.initialReplicas) }}
