@@ -443,10 +443,11 @@ def test_network_faults_are_named_and_an_unreachable_broker_leads_nothing(namesp
         wait_green(c)
 
 
-def test_data_in_memory_is_a_finding_on_more_than_one_machine(namespaces, c, tmp_path):
+@pytest.mark.parametrize("boot", ["another machine\n", ""], ids=["other", "hidden"])
+def test_data_in_memory_is_a_finding_on_more_than_one_machine(namespaces, c, tmp_path, boot):
     boot_id, memory = "/proc/sys/kernel/random/boot_id", tmp_path / "memory"
     memory.mkdir()
-    (tmp_path / "boot").write_text("another machine\n")
+    (tmp_path / "boot").write_text(boot)
     c.run("mount", "-t", "tmpfs", "tmpfs", memory)
     try:
         c.configure("broker-1", f"data-dir = {memory}/data")
