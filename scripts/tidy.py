@@ -79,7 +79,7 @@ LAYERS = {
     "broker/server": "lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
-                     "broker/queue/router broker/stream/history broker/queue/leader broker/queue/relay broker/stream/route",
+                     "broker/queue/router broker/stream/history broker/queue/leader broker/queue/relay broker/stream/route proto/wire",
     "controller/core/election": "",
     "controller/core": "",
     "controller/core/lag": "",

@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/queue_target.h"
+#include "proto/wire/call_token.h"
 
 struct queue_call {
     const struct queue_calls *calls;
@@ -142,6 +144,10 @@ bool queue_calls_called(const struct queue_calls *calls, struct session_call *ca
     if (c->target == NULL) {
         reject(c, STATUS_INVALID, "the request is malformed, or names no queue");
         return true;
+    }
+    if (call->method == RPC_QUEUE_SEND &&
+        CONTAINER_OF(c->front.request, Weir__QueueSend, base)->is_retry) {
+        c->front.retried_since_ms = clock_unix_ms() - CALL_TOKEN_LIFE_MS;
     }
     call->data = c;
     call->cancelled = on_cancelled;

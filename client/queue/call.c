@@ -234,6 +234,8 @@ static void attempt(struct queue_call *call)
                RPC_QUEUE_RECEIVE) { /* only the broker knows the queue's wait */
         wait_ms = WEIR_QUEUE_WAIT_MS_MAX;
         left_ms += wait_ms;
+    } else if (call->method->rpc == RPC_QUEUE_SEND) {
+        call->request.send.is_retry = call->may_have_happened;
     }
     net_timer_stop(call->client->loop, &call->timer);
     call->state = CALL_SENT;

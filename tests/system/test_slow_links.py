@@ -9,6 +9,7 @@ import pytest
 from harness import unique, wait_for
 from harness.consumers import consume, leases, put
 from harness.network import run
+from harness.running import Running
 
 pytestmark = pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=10s",),
                                  settings=("limit-write-bytes=0", "limit-write-records=0"))
@@ -103,3 +104,22 @@ def test_a_worker_without_brokers_hands_its_shards_over(cluster):
                 consume(cluster, stream, stream, "--worker", "cut") as cut:
             wait_for("its report", 60, lambda: "no broker answered" in cut.errors())
             wait_for("the hand-over", 60, lambda: leases(cluster, stream) == ["sound"] * 6)
+
+
+def test_a_send_whose_reply_is_lost_is_stored_once_after_its_queue_has_moved(cluster):
+    def visible():
+        return cluster.json("weir", "queue", "describe", name)["visible"]
+
+    name = unique("jobs")
+    cluster.run("weir", "queue", "create", name)
+    with new_connections(), Running(cluster.env, "weir", "queue", "send", name, "--json", "--timeout", "2m") as sender:
+        sender.stdin.write("first\n")
+        sender.await_lines('{"line": 1')
+        run("iptables", "-w", "-t", "mangle", "-F", "OUTPUT")  # later connections work
+        run("iptables", "-w", "-t", "mangle", "-A", "POSTROUTING", "-m", "connmark", "--mark", MARK,
+            "-m", "conntrack", "--ctdir", "REPLY", "-j", "DROP")
+        sender.stdin.write("second\n")
+        wait_for("it is stored", 30, lambda: visible() == 2)
+        cluster.run("weirctl", "queue", "parts", name, "2")
+        sender.await_lines('{"line": 2')
+    assert visible() == 2
