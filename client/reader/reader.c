@@ -23,6 +23,14 @@ static void cut_at_end(struct reader_until *until, struct decoded *decoded)
     decoded->count = count;
 }
 
+/* Each gap is reported once. */
+static void tell_gaps(struct weir_reader *reader, struct weir_records *records)
+{
+    records->skipped = reader->skipped;
+    records->lost = reader->lost;
+    reader->skipped = reader->lost = false;
+}
+
 void reader_keep(struct weir_reader *reader, struct records_block *block)
 {
     struct decoded *decoded = &block->decoded;
@@ -42,10 +50,8 @@ void reader_keep(struct weir_reader *reader, struct records_block *block)
     }
     block->records = (struct weir_records){.count = decoded->count - early,
                                            .records = decoded->records + early,
-                                           .skipped = reader->skipped,
-                                           .lost = reader->lost,
                                            .data_key = decoded->data_key};
-    reader->skipped = reader->lost = false;
+    tell_gaps(reader, &block->records);
     reader->ready = &block->records;
 }
 
@@ -105,6 +111,9 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->bytes_behind = reader->bytes_behind;
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;
+        if (records->over || (at_tip && reader->confirm_tip)) { /* the caller may stop here */
+            tell_gaps(reader, records);
+        }
         if (length > 0) {
             records->archive_error = memcpy(block->text, reader->archive_error, length + 1);
         }
@@ -140,13 +149,9 @@ bool reader_answer_end(struct weir_reader *reader)
         }
     }
     block->children = children;
-    block->records = (struct weir_records){.at_tip = true,
-                                           .ended = true,
-                                           .child_count = count,
-                                           .children = children,
-                                           .skipped = reader->skipped,
-                                           .lost = reader->lost};
-    reader->skipped = reader->lost = false;
+    block->records = (struct weir_records){
+        .at_tip = true, .ended = true, .child_count = count, .children = children};
+    tell_gaps(reader, &block->records);
     give(reader, &block->records, &error);
     return true;
 }

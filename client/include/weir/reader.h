@@ -83,7 +83,8 @@ struct weir_records {
     const struct weir_child *children;
     bool over;    /* all that the options' end allows was read, these included; later gets bring
                    * nothing */
-    bool skipped; /* records between the last read and this had expired; also with `ended` */
+    bool skipped; /* records between the last read and this had expired. This and `lost` also come
+                   * without records: with `ended`, with `over`, and at a confirmed tip */
     bool lost;    /* records that were acknowledged are missing before these: a forced recovery or
                    * a restore lost them, or a damaged part of the archive was given up */
     uint64_t

@@ -256,6 +256,26 @@ TEST(retention_that_overtakes_a_reader_is_told)
     end();
 }
 
+TEST(a_range_that_expires_whole_is_told)
+{
+    begin(true);
+    fill(1);
+    put(1, 1);
+    wait_over();
+    char number[WEIR_SEQUENCE_NUMBER_BYTES];
+    weir_sequence_number(&scene.position[0], number);
+    struct weir_reader_options options = {.from = WEIR_AT_SEQUENCE_NUMBER,
+                                          .sequence_number = number,
+                                          .until_sequence_number = number};
+    scene.fake.log_start = 1;
+    assert_int_equal(open_reader(&options), WEIR_OK);
+    const struct weir_records *records = get(1000);
+    assert_int_equal(records->count, 0);
+    assert_true(records->over && records->skipped);
+    assert_false(get(1000)->skipped);
+    end();
+}
+
 TEST(closing_a_reader_answers_its_get)
 {
     begin(true);
