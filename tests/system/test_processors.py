@@ -1,6 +1,8 @@
-"""What runs users' code: consume-exec, the queue worker, and the programs of client/examples."""
+"""What runs users' code: pipes, consume-exec, the queue worker, and the programs of client/examples."""
+import datetime
 import json
 import signal
+import subprocess
 import sys
 
 import pytest
@@ -187,3 +189,22 @@ def test_wordcount_fails_when_it_cannot_read(cluster, admin, stream, loss):
         counter.await_lines("word 1")
         cluster.run("weirctl", *(("key", "disable", user.key[0]) if loss == "key" else ("stream", "delete", stream)))
         assert counter.wait(patient(60)) == 1
+
+
+def test_get_follows_a_quiet_stream_only_until_its_time(cluster, stream):
+    put(cluster, stream, "ab")
+    until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
+    assert cluster.run("weir", "get", stream, "--follow", "--until", f"{until:%Y-%m-%dT%H:%M:%SZ}", timeout=30).stdout == "a\nb\n"
+
+
+def test_get_ends_although_the_stream_grows_as_fast_as_it_is_read(cluster, stream):
+    def has_ended():
+        put(cluster, stream, [line])
+        printed.append(get.stdout.readline())
+        return not printed[-1]
+
+    line, printed = "x" * 300_000, []
+    put(cluster, stream, [line] * 12)
+    with subprocess.Popen(["weir", "get", stream], env=cluster.env, stdout=subprocess.PIPE, text=True) as get:
+        wait_for("the output ends", 60, has_ended)
+    assert get.returncode == 0 and printed[:12] == [line + "\n"] * 12

@@ -16,7 +16,14 @@
 #include "base/clock.h"
 #include "base/list.h"
 
-enum { FOLLOW_WAIT_MS = 10000, OUTPUT_BYTES = 256 * 1024, PROGRESS_MS = 200 };
+enum {
+    FOLLOW_WAIT_MS = 10000,
+    OUTPUT_BYTES = 256 * 1024,
+    PROGRESS_MS = 200,
+    CONFIRM_AFTER_MS = 1000,
+    CLOCK_SKEW_MS = 500, /* between brokers */
+    TIPS_MS = 2000,      /* before, between and for the requests of find_tips() */
+};
 
 struct get;
 
@@ -30,6 +37,7 @@ struct shard_get {
     struct weir_reader *reader; /* the main thread's */
     struct weir_records *records;
     struct weir_error error;
+    uint64_t tip;        /* an offset behind all that was there at the start; 0: not known */
     bool is_unreachable; /* and that was said */
 };
 
@@ -57,6 +65,7 @@ struct get {
     bool one_shard;           /* and not its children */
     bool *ended;              /* by number: nothing more comes from there that is wanted */
     uint32_t ended_count;
+    uint64_t tips_ms; /* when find_tips() last ended, or the command began */
 };
 
 /* ---- the handle's thread ---- */
@@ -274,6 +283,46 @@ static int follow_children(struct get *get, const struct shard_get *shard)
     return code;
 }
 
+/* A reader may never catch up with a busy shard. Short reads end without this request. */
+static void find_tips(struct get *get)
+{
+    struct weir_stream *stream = NULL;
+    struct weir_error error;
+    if (weir_stream_describe(get->program->client, get->stream, true, TIPS_MS, &stream, &error) ==
+        WEIR_OK) {
+        for (struct shard_get *s = get->shards; s != NULL; s = s->next) {
+            if (s->tip != 0 || s->shard >= stream->shard_count) {
+                continue;
+            }
+            const struct weir_shard *row = &stream->shards[s->shard];
+            if (strcmp(row->state, "SEALED") == 0) {
+                s->tip = UINT64_MAX; /* its end names its children */
+            } else if (row->takes_records && row->status_known && row->open) {
+                s->tip = row->commit;
+            }
+        }
+        weir_stream_free(stream);
+    }
+    get->tips_ms = clock_steady_ms();
+}
+
+/* Whether nothing is wanted after the records that the shard has just brought. */
+static bool is_complete(struct get *get, const struct shard_get *shard)
+{
+    const struct weir_records *records = shard->records;
+    if (records->ended || records->over) {
+        return true;
+    }
+    if (get->program->follow) {
+        return get->from.until_ms != 0 &&
+               records->promised_ms >= get->from.until_ms + CLOCK_SKEW_MS;
+    }
+    if (records->count > 0 && shard->tip == 0 && clock_steady_ms() >= get->tips_ms + TIPS_MS) {
+        find_tips(get);
+    }
+    return records->at_tip || (shard->tip != 0 && records->next_offset >= shard->tip);
+}
+
 /* What a shard brought. *out_more: it has been asked for more. */
 static int take(struct shard_get *shard, bool *out_more)
 {
@@ -290,8 +339,7 @@ static int take(struct shard_get *shard, bool *out_more)
         if (code == EXIT_CODE_OK && shard->records->ended && !get->one_shard && get->left > 0) {
             code = follow_children(get, shard);
         }
-        over = shard->records->ended || shard->records->over ||
-               (shard->records->at_tip && !get->program->follow);
+        over = is_complete(get, shard);
         weir_records_free(shard->records);
         shard->records = NULL;
     }
@@ -568,13 +616,14 @@ int run_get(struct program *program, const char *const *words)
     if (take_options(&get, program, &shard, &get.one_shard, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
-    get.from.confirm_tip = !program->follow;
+    get.from.confirm_tip = !program->follow || get.from.until_ms != 0;
+    get.from.confirm_after_ms = program->follow ? CONFIRM_AFTER_MS : 0;
     get.from.deaggregate = program->deaggregate;
     list_init(&get.arrived);
     (void)pthread_mutex_init(&get.lock, NULL);
     (void)pthread_cond_init(&get.news, NULL);
     get.progress = isatty(STDERR_FILENO) != 0 && isatty(STDOUT_FILENO) == 0 && !program->quiet;
-    get.begin_ms = clock_steady_ms();
+    get.begin_ms = get.tips_ms = clock_steady_ms();
     int code = make_shards(&get, shard);
     if (code != EXIT_CODE_OK) {
         get.left = 0; /* what was begun comes, and is closed */
