@@ -208,3 +208,14 @@ def test_get_ends_although_the_stream_grows_as_fast_as_it_is_read(cluster, strea
     with subprocess.Popen(["weir", "get", stream], env=cluster.env, stdout=subprocess.PIPE, text=True) as get:
         wait_for("the output ends", 60, has_ended)
     assert get.returncode == 0 and printed[:12] == [line + "\n"] * 12
+
+
+def test_a_worker_stops_when_nobody_reads_its_output(cluster):
+    name = unique("jobs")
+    cluster.run("weir", "queue", "create", name)
+    cluster.run("weir", "queue", "send", name, stdin="a\nb\nc\n")
+    with subprocess.Popen(["weir", "queue", "work", name, "--count", "3", "--", "yes"], env=cluster.env, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as worker:
+        worker.stdout.close()
+        errors = worker.stderr.read()
+    assert worker.returncode == 1 and "standard output is closed" in errors and "0 succeeded, 1 failed" in errors

@@ -1,6 +1,7 @@
 /* weir queue work: runs a command for each message. */
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -17,6 +18,7 @@ struct work {
     const struct program *program;
     atomic_uint_least64_t succeeded, failed;
     atomic_int start_error; /* errno */
+    atomic_bool has_lost_output;
 };
 
 static struct weir_queue_worker *_Atomic the_worker;
@@ -60,6 +62,13 @@ static int start_command(char *const *command, const struct weir_queue_message *
     return result;
 }
 
+/* The commands share our standard output. */
+static bool is_output_closed(void)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+    return poll(&output, 1, 0) == 1 && (output.revents & (POLLERR | POLLHUP)) != 0;
+}
+
 static bool on_message(const struct weir_queue_message *message, void *context)
 {
     struct work *work = context;
@@ -79,6 +88,10 @@ static bool on_message(const struct weir_queue_message *message, void *context)
         (void)fprintf(stderr, "%s: message %s, attempt %u: %s %d\n", program->name, message->id,
                       message->receive_count, WIFEXITED(status) ? "exit code" : "killed by signal",
                       WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+    }
+    if (status != 0 && is_output_closed()) { /* all other messages would fail too */
+        work->has_lost_output = true;
+        weir_queue_worker_stop(the_worker);
     }
     return status == 0;
 }
@@ -132,6 +145,9 @@ int run_queue_work(struct program *program, const char *const *words)
     } else if (work.start_error != 0) {
         code = program_fail(program, WEIR_IO, "cannot start %s: %s", program->rest[0],
                             strerror(work.start_error));
+    } else if (work.has_lost_output) {
+        code = program_fail(program, WEIR_IO,
+                            "stopped: a command failed, and standard output is closed");
     }
     the_worker = NULL;
     weir_queue_worker_close(worker);
