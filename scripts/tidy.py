@@ -128,15 +128,15 @@ LAYERS = {
 PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
-    "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/analytics lib/aws lib/http lib/process",
+    "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/analytics lib/aws lib/http lib/process client/reader",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "lib/function lib/record client/handle client/queue",
+                     "lib/function lib/record client/handle client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin proto/schema",
+                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core", "apps/delivery/parquet", "apps/delivery/record",

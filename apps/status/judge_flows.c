@@ -261,11 +261,11 @@ static void add_loss(struct judge *judge, const struct phrases *p)
                   p->wording->unit, flow->dropped == 1 ? "" : "s", ago, has_reason ? ": " : "",
                   has_reason ? counts.reason : "", p->facts);
     } else {
-        judge_add(judge, &p->about, PROBLEM,
-                  with_acknowledgement(
-                      flow,
-                      "send them again if they are needed; a longer retention allows longer pauses",
-                      todo),
+        const char *advice =
+            flow->kind == FLOW_KIND(DELIVERY) || flow->kind == FLOW_KIND(SQL)
+                ? "send them again if they are needed; a longer retention allows longer pauses, and KPL aggregates must not mix keys of several shards"
+                : "send them again if they are needed; a longer retention allows longer pauses";
+        judge_add(judge, &p->about, PROBLEM, with_acknowledgement(flow, advice, todo),
                   "%s has a gap: %ss expired or were lost before they were processed, %s ago%s",
                   p->who, p->wording->unit, ago, p->facts);
     }

@@ -142,6 +142,7 @@ struct weir_consumer {
     struct net_mail resume_mail;
     struct weir_error why; /* once stopped */
     struct weir_consumer_counters counters;
+    _Atomic uint64_t misrouted; /* consumer_take_misrouted() */
     void (*execute)(void (*run)(void *job), void *job, void *context);
     void *execute_context;
 };

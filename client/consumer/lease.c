@@ -1,10 +1,12 @@
 /* One shard: its reader, what it hands to the program, and the program's checkpoints. */
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "client/consumer/consumer.h"
+#include "client/reader/misrouted.h"
 #include "client/reader/reader.h"
 
 enum { UNKNOWN_SHARD_TRIES = 5 /* about 6 s */ };
@@ -202,6 +204,11 @@ static void note_health(struct weir_lease *lease, const struct weir_records *rec
     }
 }
 
+uint64_t consumer_take_misrouted(struct weir_consumer *consumer)
+{
+    return atomic_exchange(&consumer->misrouted, 0);
+}
+
 static void on_got(struct weir_records *records, const struct weir_error *error, void *context)
 {
     struct weir_lease *lease = context;
@@ -211,6 +218,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
     }
     if (records != NULL) {
         note_health(lease, records);
+        atomic_fetch_add(&consumer->misrouted, records_misrouted(records));
         core_note_gaps(&lease->core,
                        (records->skipped ? GAP_EXPIRED : 0U) | (records->lost ? GAP_LOST : 0U));
     }

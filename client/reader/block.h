@@ -18,6 +18,7 @@ struct records_block {
     uint64_t commit, behind_ms, behind_bytes, behind_gaps;
     bool ended;
 
+    uint64_t misrouted; /* records_misrouted() */
     struct weir_child *children;
     char text[]; /* records.archive_error */
 };

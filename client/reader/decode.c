@@ -119,6 +119,7 @@ NODISCARD static enum status take_apart(const struct weir_read_record *whole,
     while (status == STATUS_OK && kpl_next(&view, &user)) {
         if (!kpl_in_range(&user, source->range)) {
             out->out_of_range++;
+            out->out_of_range_ms = whole->position.arrival_ms;
             continue;
         }
         status = grow(out);

@@ -30,11 +30,12 @@ struct decoded {
     size_t count, capacity;
     uint8_t *plain; /* what was compressed */
     size_t plain_size;
-    size_t out_of_range;  /* user records that were left out */
-    size_t rest_size;     /* of the batches at the end that exceeded the limit */
-    uint64_t next_offset; /* behind the last batch; source->offset when there was none */
-    uint64_t newest_ms;   /* arrival of the last batch; 0 when there was none */
-    uint32_t data_key;    /* the highest key_id of the batches */
+    size_t out_of_range;      /* user records that were left out */
+    uint64_t out_of_range_ms; /* when the last of them arrived */
+    size_t rest_size;         /* of the batches at the end that exceeded the limit */
+    uint64_t next_offset;     /* behind the last batch; source->offset when there was none */
+    uint64_t newest_ms;       /* arrival of the last batch; 0 when there was none */
+    uint32_t data_key;        /* the highest key_id of the batches */
     bool lost;    /* a forced recovery lost records between source->offset and next_offset */
     bool skipped; /* records between source->offset and the first batch are gone */
 };

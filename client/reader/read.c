@@ -7,7 +7,10 @@
 #include "base/minmax.h"
 #include "client/reader/reader.h"
 
-enum { LEADER_TRIES = 3 }; /* then a follower is asked once */
+enum {
+    LEADER_TRIES = 3,  /* then a follower is asked once */
+    STALE_MAP_S = 300, /* for how long the KPL may still aggregate for a shard's parent */
+};
 
 static const struct route_shard *shard_row(const struct weir_reader *reader)
 {
@@ -215,6 +218,15 @@ static void log_out_of_range(struct weir_reader *reader, size_t count)
     }
 }
 
+static void count_misrouted(struct weir_reader *reader, const struct decoded *decoded)
+{
+    const struct route_shard *row = decoded->out_of_range > 0 ? shard_row(reader) : NULL;
+    if (row != NULL && (row->parent_count == 0 ||
+                        decoded->out_of_range_ms / 1000 > reader->created_s + STALE_MAP_S)) {
+        reader->misrouted += decoded->out_of_range;
+    }
+}
+
 void reader_look(struct weir_reader *reader)
 {
     while (reader->ready == NULL && !list_empty(&reader->undecoded) && !reader->closing) {
@@ -408,6 +420,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
         block->rest = NULL;
     }
     log_out_of_range(reader, block->decoded.out_of_range);
+    count_misrouted(reader, &block->decoded);
     reader_keep(reader, block);
     if (reader->until.reached) {
         drop_what_follows(reader, STATUS_OK);

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "client/reader/decode.h"
+#include "client/reader/misrouted.h"
 #include "proto/wire/seqnum.h"
 
 /* ---- records ---- */
@@ -55,6 +56,11 @@ void reader_keep(struct weir_reader *reader, struct records_block *block)
     reader->ready = &block->records;
 }
 
+uint64_t records_misrouted(const struct weir_records *records)
+{
+    return ((const struct records_block *)records)->misrouted;
+}
+
 void reader_limit(struct weir_reader *reader, uint32_t bytes)
 {
     reader->read_bytes = bytes;
@@ -72,6 +78,10 @@ static void give(struct weir_reader *reader, struct weir_records *records,
     (void)pthread_mutex_lock(&reader->lock);
     reader->busy = false;
     (void)pthread_mutex_unlock(&reader->lock);
+    if (records != NULL) {
+        CONTAINER_OF(records, struct records_block, records)->misrouted = reader->misrouted;
+        reader->misrouted = 0;
+    }
     get.got(records, error, get.context);
 }
 

@@ -103,6 +103,7 @@ struct weir_reader {
     bool uncounted;         /* weir_reader_options.uncounted */
     bool confirm_tip, deaggregate;
     uint64_t out_of_range, out_of_range_logged; /* user records that were left out */
+    uint64_t misrouted;                         /* of those, for the next records_misrouted() */
     uint32_t confirm_after_ms;
     struct coder own_coder, *coder;
     uint32_t stream, shard;

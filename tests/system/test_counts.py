@@ -317,3 +317,23 @@ def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tas
     assert (shown["errors"], shown["counts"]) == (80, counts_of(cluster, f"sql/{name}"))
     assert finding(cluster, "flow_rejecting", name)
     cluster.run("weirctl", "sql", "delete", name)
+
+
+def test_an_aggregate_with_keys_of_other_shards_is_a_loss(cluster, admin, name):
+    def losses():
+        return [finding(cluster, "flow_dropping", f"{noun} {name}") for noun in ("delivery", "SQL application")]
+
+    for stream in "one", "out":
+        cluster.create(f"{name}-{stream}", 1)
+    cluster.run("weir", "put", f"{name}-one", "--aggregate", "--gather", "10s", "--key-field", "k",
+                stdin="".join(f'{{"k": {k}}}\n' for k in range(40)))
+    whole = cluster.json("weir", "get", f"{name}-one")
+    admin.kinesis.put_record(StreamName=name, Data=base64.b64decode(whole["data_base64"]), PartitionKey="a")
+    assert not cluster.run("weir", "get", f"{name}-one", "--deaggregate").stderr
+    assert "keys of other shards" in cluster.run("weir", "get", name, "--deaggregate").stderr
+    assert "keys of other shards" in cluster.run("weir", "consume", name, name, "--count", "1").stderr
+    cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--target", name, "--interval", "1s")
+    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon",
+                stdin=f"CREATE TABLE t (k INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT k FROM t;")
+    wait_for("health names both", 60, lambda: all(losses()))
+    assert all("aggregates" in loss["what_to_do"] for loss in losses())

@@ -5,6 +5,7 @@
 #include "apps/analytics/live/internal.h"
 #include "apps/analytics/live/owners.h"
 #include "base/clock.h"
+#include "client/reader/misrouted.h"
 
 /* ---- the client's thread ---- */
 
@@ -446,7 +447,8 @@ static bool take(struct shard *shard)
         return find_range(shard) && ask(shard);
     }
     shard->live->input_gaps +=
-        shard->live->stage != STAGE_COMPUTE && (records->skipped || records->lost);
+        shard->live->stage != STAGE_COMPUTE &&
+        (records->skipped || records->lost || records_misrouted(records) > 0);
     shard->at_tip |= records->count == 0 && (records->at_tip || records->ended);
     if (records->count > 0) {
         shard->queue[shard->queued++] = records;

@@ -86,8 +86,10 @@ static void count_gaps(const struct runner *runner, uint64_t count)
 {
     struct server *server = runner->task->server;
     uint64_t app = runner->task->app;
-    trace(TRACE_WARNING, "sql", "%s: a part of its input expired or was lost before it was read",
-          runner->label);
+    trace(
+        TRACE_WARNING, "sql",
+        "%s: a part of its input expired or was lost before it was read, or was aggregated with keys of other shards",
+        runner->label);
     (void)pthread_mutex_lock(&server->lock);
     struct input_gaps *gaps = &server->gaps[gaps_index(server, app)];
     *gaps =

@@ -15,6 +15,7 @@
 #include "apps/cli/data/worker.h"
 #include "base/clock.h"
 #include "base/list.h"
+#include "client/reader/misrouted.h"
 
 enum {
     FOLLOW_WAIT_MS = 10000,
@@ -39,6 +40,7 @@ struct shard_get {
     struct weir_error error;
     uint64_t tip;        /* an offset behind all that was there at the start; 0: not known */
     bool is_unreachable; /* and that was said */
+    bool has_misrouted;  /* likewise */
 };
 
 struct get {
@@ -181,6 +183,10 @@ static int print_records(struct get *get, struct shard_get *shard)
                                : "no broker serves it: see weirctl health");
     }
     shard->is_unreachable = records->unreachable;
+    if (records_misrouted(records) > 0 && !shard->has_misrouted) {
+        shard->has_misrouted = true;
+        (void)program_fail(get->program, WEIR_UNCERTAIN, "%s: " MISROUTED_TEXT, shard->id);
+    }
     if (records->skipped) {
         (void)program_fail(get->program, WEIR_EXPIRED, "%s: " SKIPPED_TEXT, shard->id);
     }

@@ -3,12 +3,14 @@
 #include <errno.h>
 #include <semaphore.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/data/child.h"
+#include "client/reader/misrouted.h"
 
 enum { STOP_WITHIN_MS = 20000, RECORDS_MAX = 100000 };
 
@@ -52,6 +54,11 @@ void worker_say(const struct weir_lease *lease, const char *format, ...)
 
 void worker_say_gaps(const struct weir_lease *lease, const struct weir_delivery *delivery)
 {
+    static atomic_bool has_misrouted; /* said once: it may be so for every record */
+    if (consumer_take_misrouted(weir_lease_consumer(lease)) > 0 &&
+        !atomic_exchange(&has_misrouted, true)) {
+        worker_say(NULL, MISROUTED_TEXT);
+    }
     if (delivery->skipped) {
         worker_say(lease, SKIPPED_TEXT);
     }
