@@ -24,12 +24,19 @@ static void cut_at_end(struct reader_until *until, struct decoded *decoded)
     decoded->count = count;
 }
 
-/* Each gap is reported once. */
 static void tell_gaps(struct weir_reader *reader, struct weir_records *records)
 {
     records->skipped = reader->skipped;
     records->lost = reader->lost;
-    reader->skipped = reader->lost = false;
+    reader->skipped = reader->lost = reader->gap_was_told = false;
+}
+
+/* The caller may stop here. If it goes on, it may look at the flags only of the next records. */
+static void tell_gaps_at_tip(struct weir_reader *reader, struct weir_records *records)
+{
+    records->skipped = reader->skipped;
+    records->lost = reader->lost;
+    reader->gap_was_told = reader->skipped || reader->lost;
 }
 
 void reader_keep(struct weir_reader *reader, struct records_block *block)
@@ -121,8 +128,10 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->bytes_behind = reader->bytes_behind;
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;
-        if (records->over || (at_tip && reader->confirm_tip)) { /* the caller may stop here */
+        if (records->over) {
             tell_gaps(reader, records);
+        } else if (at_tip && reader->confirm_tip && !reader->gap_was_told) {
+            tell_gaps_at_tip(reader, records);
         }
         if (length > 0) {
             records->archive_error = memcpy(block->text, reader->archive_error, length + 1);

@@ -116,6 +116,7 @@ struct weir_reader {
     bool polling;               /* gets wait for records: so the next read may wait at the broker */
     bool is_gapless;            /* it began above its position, and missed no record by that */
     bool skipped, lost;         /* to be told with the next records */
+    bool gap_was_told;          /* at a confirmed tip */
     bool at_end;                /* of a closed shard: nothing follows */
     bool resolve_again;         /* retention has overtaken `offset` */
     struct weir_records *ready; /* for the next get */

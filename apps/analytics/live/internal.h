@@ -38,6 +38,7 @@ struct shard {
     struct weir_records *queue[QUEUE_MAX];
     size_t queued, at; /* the next record of queue[0] */
     bool is_asked, at_tip, has_ended;
+    bool is_in_gap;       /* it was counted at the tip, and the next records report it again */
     int64_t time;         /* of its last record, or before which none will come */
     uint64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
     struct lane lane;     /* if it is a shard of the exchange */

@@ -446,9 +446,10 @@ static bool take(struct shard *shard)
     if (!records) {
         return find_range(shard) && ask(shard);
     }
-    shard->live->input_gaps +=
-        shard->live->stage != STAGE_COMPUTE &&
-        (records->skipped || records->lost || records_misrouted(records) > 0);
+    bool has_gap = records->skipped || records->lost;
+    shard->live->input_gaps += shard->live->stage != STAGE_COMPUTE &&
+                               ((has_gap && !shard->is_in_gap) || records_misrouted(records) > 0);
+    shard->is_in_gap = records->count == 0 && (has_gap || shard->is_in_gap);
     shard->at_tip |= records->count == 0 && (records->at_tip || records->ended);
     if (records->count > 0) {
         shard->queue[shard->queued++] = records;

@@ -152,7 +152,10 @@ static void add_chunk(struct shard_log *log, struct weir_records *records, uint6
     memmove(&log->chunks[1], &log->chunks[0], (CHUNKS_MAX - 1) * sizeof(log->chunks[0]));
     log->chunks[0] = (struct chunk_of_log){records, log->read_from, to};
     log->pass->slice->topics->stats.catch_up_records += records->count;
-    if (records->skipped) {
+    const struct weir_records *last = log->chunks[1].records;
+    bool was_told_at_tip =
+        last != NULL && last->count == 0 && last->skipped && log->chunks[1].to == log->read_from;
+    if (records->skipped && !was_told_at_tip) {
         note_gap(log);
     }
     LIST_FOR_EACH_SAFE (node, &log->waiting) {

@@ -84,7 +84,8 @@ struct weir_records {
     bool over;    /* all that the options' end allows was read, these included; later gets bring
                    * nothing */
     bool skipped; /* records between the last read and this had expired. This and `lost` also come
-                   * without records: with `ended`, with `over`, and at a confirmed tip */
+                   * without records: with `ended`, with `over`, and once at a confirmed tip, in
+                   * which case the next records or the end repeat them */
     bool lost;    /* records that were acknowledged are missing before these: a forced recovery or
                    * a restore lost them, or a damaged part of the archive was given up */
     uint64_t

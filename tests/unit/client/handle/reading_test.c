@@ -276,6 +276,27 @@ TEST(a_range_that_expires_whole_is_told)
     end();
 }
 
+TEST(a_gap_at_the_tip_is_told_there_and_with_the_next_records)
+{
+    begin(true);
+    fill(1);
+    char number[WEIR_SEQUENCE_NUMBER_BYTES];
+    weir_sequence_number(&scene.position[0], number);
+    struct weir_reader_options options = {
+        .from = WEIR_AT_SEQUENCE_NUMBER, .sequence_number = number, .confirm_tip = true};
+    scene.fake.log_start = 1;
+    assert_int_equal(open_reader(&options), WEIR_OK);
+    const struct weir_records *records = get(1000);
+    assert_true(records->count == 0 && records->at_tip && records->skipped);
+    assert_false(get(1000)->skipped);
+    put(1, 1);
+    wait_over();
+    records = get(1000);
+    assert_true(records->count == 1 && records->skipped);
+    assert_false(get(1000)->skipped);
+    end();
+}
+
 TEST(closing_a_reader_answers_its_get)
 {
     begin(true);
