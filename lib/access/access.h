@@ -84,9 +84,10 @@ const char *access_action(enum access_rule rule); /* its first, such as "sqs:Sen
 enum arn_kind access_kind(enum access_rule rule); /* of its first resource */
 /* Whether the policy of a stream, a consumer or a queue over a stream can grant it. Ignores case. */
 bool access_action_is_shared(const char *action);
-/* Whether it removes records or their encryption. Such a policy can deny those too. Ignores case. */
-bool access_action_is_destructive(const char *action);
-extern const char *const access_destructive_actions[]; /* NULL ends them */
+/* Which statements of such a policy count for it. Ignores case. */
+enum iam_scope access_policy_scope(const char *action);
+/* Whether such a policy has a Deny of an action that it cannot grant. */
+bool access_policy_denies_changes(const struct iam_policy *policy);
 
 /* An action that an operation needs an Allow of only with least privilege. The texts are static. */
 struct access_implied {

@@ -57,11 +57,12 @@ static void set_tags(struct rights_request *request, Weir__Tag *const *tags, siz
     request->resource_tag_count = count;
 }
 
-/* A policy from before there were users never applied to native clients. */
+/* A policy from before there were users never applied to native clients or to changes. */
 static void add_kinesis_policy(const struct check *c, size_t place, const char *policy, bool binds,
                                struct rights_request *request)
 {
-    if ((c->need->flags & NEED_SHARED) != 0 && (binds || !c->caller->is_native)) {
+    if (binds || ((c->need->flags & NEED_SHARED) != 0 && !c->caller->is_native)) {
+        request->scope = need_policy_scope(c->need);
         rights_add_policy(request, place, policy, binds);
     }
 }
@@ -106,9 +107,8 @@ static void add_resource(const struct check *c, struct rights_request *request)
         add_kinesis_policy(c, 1, r->consumer->policy, r->consumer->policy_binds, request);
     } else if (r->queue != NULL) {
         set_tags(request, r->queue->tags, r->queue->n_tags);
-        if (r->kind == ARN_QUEUE || (c->need->flags & NEED_SHARED) != 0) {
-            rights_add_policy(request, 0, r->queue->settings->policy, true);
-        }
+        request->scope = r->kind == ARN_QUEUE ? IAM_ALL_STATEMENTS : need_policy_scope(c->need);
+        rights_add_policy(request, 0, r->queue->settings->policy, true);
     } else if (r->topic != NULL) {
         set_tags(request, r->topic->tags, r->topic->n_tags);
         rights_add_policy(request, 0, r->topic->settings->policy, true);
@@ -203,12 +203,10 @@ static enum access_verdict decide_consumer(const struct check *c,
     struct rights_request stream;
     request_init(c, arn_format(scope_of(c->caller), ARN_STREAM, c->resource->name, arn), &stream);
     add_stream(c, &stream);
-    if (c->caller->is_native) {
-        return decide(c, probe(c, *consumer).why == IAM_MISSING ? &stream : consumer);
-    }
     const struct iam_decision decision = probe(c, stream);
     bool stream_denies = decision.why == IAM_EXPLICIT && decision.source == IAM_OF_RESOURCE;
-    return decide(c, stream_denies ? &stream : consumer);
+    bool falls_back = c->caller->is_native && probe(c, *consumer).why == IAM_MISSING;
+    return decide(c, stream_denies || falls_back ? &stream : consumer);
 }
 
 /* ---- keys ---- */
@@ -343,29 +341,6 @@ static enum access_verdict decide_need(const struct check *c)
                                                      : decide(c, &request);
 }
 
-static bool has_kinesis_policy(const struct access_resource *r)
-{
-    return r->kind == ARN_STREAM_QUEUE ||
-           (r->kind == ARN_STREAM && r->stream != NULL && r->stream->policy_binds);
-}
-
-/* A policy of Kinesis allows no change of its resource, but can deny a destructive one. */
-static enum access_verdict decide_with_policy(const struct check *c)
-{
-    if ((c->need->flags & (NEED_SHARED | NEED_ON_KEY)) != 0 || !has_kinesis_policy(c->resource) ||
-        !access_action_is_destructive(c->need->action)) {
-        return decide_need(c);
-    }
-    struct need need = *c->need;
-    struct check shared = *c;
-    need.flags |= NEED_SHARED;
-    shared.need = &need;
-    shared.is_probe = true;
-    bool is_denied = decide_need(&shared) != ACCESS_ALLOWED;
-    shared.is_probe = c->is_probe;
-    return decide_need(is_denied ? &shared : c);
-}
-
 /* ---- owners ---- */
 
 static bool is_delivery_of(const struct access_resource *r, const char *prefix)
@@ -453,7 +428,7 @@ static enum access_verdict decide_as_owner(const struct check *c, enum arn_kind 
 
 static enum access_verdict decide_with_owner(const struct check *c)
 {
-    enum access_verdict verdict = decide_with_policy(c);
+    enum access_verdict verdict = decide_need(c);
     if (verdict == ACCESS_ALLOWED && owner_tags_of(c->resource).count > 0 &&
         (c->need->flags & NEED_ON_KEY) == 0 && !is_waived(c)) {
         verdict = decide_by_owner_tags(c);

@@ -48,6 +48,8 @@ extern const struct access_implied access_details[DETAILS];
 bool need_is_met(const struct access_caller *caller, const struct need *need,
                  const struct access_resource *resource);
 bool rule_is_of_kinesis(const struct rule *rule);
+/* As access_policy_scope(), without its search. */
+enum iam_scope need_policy_scope(const struct need *need);
 
 /* A key, as conditions see it. */
 struct key_use {

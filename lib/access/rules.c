@@ -118,29 +118,56 @@ bool rule_is_of_kinesis(const struct rule *rule)
     return strncmp(rule->name, "kinesis_", strlen("kinesis_")) == 0;
 }
 
-const char *const access_destructive_actions[] = {"kinesis:DeleteStream", "kinesis:DeleteQueue",
-                                                  "kinesis:DecreaseStreamRetentionPeriod",
-                                                  "kinesis:StopStreamEncryption", NULL};
-
-bool access_action_is_destructive(const char *action)
+enum iam_scope need_policy_scope(const struct need *need)
 {
-    for (size_t i = 0; access_destructive_actions[i] != NULL; i++) {
-        if (strcasecmp(action, access_destructive_actions[i]) == 0) {
-            return true;
+    if ((need->flags & NEED_SHARED) != 0) {
+        return IAM_ALL_STATEMENTS;
+    }
+    if (strcmp(need->action, "kinesis:CreateStream") == 0 ||
+        strcmp(need->action, "kinesis:CreateQueue") == 0 ||
+        strcmp(need->action, "kinesis:ListStreams") == 0) {
+        return IAM_NO_STATEMENTS; /* they are about no existing resource */
+    }
+    /* Somebody must remain who can replace the policy. */
+    return strstr(need->action, "ResourcePolicy") != NULL ? IAM_PERSONAL_DENIALS : IAM_DENIALS;
+}
+
+static bool is_under_kinesis_policy(const struct need *need)
+{
+    return (need->flags & NEED_ON_KEY) == 0 &&
+           (need->kind == ARN_STREAM || need->kind == ARN_CONSUMER ||
+            need->kind == ARN_STREAM_QUEUE);
+}
+
+enum iam_scope access_policy_scope(const char *action)
+{
+    for (const struct rule *rule = access_rules; rule < access_rules + ACCESS_RULES; rule++) {
+        for (const struct need *need = rule->needs; need->action != NULL; need++) {
+            if (is_under_kinesis_policy(need) && strcasecmp(need->action, action) == 0 &&
+                rule_is_of_kinesis(rule)) {
+                return need_policy_scope(need);
+            }
         }
     }
-    return false;
+    return IAM_NO_STATEMENTS;
 }
 
 bool access_action_is_shared(const char *action)
 {
+    return access_policy_scope(action) == IAM_ALL_STATEMENTS;
+}
+
+bool access_policy_denies_changes(const struct iam_policy *policy)
+{
+    struct iam_extents extents = {0};
     for (const struct rule *rule = access_rules; rule < access_rules + ACCESS_RULES; rule++) {
         for (const struct need *need = rule->needs; need->action != NULL; need++) {
-            if ((need->flags & NEED_SHARED) != 0 && strcasecmp(need->action, action) == 0 &&
-                rule_is_of_kinesis(rule)) {
-                return true;
+            enum iam_scope scope =
+                is_under_kinesis_policy(need) ? need_policy_scope(need) : IAM_NO_STATEMENTS;
+            if (scope == IAM_DENIALS || scope == IAM_PERSONAL_DENIALS) {
+                iam_add_extents(policy, need->action, &extents);
             }
         }
     }
-    return false;
+    return extents.denied != IAM_NOWHERE;
 }

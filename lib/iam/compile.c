@@ -517,13 +517,15 @@ static bool read_name(const struct template *pattern, char out[128])
     return true;
 }
 
-bool iam_names_only(const struct iam_policy *policy, bool (*fits)(const char *action))
+bool iam_is_in_scope(const struct iam_policy *policy,
+                     enum iam_scope (*scope_of)(const char *action))
 {
     for (uint32_t i = 0; i < policy->count; i++) {
         const struct patterns *actions = &policy->statements[i].actions;
         for (uint32_t k = 0; !actions->is_negated && k < actions->count; k++) {
             char name[128];
-            if (read_name(&actions->patterns[k], name) && !fits(name)) {
+            if (read_name(&actions->patterns[k], name) &&
+                !statement_is_in_scope(&policy->statements[i], scope_of(name))) {
                 return false;
             }
         }

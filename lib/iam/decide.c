@@ -184,12 +184,16 @@ struct finding {
     enum naming naming;         /* of who is allowed, the closest */
 };
 
-static struct finding look_through(struct judge *judge, const struct iam_list *list)
+static struct finding look_through(struct judge *judge, const struct iam_list *list,
+                                   enum iam_scope scope)
 {
     struct finding found = {0};
     for (size_t i = 0; i < list->count; i++) {
         const struct iam_policy *policy = list->policies[i];
         for (uint32_t k = 0; k < policy->count && found.denies == NULL; k++) {
+            if (!statement_is_in_scope(&policy->statements[k], scope)) {
+                continue;
+            }
             bool denies = policy->statements[k].denies;
             enum naming how = denies || found.naming < NAMED_CALLER
                                   ? applies(judge, &policy->statements[k])
@@ -241,7 +245,8 @@ static struct iam_decision weigh(const struct iam_policies *policies, struct jud
     struct finding found[IAM_SOURCES];
     bool is_root = judge->question->caller->kind == IAM_ROOT;
     for (unsigned i = 0; i < IAM_SOURCES; i++) {
-        found[i] = look_through(judge, &policies->of[i]);
+        found[i] = look_through(judge, &policies->of[i],
+                                i == IAM_OF_RESOURCE ? judge->question->scope : IAM_ALL_STATEMENTS);
         if (found[i].denies != NULL && !(i == IAM_OF_RESOURCE && is_way_back(judge))) {
             struct iam_decision no = denied(IAM_EXPLICIT, (enum iam_source)i);
             no.policy = found[i].denies;
@@ -291,7 +296,7 @@ bool iam_admits(const struct iam_policy *policy, const struct iam_question *ques
     if (!begin(&judge, question)) {
         return false;
     }
-    struct finding found = look_through(&judge, &list);
+    struct finding found = look_through(&judge, &list, IAM_ALL_STATEMENTS);
     return found.allows != NULL && found.denies == NULL && !judge.failed;
 }
 

@@ -86,8 +86,18 @@ void iam_add_extents(const struct iam_policy *policy, const char *action,
 /* Whether an operation that is served has this action. */
 bool iam_action_is_known(struct bytes action);
 
-/* Whether `fits` says so of every action that is named whole, in lower case, without a pattern. */
-bool iam_names_only(const struct iam_policy *policy, bool (*fits)(const char *action));
+/* Which statements of a resource's policy count for an action. */
+enum iam_scope {
+    IAM_ALL_STATEMENTS,
+    IAM_DENIALS,
+    IAM_PERSONAL_DENIALS, /* those whose Principal lists only users, roles and sessions */
+    IAM_NO_STATEMENTS,
+};
+
+/* Whether each statement counts for all actions that it names without a wildcard. `scope_of` gets
+ * them in lower case. */
+bool iam_is_in_scope(const struct iam_policy *policy,
+                     enum iam_scope (*scope_of)(const char *action));
 
 /* ---- what is asked ---- */
 
@@ -145,6 +155,7 @@ struct iam_question {
     bool is_partial;
     struct bytes other_arn; /* of the same resource, which a statement may name instead; or empty */
     bool is_simulated;      /* facts count before what the caller says */
+    enum iam_scope scope;   /* of the policies IAM_OF_RESOURCE */
 };
 
 /* ---- the decision ---- */

@@ -16,6 +16,24 @@ bool statement_has_action(const struct statement *statement, const char *action)
     return is_named != statement->actions.is_negated;
 }
 
+/* Unlike "*" and accounts, the ARNs of users, roles and sessions have a slash. */
+static bool is_personal(const struct statement *statement)
+{
+    for (uint32_t i = 0; i < statement->principal_count; i++) {
+        if (memchr(statement->principals[i].data, '/', statement->principals[i].size) == NULL) {
+            return false;
+        }
+    }
+    return statement->principal_count > 0 && !statement->names_others;
+}
+
+bool statement_is_in_scope(const struct statement *statement, enum iam_scope scope)
+{
+    return scope == IAM_ALL_STATEMENTS ||
+           (statement->denies &&
+            (scope == IAM_DENIALS || (scope == IAM_PERSONAL_DENIALS && is_personal(statement))));
+}
+
 static enum iam_extent extent_of(const struct statement *statement)
 {
     const struct patterns *resources = &statement->resources;

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness import policy, unique, wait_for
+from harness import error_of, policy, unique, wait_for
 
 from .entries import Route, is_denied
 from .resources import TABLE, TRUST, Scene, arn
@@ -121,16 +121,45 @@ def test_a_streams_deny_of_everything_protects_its_records(scene):
                                 for effect, who in (("Deny", user), ("Allow", guest))]))
     assert f"{stream.arn}\n    a Deny covers changes" in scene.run("weirctl iam check")
     guest.kinesis.list_shards(StreamARN=stream.arn)
-    user.kinesis.increase_stream_retention_period(StreamARN=stream.arn, RetentionPeriodHours=99)  # as in 1.0.0
+    scene.admin.kinesis.increase_stream_retention_period(StreamARN=stream.arn, RetentionPeriodHours=99)
     for who in user, guest:
         assert is_denied(lambda who=who: who.kinesis.stop_stream_encryption(StreamARN=stream.arn, EncryptionType="KMS", KeyId=stream.key))
         assert is_denied(lambda who=who: who.kinesis.decrease_stream_retention_period(StreamARN=stream.arn, RetentionPeriodHours=24))
         assert is_denied(lambda who=who: who.kinesis.delete_stream(StreamARN=stream.arn))
         assert who.run("weirctl", "stream", "delete", stream.name, check=False).returncode in (3, 6)
         assert scene.admin.run("weirctl", "iam", "explain", who.name, "kinesis:DeleteStream", stream.name, check=False).stdout.startswith("denied")
-    user.kinesis.delete_resource_policy(ResourceARN=stream.arn)
+    scene.admin.kinesis.delete_resource_policy(ResourceARN=stream.arn)
     scene.settled(stream)
     user.kinesis.decrease_stream_retention_period(StreamARN=stream.arn, RetentionPeriodHours=24)
+
+
+def test_a_streams_deny_holds_for_every_change(scene):
+    user, stream, consumer = scene.admin.user(policy("*")), scene.stream, scene.consumer
+    kinesis, named = user.kinesis, {"StreamARN": stream.arn}
+    stream.set_policy(policy("kinesis:*", stream.arn, "Deny", Principal={"AWS": user.arn}))
+    for call, arguments in ((kinesis.start_stream_encryption, named | {"EncryptionType": "KMS", "KeyId": "alias/aws/kinesis"}),
+                            (kinesis.update_shard_count, named | {"TargetShardCount": 2, "ScalingType": "UNIFORM_SCALING"}),
+                            (kinesis.remove_tags_from_stream, named | {"TagKeys": ["name"]}),
+                            (kinesis.register_stream_consumer, named | {"ConsumerName": "other"}),
+                            (kinesis.deregister_stream_consumer, {"ConsumerARN": consumer.arn}),
+                            (kinesis.delete_resource_policy, {"ResourceARN": stream.arn})):
+        assert error_of(call, **arguments) == "AccessDeniedException", call
+
+
+def test_a_streams_deny_can_name_a_change(scene):
+    user, stream = scene.admin.user(policy("*")), scene.stream
+    stream.set_policy(policy("kinesis:AddTagsToStream", stream.arn, "Deny", Principal="*"))
+    assert is_denied(lambda: user.kinesis.add_tags_to_stream(StreamARN=stream.arn, Tags={"a": "b"}))
+    assert user.run("weirctl", "stream", "tag", stream.name, "a=b", check=False).returncode == 6
+    assert scene.admin.run("weirctl", "iam", "explain", user.name, "kinesis:AddTagsToStream", stream.name, check=False).stdout.startswith("denied")
+    user.kinesis.remove_tags_from_stream(StreamARN=stream.arn, TagKeys=["name"])
+
+
+def test_a_streams_policy_cannot_lock_everybody_out(scene):
+    stream = scene.stream
+    assert error_of(stream.set_policy, text=policy("kinesis:DeleteResourcePolicy", stream.arn, "Deny", Principal="*")) == "InvalidArgumentException"
+    stream.set_policy(policy("kinesis:*", stream.arn, "Deny", Principal="*"))
+    scene.admin.kinesis.delete_resource_policy(ResourceARN=stream.arn)
 
 
 def test_a_deny_protects_a_queue_over_a_stream(scene):

@@ -21,7 +21,7 @@ enum status policy_check(struct bytes document, struct error *error)
 {
     struct iam_policy *policy = NULL;
     enum status status = iam_compile(document, IAM_RESOURCE, &policy, error);
-    if (status == STATUS_OK && !iam_names_only(policy, access_action_is_shared)) {
+    if (status == STATUS_OK && !iam_is_in_scope(policy, access_policy_scope)) {
         status = error_set(
             error, STATUS_INVALID,
             "an action is not allowed in the resource policy of a stream, consumer or queue");

@@ -54,21 +54,14 @@ static void check_grantee(void *context, uint32_t statement, struct bytes princi
     }
 }
 
-/* In the policy of a stream or its queue, it holds for more than in 1.0.0, but not for all it names. */
+/* In a policy of Kinesis, it holds for more than in 1.0.0. */
 static void check_denied_changes(struct checking *c)
 {
-    struct iam_extents extents = {0};
-    if (strstr(c->where, "arn:aws:kinesis:") != c->where ||
-        strstr(c->where, "/consumer/") != NULL) {
-        return;
-    }
-    for (size_t i = 0; access_destructive_actions[i] != NULL; i++) {
-        iam_add_extents(c->policy, access_destructive_actions[i], &extents);
-    }
-    if (extents.denied != IAM_NOWHERE) {
+    if (strstr(c->where, "arn:aws:kinesis:") == c->where &&
+        access_policy_denies_changes(c->policy)) {
         tell(
             c, "",
-            "a Deny covers changes. Unlike in 1.0.0 it holds for deleting, a shorter retention and ending encryption. Only identity policies deny other changes, such as removing this policy");
+            "a Deny covers changes, and unlike in 1.0.0 it holds for them. It protects this policy itself only if its Principal lists nothing but users and roles");
     }
 }
 

@@ -327,17 +327,13 @@ static void add_named_role(struct iam_call *call, const char *name, struct right
     }
 }
 
-/* A policy of Kinesis counts only for some actions. */
+/* For most actions, only some statements count in a policy of Kinesis. */
 static struct iam_decision decide_explained(struct rights *rights, struct rights_request request)
 {
-    const struct iam_decision decision = rights_decide(rights, &request);
-    if (request.policies[0] == NULL ||
-        strncmp(request.action, "kinesis:", strlen("kinesis:")) != 0 ||
-        access_action_is_shared(request.action) ||
-        (!decision.is_allowed && access_action_is_destructive(request.action))) {
-        return decision;
+    if (request.policies[0] != NULL &&
+        strncmp(request.action, "kinesis:", strlen("kinesis:")) == 0) {
+        request.scope = access_policy_scope(request.action);
     }
-    request.policies[0] = NULL;
     return rights_decide(rights, &request);
 }
 

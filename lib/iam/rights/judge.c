@@ -270,12 +270,15 @@ static bool gather(struct asking *a)
         of[IAM_OF_IDENTITY] = (struct iam_list){a->holder->all, a->holder->all_count};
         of[IAM_OF_BOUNDARY] = (struct iam_list){&a->holder->boundary, a->holder->boundary != NULL};
     }
+    /* A policy that cannot be read can still be replaced. */
+    bool must_read = request->scope == IAM_ALL_STATEMENTS || request->scope == IAM_DENIALS;
     for (unsigned i = 0; i < 2; i++) {
         const char *text = request->policies[i];
         if (text != NULL && text[0] != '\0') {
             unsigned use = (request->are_stored[i] ? DOCUMENT_STORED : DOCUMENT_OF_STREAM) + i;
             if (!add(a->of_resource, &of[IAM_OF_RESOURCE],
-                     rights_document(a->rights, text, (enum document_use)use))) {
+                     rights_document(a->rights, text, (enum document_use)use)) &&
+                must_read) {
                 return false;
             }
         }
@@ -353,6 +356,7 @@ static struct iam_decision judge(struct asking *a)
         .other_arn = bytes_of_string(request->other_arn == NULL ? "" : request->other_arn),
         .facts = facts.fact,
         .fact_count = facts.count,
+        .scope = request->scope,
         .is_partial = request->is_partial,
         .is_simulated = request->simulated != NULL};
     if (facts.are_too_many) {

@@ -104,6 +104,7 @@ struct rights_request {
     const char *trust; /* of a role that is to be assumed: JSON; NULL: this is about no role */
     const char *policies[2]; /* of the resource: JSON; NULL or empty: none */
     bool are_stored[2];      /* that policy is from before there were rights */
+    enum iam_scope scope;    /* of those policies */
     /* What conditions may ask for. */
     const char *source;      /* the client's address */
     const struct door *door; /* by which it came in; NULL: by one without a name */
