@@ -260,6 +260,17 @@ static enum access_verdict decide_firehose_key(const struct check *c, struct rig
     return decide(c, &request);
 }
 
+static bool is_builtin_key(const struct check *c, const char *id)
+{
+    const Weir__RightsRow *key = rights_find(c->caller->rights, WEIR__RIGHTS_ROW__KIND__KEY, id);
+    for (size_t i = 0; key != NULL && i < key->n_attached; i++) {
+        if (strncmp(key->attached[i], "alias/aws/", strlen("alias/aws/")) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum access_verdict decide_key_use(const struct check *c, const struct key_use *use)
 {
     const struct access_resource *r = c->resource;
@@ -275,6 +286,10 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
     if (r->kind == ARN_CONSUMER || r->kind == ARN_STREAM_QUEUE) { /* "STREAM", "STREAM/QUEUE" */
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(r->name, "/"), r->name);
         request.via_stream = arn_format(scope_of(c->caller), ARN_STREAM, name, stream);
+    }
+    /* Named by its id or ARN, it needs no Allow either. A Deny holds, as in 1.0.0. */
+    if (is_builtin_key(c, use->id) && probe(c, request).why == IAM_MISSING) {
+        return ACCESS_ALLOWED;
     }
     return r->kind == ARN_DELIVERY ? decide_firehose_key(c, request) : decide(c, &request);
 }

@@ -85,6 +85,17 @@ def test_builtin_keys(own_admin):
         assert error_of(kms.put_key_policy, KeyId=key["Arn"], Policy=document(statement(ACCOUNT))) == "AccessDeniedException"
 
 
+def test_a_builtin_key_needs_no_allow_under_its_arn(admin, cluster):
+    user, denied, name = admin.user(SERVICES), admin.user(SERVICES, policy("kms:*", effect="Deny")), unique("data")
+    cluster.create(name, 1)
+    cluster.run("weirctl", "stream", "encrypt", name, "--key", admin.kms.describe_key(KeyId="alias/aws/kinesis")["KeyMetadata"]["Arn"])
+    record = {"StreamName": name, "PartitionKey": "k", "Data": b"x"}
+    wait_for("encryption", 30, lambda: admin.kinesis.put_record(**record).get("EncryptionType") == "KMS")
+    user.kinesis.put_record(**record | {"Data": b"mine"})
+    assert "mine" in user.run("weir", "get", name).stdout
+    assert error_of(denied.kinesis.put_record, **record) == "KMSAccessDeniedException"
+
+
 @pytest.mark.skipif(not commit_of("bc0af23f")[0], reason="it needs that release")
 def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
     def restart(programs):
