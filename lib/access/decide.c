@@ -63,7 +63,10 @@ static void add_kinesis_policy(const struct check *c, size_t place, const char *
 {
     if (binds || ((c->need->flags & NEED_SHARED) != 0 && !c->caller->is_native)) {
         request->scope = need_policy_scope(c->need);
-        rights_add_policy(request, place, policy, binds);
+        if (request->scope !=
+            IAM_NO_STATEMENTS) { /* a policy keeps the decision out of the cache */
+            rights_add_policy(request, place, policy, binds);
+        }
     }
 }
 
@@ -72,7 +75,10 @@ static void add_stream(const struct check *c, struct rights_request *request)
     const Weir__StreamAttributes *stream = c->resource->stream;
     if (stream != NULL) {
         set_tags(request, stream->tags, stream->n_tags);
-        add_kinesis_policy(c, 0, stream->policy, stream->policy_binds, request);
+        /* As in Kinesis, only a consumer's own policy counts for its changes. */
+        if (c->resource->kind != ARN_CONSUMER || (c->need->flags & NEED_SHARED) != 0) {
+            add_kinesis_policy(c, 0, stream->policy, stream->policy_binds, request);
+        }
     }
 }
 
@@ -203,10 +209,12 @@ static enum access_verdict decide_consumer(const struct check *c,
     struct rights_request stream;
     request_init(c, arn_format(scope_of(c->caller), ARN_STREAM, c->resource->name, arn), &stream);
     add_stream(c, &stream);
+    if (c->caller->is_native) {
+        return decide(c, probe(c, *consumer).why == IAM_MISSING ? &stream : consumer);
+    }
     const struct iam_decision decision = probe(c, stream);
     bool stream_denies = decision.why == IAM_EXPLICIT && decision.source == IAM_OF_RESOURCE;
-    bool falls_back = c->caller->is_native && probe(c, *consumer).why == IAM_MISSING;
-    return decide(c, stream_denies || falls_back ? &stream : consumer);
+    return decide(c, stream_denies ? &stream : consumer);
 }
 
 /* ---- keys ---- */

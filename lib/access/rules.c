@@ -128,8 +128,15 @@ enum iam_scope need_policy_scope(const struct need *need)
         strcmp(need->action, "kinesis:ListStreams") == 0) {
         return IAM_NO_STATEMENTS; /* they are about no existing resource */
     }
+    if (strcmp(need->action, "kinesis:DeleteStream") == 0 ||
+        strcmp(need->action, "kinesis:DeleteQueue") == 0 ||
+        strcmp(need->action, "kinesis:DecreaseStreamRetentionPeriod") == 0 ||
+        strcmp(need->action, "kinesis:StopStreamEncryption") == 0) {
+        return IAM_DENIALS; /* they remove records or their encryption */
+    }
     /* Somebody must remain who can replace the policy. */
-    return strstr(need->action, "ResourcePolicy") != NULL ? IAM_PERSONAL_DENIALS : IAM_DENIALS;
+    return strstr(need->action, "ResourcePolicy") != NULL ? IAM_PERSONAL_DENIALS
+                                                          : IAM_SPECIFIC_DENIALS;
 }
 
 static bool is_under_kinesis_policy(const struct need *need)
@@ -164,7 +171,7 @@ bool access_policy_denies_changes(const struct iam_policy *policy)
         for (const struct need *need = rule->needs; need->action != NULL; need++) {
             enum iam_scope scope =
                 is_under_kinesis_policy(need) ? need_policy_scope(need) : IAM_NO_STATEMENTS;
-            if (scope == IAM_DENIALS || scope == IAM_PERSONAL_DENIALS) {
+            if (scope != IAM_ALL_STATEMENTS && scope != IAM_NO_STATEMENTS) {
                 iam_add_extents(policy, need->action, &extents);
             }
         }

@@ -525,7 +525,8 @@ bool iam_is_in_scope(const struct iam_policy *policy,
         for (uint32_t k = 0; !actions->is_negated && k < actions->count; k++) {
             char name[128];
             if (read_name(&actions->patterns[k], name) &&
-                !statement_is_in_scope(&policy->statements[i], scope_of(name))) {
+                !statement_is_in_scope(&policy->statements[i], scope_of(name),
+                                       bytes_of_string(name))) {
                 return false;
             }
         }

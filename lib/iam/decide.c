@@ -191,7 +191,7 @@ static struct finding look_through(struct judge *judge, const struct iam_list *l
     for (size_t i = 0; i < list->count; i++) {
         const struct iam_policy *policy = list->policies[i];
         for (uint32_t k = 0; k < policy->count && found.denies == NULL; k++) {
-            if (!statement_is_in_scope(&policy->statements[k], scope)) {
+            if (!statement_is_in_scope(&policy->statements[k], scope, judge->question->action)) {
                 continue;
             }
             bool denies = policy->statements[k].denies;

@@ -90,7 +90,8 @@ bool iam_action_is_known(struct bytes action);
 enum iam_scope {
     IAM_ALL_STATEMENTS,
     IAM_DENIALS,
-    IAM_PERSONAL_DENIALS, /* those whose Principal lists only users, roles and sessions */
+    IAM_SPECIFIC_DENIALS, /* those that name the action in full, and personal ones */
+    IAM_PERSONAL_DENIALS, /* with an Action, and a Principal of only users, roles and sessions */
     IAM_NO_STATEMENTS,
 };
 

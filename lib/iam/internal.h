@@ -69,7 +69,8 @@ struct statement {
     uint32_t condition_count;
 };
 
-bool statement_is_in_scope(const struct statement *statement, enum iam_scope scope);
+bool statement_is_in_scope(const struct statement *statement, enum iam_scope scope,
+                           struct bytes action);
 
 struct iam_policy {
     struct arena arena; /* holds all of it, this struct too */

@@ -1,4 +1,6 @@
 /* What a policy grants and to whom, read from its statements alone. */
+#include <ctype.h>
+
 #include "lib/iam/internal.h"
 
 bool statement_has_action(const struct statement *statement, const char *action)
@@ -27,11 +29,32 @@ static bool is_personal(const struct statement *statement)
     return statement->principal_count > 0 && !statement->names_others;
 }
 
-bool statement_is_in_scope(const struct statement *statement, enum iam_scope scope)
+static bool names_in_full(const struct patterns *actions, struct bytes action)
 {
-    return scope == IAM_ALL_STATEMENTS ||
-           (statement->denies &&
-            (scope == IAM_DENIALS || (scope == IAM_PERSONAL_DENIALS && is_personal(statement))));
+    for (uint32_t i = 0; i < actions->count; i++) {
+        const struct template *pattern = &actions->patterns[i];
+        bool is_same = pattern->count == action.size;
+        for (size_t k = 0; is_same && k < action.size; k++) {
+            is_same = pattern->tokens[k] == (uint8_t)tolower(action.data[k]);
+        }
+        if (is_same) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool statement_is_in_scope(const struct statement *statement, enum iam_scope scope,
+                           struct bytes action)
+{
+    if (scope == IAM_ALL_STATEMENTS || (scope == IAM_DENIALS && statement->denies)) {
+        return true;
+    }
+    if (scope == IAM_NO_STATEMENTS || !statement->denies || statement->actions.is_negated) {
+        return false;
+    }
+    return is_personal(statement) ||
+           (scope == IAM_SPECIFIC_DENIALS && names_in_full(&statement->actions, action));
 }
 
 static enum iam_extent extent_of(const struct statement *statement)

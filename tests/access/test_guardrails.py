@@ -137,6 +137,7 @@ def test_a_streams_deny_holds_for_every_change(scene):
     user, stream, consumer = scene.admin.user(policy("*")), scene.stream, scene.consumer
     kinesis, named = user.kinesis, {"StreamARN": stream.arn}
     stream.set_policy(policy("kinesis:*", stream.arn, "Deny", Principal={"AWS": user.arn}))
+    consumer.set_policy(policy("kinesis:Deregister*", consumer.arn, "Deny", Principal={"AWS": user.arn}))
     for call, arguments in ((kinesis.start_stream_encryption, named | {"EncryptionType": "KMS", "KeyId": "alias/aws/kinesis"}),
                             (kinesis.update_shard_count, named | {"TargetShardCount": 2, "ScalingType": "UNIFORM_SCALING"}),
                             (kinesis.remove_tags_from_stream, named | {"TagKeys": ["name"]}),
@@ -144,6 +145,22 @@ def test_a_streams_deny_holds_for_every_change(scene):
                             (kinesis.deregister_stream_consumer, {"ConsumerARN": consumer.arn}),
                             (kinesis.delete_resource_policy, {"ResourceARN": stream.arn})):
         assert error_of(call, **arguments) == "AccessDeniedException", call
+
+
+@pytest.mark.parametrize("is_negated", [False, True])
+def test_a_broad_deny_stops_no_routine_change(scene, is_negated):
+    user, stream = scene.admin.user(policy("*")), scene.stream
+    broad = {"NotAction": "kinesis:Get*", "Principal": {"AWS": user.arn}} if is_negated else {"Action": "kinesis:*", "Principal": "*"}
+    stream.set_policy(json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Resource": stream.arn, **broad}]}))
+    assert is_denied(lambda: user.kinesis.list_shards(StreamARN=stream.arn))
+    user.kinesis.register_stream_consumer(StreamARN=stream.arn, ConsumerName="kcl")
+    user.kinesis.delete_resource_policy(ResourceARN=stream.arn)
+
+
+def test_a_streams_deny_covers_no_change_of_a_consumer(scene):
+    user, stream, consumer = scene.admin.user(policy("*")), scene.stream, scene.consumer
+    stream.set_policy(policy("kinesis:*", stream.arn, "Deny", Principal={"AWS": user.arn}))
+    user.kinesis.deregister_stream_consumer(ConsumerARN=consumer.arn)
 
 
 def test_a_streams_deny_can_name_a_change(scene):

@@ -61,7 +61,7 @@ static void check_denied_changes(struct checking *c)
         access_policy_denies_changes(c->policy)) {
         tell(
             c, "",
-            "a Deny covers changes, and unlike in 1.0.0 it holds for them. It protects this policy itself only if its Principal lists nothing but users and roles");
+            "a Deny covers changes. Unlike in 1.0.0 it holds for deleting, a shorter retention and ending encryption. For other changes it must name the action in full, or have an Action and list only users and roles. Only the latter protects this policy");
     }
 }
 
