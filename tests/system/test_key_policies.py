@@ -115,3 +115,18 @@ def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
     older = own_cluster.run(f"{programs_of('bc0af23f')}/weir-broker", "--config", f"{own_cluster.dir}/broker-3/config", check=False,
                             env={"LC_ALL": "C"})
     assert older.returncode != 0 and "key policies or grants" in older.stderr
+
+
+def test_check_names_dead_letters_that_lose_their_context(own_admin, own_cluster):
+    def findings():
+        return own_cluster.run("weirctl", "iam", "check", check=False).stdout
+
+    sqs = own_admin.sqs
+    key, dead = queue_under(own_admin, statement(ACCOUNT))
+    arn = sqs.get_queue_attributes(QueueUrl=dead["QueueUrl"], AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    redrive = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})
+    for name, its_key in ("shared", key), ("apart", own_admin.kms.create_key()["KeyMetadata"]["Arn"]):
+        sqs.create_queue(QueueName=name, Attributes={"KmsMasterKeyId": its_key, "RedrivePolicy": redrive})
+    assert "dead-letter" not in findings()
+    own_admin.user(policy("kms:Decrypt", effect="Deny", Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": "*:shared"}}))
+    assert ":shared\n    its dead-letter queue has the same key" in findings() and ":apart" not in findings()
