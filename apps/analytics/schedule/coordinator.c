@@ -5,7 +5,7 @@ enum {
     TASK_MILLICORES = 10, /* added for each task, so that idle ones spread too */
     MOVES_MAX = 16,       /* under way at a time */
     SETTLE_MS = 60000,    /* that an update waits for the old version */
-    MIGRATE_MS = 600000,  /* and for one that is rebuilding after a drain, without failures */
+    MIGRATE_MS = 600000,  /* and for one that is rebuilding after a drain */
 };
 
 struct round {
@@ -87,15 +87,6 @@ static bool migrates_after_drain(const struct scheduled_app *app)
     return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
 }
 
-static bool is_failing(const struct scheduled_app *app)
-{
-    bool fails = false;
-    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
-        fails |= app->tasks[i].status.trouble[0] != '\0' && !app->tasks[i].status.is_advice;
-    }
-    return fails;
-}
-
 /* Writers for groups of keys cannot recover once their exchange is replaced, so they settle before an
  * update. So does any version that has drained its predecessor.
  * The wait is bounded: the old version may be unable to run, and release 1.0 does not settle. */
@@ -109,10 +100,9 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
         app->update_due_ms = 0;
         return false;
     }
-    int64_t due_ms =
-        r->schedule->clock_ms + (migrates && !is_failing(app) ? MIGRATE_MS : SETTLE_MS);
-    if (app->update_due_ms == 0 || due_ms < app->update_due_ms || !is_to_run(r, app)) {
-        app->update_due_ms = due_ms;
+    if (app->update_due_ms == 0 || app->awaits_migration != migrates || !is_to_run(r, app)) {
+        app->update_due_ms = r->schedule->clock_ms + (migrates ? MIGRATE_MS : SETTLE_MS);
+        app->awaits_migration = migrates;
     }
     return r->schedule->clock_ms < app->update_due_ms;
 }

@@ -140,6 +140,7 @@ struct scheduled_app {
     int64_t crashed_ms;
     struct load_trend trend;
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
+    bool awaits_migration; /* that deadline is for the rebuild after a drain */
 };
 
 static inline bool app_has_fallback(const struct scheduled_app *app)

@@ -19,7 +19,7 @@ static struct scene {
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms;
-    bool is_draining, has_advice;
+    bool is_draining, has_advice, has_error;
     bool has_no_exchange, is_stuck, never_settles;
 } s;
 
@@ -71,7 +71,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .is_stuck = s.is_stuck};
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
     status.is_advice = s.has_advice;
-    status.trouble[0] = s.has_advice ? '!' : '\0';
+    status.trouble[0] = s.has_advice || s.has_error ? '!' : '\0';
     status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
     if (task.worker >= s.first_worker) {
         post(task.worker,
@@ -292,6 +292,32 @@ TEST(an_update_waits_for_the_migration_after_a_drain)
         pass(outcome == IS_SLOW ? 600 : 5);
         assert_int_equal(s.schedule.apps->layout.version, 2);
     }
+}
+
+TEST(an_error_that_may_pass_does_not_shorten_the_wait_after_a_drain)
+{
+    begin(1, 2, DIVISION_NONE);
+    s.profile.text_sum = 3;
+    s.is_draining = s.has_error = true;
+    pass(5);
+    s.apps[0].version++;
+    pass(590);
+    assert_int_equal(s.schedule.apps->layout.version, 1);
+    pass(20);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
+}
+
+TEST(a_drain_that_begins_while_an_update_waits_gets_the_whole_time)
+{
+    begin(1, 2, DIVISION_BY_KEY);
+    s.profile.parallelism.tasks = 8;
+    pass(20);
+    s.profile.text_sum = 3;
+    s.apps[0].version++;
+    pass(10);
+    s.is_draining = true;
+    pass(590);
+    assert_int_equal(s.schedule.apps->layout.version, 1);
 }
 
 TEST(a_crash_is_saved_until_the_checkpoint_has_passed_it)
