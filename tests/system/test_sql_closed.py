@@ -341,6 +341,18 @@ def test_a_monotonic_window_is_updated_after_a_crash(own_cluster, is_by_shard):
     assert rows_of(c, "o") == [(k, 2 if k < 9 else 1) for k in range(19)]
 
 
+def test_update_promises_no_drain_on_workers_of_1_0(bin_dir):
+    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+    with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
+        for name in "eo":
+            c.create(name, 1)
+        c.run("weirctl", "sql", "create", "a", "-", stdin=sql)
+        wait_for("the worker's report", 60, lambda: describe(c)["state"] == "RUNNING")
+        warnings = subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-", "--dry-run"], input=sql.replace("TUMBLE", "SESSION"),
+                                  env=c.env, capture_output=True, text=True, check=True).stderr
+        assert "both versions" in warnings and "drains" not in warnings
+
+
 def test_an_open_session_of_1_0_loses_no_rows(bin_dir):
     """The new filter splits it."""
     sql = f"{TABLES}CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"

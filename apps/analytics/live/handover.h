@@ -21,7 +21,7 @@ struct handover_update {
     const struct definition_body *body_before, *body_after;
     uint32_t restated;  /* as in plan/diff.h: these outputs start with new marks */
     bool follows_drain; /* windows that an earlier update drained may still be open */
-    bool has_snapshots; /* of `before`, so that its worker can call handover_close() */
+    bool has_snapshots; /* the worker can drain `before` or call handover_close(); 1.0 cannot */
     bool lacks_starts;  /* some session in the snapshot has not stored its start */
 };
 

@@ -354,7 +354,12 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
 /* A stream that is younger than the application may have replaced another. */
 enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
 {
-    if (preparation_has_old_workers(p)) { /* they would delete the snapshots of a fallback */
+    uint32_t rules = 0;
+    enum weir_status status = fetch_worker_rules(p, &rules, error);
+    if (status != WEIR_OK) {
+        return status;
+    }
+    if (rules < SQL_RULES_USUAL) { /* they would delete the snapshots of a fallback */
         *error = (struct weir_error){.status = WEIR_INVALID,
                                      .text = "some workers are of an earlier release"};
         return WEIR_INVALID;
@@ -362,7 +367,7 @@ enum weir_status definition_check_retained(const struct preparation *p, struct w
     struct preparation later = *p;
     later.now_ms += CLOCK_MARGIN_MS;
     struct outlook o = {.p = &later, .diff = &(struct plan_diff){.before.plan = p->plan}};
-    enum weir_status status = fetch_inputs(&o, error);
+    status = fetch_inputs(&o, error);
     for (size_t i = 0; i < p->plan->input_count; i++) {
         const struct retained *r = &o.inputs[i];
         if (status == WEIR_OK &&

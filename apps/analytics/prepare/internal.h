@@ -8,4 +8,6 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
                                  struct plan_diff *diff, struct forecast *out,
                                  struct weir_error *error);
 
-bool preparation_has_old_workers(const struct preparation *p);
+/* The newest rules that all workers run. This release's, if the caller can see no worker. */
+enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
+                                    struct weir_error *error);

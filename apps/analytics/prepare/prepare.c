@@ -3,6 +3,8 @@
 #include "apps/analytics/definition/streams.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/prepare/internal.h"
+#include "lib/aws/tree.h"
+#include "lib/delivery/spec/heartbeat.h"
 
 static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
 {
@@ -78,30 +80,67 @@ static bool is_about_application(const struct weir_definitions *list,
     return false;
 }
 
-/* The most senior worker reports, and in an upgrade that is an old one until the last has gone. */
-static bool workers_lack_rules(const struct preparation *p, enum sql_rules rules)
+/* The most senior worker reports, and in an upgrade that is an old one until the last has gone.
+ * False: no application runs. */
+static bool find_reported_rules(const struct weir_definitions *list, struct arena *arena,
+                                uint32_t *out)
 {
-    const struct weir_define_options options = {
-        .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
-    struct weir_definitions *list = NULL;
-    struct weir_error ignored;
     uint64_t age_ms = UINT64_MAX;
-    bool is_old = false;
-    if (weir_define(p->client, &options, p->timeout_ms, &list, &ignored) != WEIR_OK) {
-        return false;
-    }
     for (size_t i = 0; i < list->report_count; i++) {
         const struct weir_report *from = &list->reports[i];
         struct definition_report report;
         if (from->age_ms < age_ms && is_about_application(list, from) &&
-            definition_report_read(bytes_of(from->body, from->body_size), &p->plan->arena,
-                                   &report) == STATUS_OK) {
+            definition_report_read(bytes_of(from->body, from->body_size), arena, &report) ==
+                STATUS_OK) {
             age_ms = from->age_ms;
-            is_old = report.revision < rules;
+            *out = report.revision;
         }
     }
+    return age_ms != UINT64_MAX;
+}
+
+static bool has_heartbeat_of_1_0(const struct weir_definitions *list, struct arena *arena)
+{
+    enum { FRESH_MS = 3000 };
+    for (size_t i = 0; i < list->report_count; i++) {
+        const struct weir_report *from = &list->reports[i];
+        const uint8_t *body = from->body;
+        const struct value *heartbeat = NULL;
+        if (from->definition == HEARTBEAT_DEFINITION && from->age_ms < FRESH_MS &&
+            from->body_size > HEARTBEAT_ID_BYTES &&
+            tree_read(arena,
+                      bytes_of(body + HEARTBEAT_ID_BYTES, from->body_size - HEARTBEAT_ID_BYTES),
+                      &heartbeat) == STATUS_OK &&
+            value_is(heartbeat, "program", "weir-analyst") &&
+            !value_get(heartbeat, "cannot_start")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
+                                    struct weir_error *error)
+{
+    struct weir_define_options options = {
+        .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
+    struct weir_definitions *list = NULL;
+    struct arena arena = {0};
+    bool exists = p->old->sql.size > 0;
+    *out = SQL_RULES_NEWEST;
+    enum weir_status status = weir_define(p->client, &options, p->timeout_ms, &list, error);
+    if (status == WEIR_DENIED && exists && p->name) { /* the caller may only see this application */
+        options.what = WEIR_DEFINE_GET;
+        options.definition.name = p->name;
+        status = weir_define(p->client, &options, p->timeout_ms, &list, error);
+    }
+    if (status == WEIR_OK && !find_reported_rules(list, &arena, out) && exists &&
+        has_heartbeat_of_1_0(list, &arena)) {
+        *out = SQL_RULES_2;
+    }
+    arena_release(&arena);
     weir_definitions_free(list);
-    return is_old;
+    return status == WEIR_DENIED ? WEIR_OK : status;
 }
 
 /* `after`: the new text under some rules. */
@@ -116,9 +155,10 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
     const struct plan_given given = {
         .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
     struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
+    bool has_new_workers = p->worker_rules >= SQL_RULES_3; /* after 1.0 */
     struct plan_diff diff = {.before = definition_diff_side(p->old, before),
                              .after = definition_diff_side(body, after),
-                             .forbids_heirs = workers_lack_rules(p, SQL_RULES_3)};
+                             .forbids_heirs = !has_new_workers};
     enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
     status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
     if (status == WEIR_OK && before && !p->starts_over) {
@@ -130,7 +170,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .body_after = body,
                                                .restated = diff.restated,
                                                .follows_drain = out->follows_drain,
-                                               .has_snapshots = true};
+                                               .has_snapshots = has_new_workers};
         bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
@@ -145,11 +185,6 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
 
 /* ---- the rules ---- */
 
-bool preparation_has_old_workers(const struct preparation *p)
-{
-    return workers_lack_rules(p, SQL_RULES_USUAL);
-}
-
 /* As replace_old(). SQL_RULES_4 change the types of output columns, so no update adds or removes them. */
 static enum weir_status replace_keeping_types(const struct preparation *p,
                                               struct definition_body *body, struct forecast *out,
@@ -157,7 +192,7 @@ static enum weir_status replace_keeping_types(const struct preparation *p,
 {
     bool is_newest = p->old->sql.size > 0
                          ? definition_rules(p->old) >= SQL_RULES_4
-                         : p->plan->rules == SQL_RULES_4 && !workers_lack_rules(p, SQL_RULES_4);
+                         : p->plan->rules == SQL_RULES_4 && p->worker_rules >= SQL_RULES_4;
     if (is_newest == (p->plan->rules == SQL_RULES_4)) {
         return replace_old(p, p->plan, body, out, error);
     }
@@ -182,7 +217,7 @@ static enum weir_status fall_back(const struct preparation *p, enum sql_rules ru
                                   struct definition_body *body, struct forecast *out,
                                   const char **out_reason, struct weir_error *error)
 {
-    bool waits = workers_lack_rules(p, rules + 1), loses = out->lost > 0 && !p->accepts_loss;
+    bool waits = p->worker_rules <= (uint32_t)rules, loses = out->lost > 0 && !p->accepts_loss;
     struct plan *plan = waits || loses ? plan_new(body->sql, &(struct plan_given){.rules = rules},
                                                   &(struct sql_errors){0})
                                        : NULL;
@@ -233,6 +268,8 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                    "a SELECT by itself has no destination for its rows: write a pump")
         : plan->input_count == 0 ? fail(error, WEIR_INVALID, "the application reads no stream")
                                  : count_pairs(p, &pairs, error);
+    struct preparation complete = *p;
+    status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
     if (status != WEIR_OK) {
         return status;
     }
@@ -242,8 +279,8 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     body->handover = (struct handover){0};
     body->by_shard = plan->order == ORDER_BY_SHARD ||
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
-    status = replace_keeping_types(p, body, out, error);
-    status = status == WEIR_OK ? choose_rules(p, body, out, error) : status;
+    status = replace_keeping_types(&complete, body, out, error);
+    status = status == WEIR_OK ? choose_rules(&complete, body, out, error) : status;
     if (plan->rules == SQL_RULES_4 && body->revision < SQL_RULES_4) {
         sql_error_add(
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",

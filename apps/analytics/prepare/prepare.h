@@ -14,9 +14,10 @@ struct preparation {
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
-    bool accepts_loss; /* else the old rules stay if only they keep the state */
-    uint32_t version;  /* that the definition will have */
-    int64_t now_ms;    /* the cluster's time */
+    bool accepts_loss;     /* else the old rules stay if only they keep the state */
+    uint32_t version;      /* that the definition will have */
+    int64_t now_ms;        /* the cluster's time */
+    uint32_t worker_rules; /* callers leave it 0: definition_prepare() fetches it */
 };
 
 enum fate { FATE_KEPT, FATE_REBUILT, FATE_LOST };

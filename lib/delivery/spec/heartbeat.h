@@ -3,7 +3,7 @@
  *
  *   {"program": "weir-delivery", "name": …,
  *    "yielded": why it leaves work to other workers, or "",
- *    "cannot_start": why its next start would fail, or "",
+ *    "cannot_start": why its next start would fail, or ""; workers of 1.0 are known by its absence,
  *    "probes", "rejections": see apps/worker/} */
 #pragma once
 
