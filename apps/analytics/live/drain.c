@@ -1,6 +1,7 @@
 #include "apps/analytics/live/drain.h"
 
 #include "apps/analytics/live/shape.h"
+#include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
 
 /* The operators of one plan. By op.number, each has bits for the new plan's outputs. */
@@ -96,6 +97,39 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         bool is_unused = after.feeds[i] == 0 && !own->other && is_drainable(own->op);
         out->empties[i] = (after.changes[i] & out->outputs) != 0 || is_unused;
     }
+}
+
+/* A checksum of the operators that hold results for the output, and keep their state. */
+static uint64_t kept_holders(const struct diff_side *side, const struct plan_output *output)
+{
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    uint64_t sum = 0;
+    shape_mark_feeders(side->plan, output, 1, feeds);
+    for (size_t i = 0; i < side->plan->operator_count; i++) {
+        const struct op_diff *own = &side->operators[i];
+        sum += feeds[i] != 0 && own->other && own->op->kind->finish ? side->lineages[i].state : 0;
+    }
+    return sum;
+}
+
+bool drain_finds_rerouting(const struct plan_diff *diff)
+{
+    const struct plan *old = diff->before.plan, *plan = diff->after.plan;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        const struct plan_output *output = &plan->outputs[i];
+        uint64_t holders = kept_holders(&diff->after, output);
+        bool existed = false, is_same = false;
+        for (size_t k = 0; k < old->output_count; k++) {
+            if (bytes_equal(old->outputs[k].target, output->target)) {
+                existed = true;
+                is_same |= kept_holders(&diff->before, &old->outputs[k]) == holders;
+            }
+        }
+        if (existed && !is_same && !plan->streams[output->stream].is_updating) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_closed_by_time(const struct op *op)

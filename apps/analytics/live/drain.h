@@ -24,5 +24,9 @@ struct drain {
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);
 
+/* Whether an existing output gains or loses an operator that holds results and keeps its state, as when
+ * two outputs swap their windows. Running results do not count: they are written again. */
+bool drain_finds_rerouting(const struct plan_diff *diff);
+
 /* Makes the operators that are `chosen`, by op.number, emit all that they hold. Only between two records. */
 void drain_operators(const struct plan *plan, const bool *chosen);

@@ -345,24 +345,25 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     struct plan_diff diff = diff_of(c);
     uint32_t rewinding = 0;
     bool is_traced = plan_diff(&diff, true);
-    *out = (struct transition){0};
+    *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
+    bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
         const struct output_pair p = pair_of(c, &plan->outputs[i]);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
-        bool repeats =
-            may_repeat(c, &p) && !is_updating && old->has_state && diff.dropped + diff.rebuilt > 0;
+        bool repeats = may_repeat(c, &p) && !is_updating && old->has_state && changes_state;
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
+        bool is_inexact = refills || (repeats && !is_exact(c, &p));
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = p.old,
-            .is_inexact =
-                plan->has_state ? refills || (repeats && !is_exact(c, &p)) : p.change.rewinds,
+            .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
             .continues_watermark = continues_watermark(c, &p) && !c->update->follows_drain,
             .must_stay_whole = is_updating && p.b.windows > 0};
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
                        old->streams[old->outputs[p.old].stream].upsert;
         out->needs_snapshot |= repeats || refills || deletes;
+        out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
     }
     if (out->needs_snapshot && c->update->has_snapshots) {
@@ -372,6 +373,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->rewinds && !plan->has_state) {
         out->drain = (struct drain){0};
     }
+    out->repeating &= ~out->drain.outputs;
     for (size_t i = 0; out->drain.outputs != 0 && i < old->output_count; i++) {
         const struct shape shape = shape_of(&c->before, &old->outputs[i]);
         out->drain.old_outputs |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock)
@@ -382,7 +384,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
 }
 
 static void warn(const struct comparison *c, const struct output_pair *p, bool is_drained,
-                 struct place place, struct sql_errors *warnings)
+                 bool repeats, struct place place, struct sql_errors *warnings)
 {
     static const char hint[] =
         "filters and joins that come after the SELECT that sets event time cannot move it";
@@ -392,7 +394,7 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
             warnings, place, p->change.has_new_front ? hint : NULL,
             "warning: the update drains this output: changed windows close early with the "
             "records that they have, and the new ones start empty");
-    } else if (may_repeat(c, p) && !is_exact(c, p)) {
+    } else if (repeats || (may_repeat(c, p) && !is_exact(c, p))) {
         sql_error_add(warnings, place, p->change.has_new_front ? hint : NULL,
                       "warning: the update may change this output's times or windows; to lose no "
                       "record, %s may be in rows of both versions",
@@ -449,7 +451,8 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = pair_of(&c, &plan->outputs[i]);
         bool is_drained = transition.drain.outputs >> i & 1;
-        warn(&c, &p, is_drained, plan->outputs[i].target_place, warnings);
+        warn(&c, &p, is_drained, transition.repeating >> i & 1, plan->outputs[i].target_place,
+             warnings);
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
     }

@@ -30,6 +30,8 @@ struct transition {
     bool
         needs_snapshot; /* of the old version, at the update: some output repeats records without it */
     bool rewinds;       /* an output that is not drained needs the time of handover_position() */
+    bool reroutes;      /* see drain_finds_rerouting(): outputs change even if all state is kept */
+    uint32_t repeating; /* bits of the outputs that are neither exact nor drained */
     struct drain drain;
 };
 

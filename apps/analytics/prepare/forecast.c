@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "apps/analytics/definition/status.h"
+#include "apps/analytics/live/drain.h"
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
@@ -239,7 +240,8 @@ static void list_fates(const struct outlook *o, struct forecast *out)
             out->lost++;
         }
     }
-    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0;
+    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0 &&
+                     !drain_finds_rerouting(o->diff);
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);

@@ -94,8 +94,8 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct app_text *old = &run->migration.old;
     bool needs_snapshot = runner->transition.needs_snapshot;
-    if ((run->migration.diff.dropped == 0 && !needs_snapshot) || runner->has_tried_recovery ||
-        layout_tasks(&app->layout) > 1) {
+    if ((run->migration.diff.dropped == 0 && !has_closed_results && !needs_snapshot) ||
+        runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {
         return 0;
     }
     bool renews = false;
@@ -177,10 +177,11 @@ bool migration_plan(struct run *run, struct position *position)
     if (!has_state && transition->drain.outputs == 0) {
         migration_release(m);
     }
-    if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0) {
+    if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
         *position = handover_position(&run->text.body.handover, *position);
     }
-    bool has_closed_results = m->diff.dropped > 0 && holds_results(m->old.plan);
+    bool has_closed_results =
+        transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
     run->runner->recovers_ms =
         recovery_position(run, has_closed_results, position->time_ms < checkpoint->time_ms);
     if (run->runner->recovers_ms != 0) {
