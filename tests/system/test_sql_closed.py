@@ -88,6 +88,7 @@ def test_an_update_writes_each_result_once(own_cluster, tasks, is_killed):
         own_cluster.local(command, "analyst-1")
     feed(30, 40)
     assert {name: [k for k in keys(name) if k < 34] for name in UPDATES} == {name: sorted([*range(34)] * rows) for name, (_, _, rows) in UPDATES.items()}
+    assert "both versions" not in own_cluster.log("analyst-1")
 
 
 def rows_of(cluster, name):
@@ -152,6 +153,7 @@ def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
         wait_for(f"the rows of {name}", 90, lambda name=name: sums_of(c, name).total() >= len(records))
         assert sums_of(c, name) == Counter(record["k"] for record in records), name
     assert len(rows_of(c, "united-beside")) == 9, "an unchanged window was split"
+    assert not [name for name in names if "both versions" in c.json("weirctl", "sql", "describe", name)["trouble"]]
     if tasks != "1":
         hours = itertools.count(30)
 
@@ -303,6 +305,46 @@ def test_an_output_takes_over_the_window_of_another(own_cluster, is_swap):
     for name in "opq":
         wait_for(f"the rows of {name}", 60, lambda name=name: sums_of(c, name).keys() >= set(range(130)))
         assert sums_of(c, name) == Counter(range(130)) or (name == "p" and not is_swap), name
+
+
+def lose_snapshots(cluster):
+    """Leaves the worker stopped."""
+    cluster.local("term", "analyst-1")
+    for name in re.findall(r"_weir_sql_state_\w+", cluster.run("weirctl", "stream", "list", "--all").stdout):
+        cluster.run("weirctl", "stream", "delete", name)
+
+
+def test_a_snapshot_that_is_lost_after_a_drain_is_reported_across_restarts(own_cluster):
+    c = own_cluster
+    drain_to_other_time(c, f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};")
+    wait_for("the new version's snapshot", 60, lambda: c.log("analyst-1").partition("the update keeps")[2].count("restoring a snapshot") >= 2)
+    lose_snapshots(c)
+    c.local("start", "analyst-1")
+    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
+    c.local("term", "analyst-1")
+    reports = c.log("analyst-1").count("could not continue exactly")
+    c.local("start", "analyst-1")
+    wait_for("the next task's report", 60, lambda: c.log("analyst-1").count("could not continue exactly") > reports)
+    wait_for("the finding", 120, lambda: "both versions" in health(c))
+
+
+def test_a_snapshot_that_is_lost_before_an_update_is_rebuilt(own_cluster):
+    c = own_cluster
+    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"
+    records = [{"k": i, "v": 1, "w": 1, "ts": stamp(i)} for i in (*range(90), 900)]
+    for name in "eo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+    c.run("weir", "put", "e", stdin=lines(records[:90]))
+    wait_for("closed sessions", 60, lambda: 50 in sums_of(c, "o"))
+    lose_snapshots(c)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("v > 0", "w > 0"))
+    c.local("start", "analyst-1")
+    wait_for("the loss", 60, lambda: "snapshot is lost" in c.log("analyst-1"))
+    c.run("weir", "put", "e", stdin=lines(records[90:]))
+    wait_for("the last session", 60, lambda: 89 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(90))
+    assert "both versions" not in c.log("analyst-1")
 
 
 def test_a_failed_drain_is_reported(own_cluster):

@@ -75,25 +75,13 @@ static void update(struct round *r, struct scheduled_app *app, uint32_t version,
     }
 }
 
-/* Until the migration ends, the stored snapshots still contain the rows that were drained. */
-static bool migrates_after_drain(const struct scheduled_app *app)
-{
-    bool migrates = false, has_drained = false;
-    for (uint32_t i = 0; i < app->layout.writers; i++) {
-        const struct checkpoint *own = &app->tasks[i].status.checkpoint;
-        migrates |= own->text_sum != app->profile.text_sum;
-        has_drained |= own->from_ms == FROM_MS_DRAINING || own->from_ms == FROM_MS_DRAINED;
-    }
-    return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
-}
-
 /* Writers for groups of keys cannot recover once their exchange is replaced, so they settle before an
  * update. So does any version that has drained its predecessor.
  * The wait is bounded: the old version may be unable to run, and release 1.0 does not settle. */
 static bool waits_to_settle(const struct round *r, struct scheduled_app *app, uint32_t version,
                             bool is_stuck)
 {
-    bool migrates = migrates_after_drain(app);
+    bool migrates = app_migrates_after_drain(app);
     bool is_ready = !migrates && (!layout_is_by_key(&app->layout) || app_is_settled(app));
     if (version == app->layout.version || is_ready || app_has_fallback(app) ||
         app->next.version == version || is_stuck) {

@@ -134,6 +134,30 @@ static void keep_fallback(struct scheduled_app *app)
     }
 }
 
+bool app_migrates_after_drain(const struct scheduled_app *app)
+{
+    bool migrates = false, has_drained = false;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        const struct checkpoint *own = &app->tasks[i].status.checkpoint;
+        migrates |= own->text_sum != app->profile.text_sum;
+        has_drained |= own->from_ms == FROM_MS_DRAINING || own->from_ms == FROM_MS_DRAINED;
+    }
+    return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
+}
+
+/* For task_status.may_repeat. An update sets it if it replaces a version that may have put rows which
+ * its checkpoints do not cover, and that cannot recover afterwards. */
+static bool next_layout_may_repeat(const struct scheduled_app *app)
+{
+    bool may_repeat =
+        app->next.version != app->layout.version &&
+        (app_migrates_after_drain(app) || (layout_is_by_key(&app->layout) && !is_at_limit(app)));
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        may_repeat |= app->tasks[i].status.may_repeat;
+    }
+    return may_repeat;
+}
+
 static bool switch_layout(struct scheduled_app *app)
 {
     struct scheduled_task *tasks = calloc(layout_tasks(&app->next), sizeof(*tasks));
@@ -150,6 +174,7 @@ static bool switch_layout(struct scheduled_app *app)
                                  : last;
         status->time_ms = status->checkpoint.time_ms;
     }
+    tasks[0].status.may_repeat = next_layout_may_repeat(app);
     if (falls_back) {
         app->epoch = app->fallback.epoch;
         app->epoch_ms = app->fallback.epoch_ms;

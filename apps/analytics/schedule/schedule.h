@@ -86,6 +86,9 @@ struct task_status {
     bool has_gap;   /* the exchange lacks rows that it needs */
     bool is_stuck;  /* its trouble will not pass by itself */
     bool is_advice; /* as in definition_report */
+    /* An update may have repeated records. It passes to later leases and layouts, until a task has
+     * reported it. No entry's effect depends on it, since release 1.0 lacks it. */
+    bool may_repeat;
     char trouble[DEFINITION_TROUBLE_BYTES];
 };
 

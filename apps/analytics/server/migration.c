@@ -69,6 +69,12 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
               "%s: the version of its snapshot is gone, so the state is rebuilt",
               run->runner->label);
     }
+    const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
+    if (status == WEIR_NOT_FOUND &&
+        (stored.from_ms == FROM_MS_DRAINED ||
+         handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms)) {
+        migration_warn(run->runner, "the text of the old version is gone");
+    }
     return true;
 }
 
@@ -113,16 +119,43 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
                                                                            : 0;
 }
 
-void migration_warn(struct runner *runner)
+void migration_warn(struct runner *runner, const char *cause)
 {
-    runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
+    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
+          cause);
+    runner->news.status.may_repeat = true;
+    runner->warns_until_ms = 0;
 }
 
-const char *migration_warning(const struct runner *runner)
+const char *migration_warning(struct runner *runner)
 {
-    return clock_steady_ms() < runner->warns_until_ms
-               ? "an update could not finish the recovery or drain of the old version, so records may be in rows of both versions"
+    struct task_status *status = &runner->news.status;
+    if (status->may_repeat && runner->warns_until_ms == 0) {
+        runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
+    }
+    status->may_repeat &= clock_steady_ms() < runner->warns_until_ms;
+    return status->may_repeat
+               ? "an update could not continue exactly from the old version, so records may be in rows of both versions"
                : "";
+}
+
+/* Of repeats that `update` could not announce. */
+static void warn_of_inexact_start(struct run *run)
+{
+    struct runner *runner = run->runner;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct layout *layout = &runner->view.app.layout;
+    /* One of several writers has no snapshot if it has had no records. */
+    if (!run->migration.old.plan || checkpoint->time_ms == 0 ||
+        (checkpoint->snapshot_ms == 0 && layout->writers > 1)) {
+        return;
+    }
+    if (runner->transition.needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms) {
+        migration_warn(runner, "the old version has no current snapshot");
+    } else if (runner->transition.repeating != 0 &&
+               (runner->lacks_starts || run->migration.old_version + 1 != layout->version)) {
+        migration_warn(runner, "an output of the version that ran last cannot be drained");
+    }
 }
 
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
@@ -135,16 +168,10 @@ static bool drain_first(struct run *run)
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms &&
                       runner->view.app.crashed_ms <= checkpoint->time_ms;
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        if (checkpoint->time_ms != 0) {
-            trace(
-                TRACE_WARNING, "sql",
-                "%s: the old version cannot be drained, so records may be in rows of both versions",
-                runner->label);
-        }
         /* One of several writers has no snapshot if it has had no records. */
         if (checkpoint->time_ms != 0 &&
             (checkpoint->snapshot_ms != 0 || view->app.layout.writers == 1)) {
-            migration_warn(runner);
+            migration_warn(runner, "the old version cannot be drained");
         }
         runner->transition = (struct transition){0};
         return true;
@@ -192,6 +219,7 @@ bool migration_plan(struct run *run, struct position *position)
     if (transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
+    warn_of_inexact_start(run);
     bool is_drained = transition->drain.outputs != 0;
     if (is_drained && !transition->rewinds) {
         position->time_ms = checkpoint->time_ms;

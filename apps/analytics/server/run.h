@@ -61,7 +61,7 @@ struct runner {
     enum drain_state
         drain_state;         /* DRAIN_DUE: the old version's run drains instead of recovering */
     bool lacks_starts;       /* as in handover_update */
-    uint64_t warns_until_ms; /* steady; see migration_warn() */
+    uint64_t warns_until_ms; /* steady; see migration_warning() */
     uint32_t pruned;         /* snapshots before this generation were deleted */
 };
 
@@ -169,10 +169,10 @@ bool migration_continues(struct run *run, int64_t position_ms);
 /* With the old version's state restored, before any row. True: a session lacks its start, which changes
  * what is drained, so the run must end. */
 bool migration_must_replan(struct runner *runner, const struct plan *old);
-/* Reports for an hour, or until the task moves, that an update may have repeated records. */
-void migration_warn(struct runner *runner);
-/* That report; "": there is none. */
-const char *migration_warning(const struct runner *runner);
+/* Logs that an update may have repeated records, and sets task_status.may_repeat. */
+void migration_warn(struct runner *runner, const char *cause);
+/* The trouble to report for that; "": none. It ends an hour after this runner has first returned it. */
+const char *migration_warning(struct runner *runner);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 void migration_release(struct migration *migration);

@@ -282,8 +282,8 @@ static void report_stall(struct run *run)
         is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
     }
     if (!is_stalled || !run->is_stalled) {
-        const char *advice =
-            run->refusal[0] != '\0' ? run->refusal : migration_warning(run->runner);
+        const char *warning = is_stalled ? "" : migration_warning(run->runner);
+        const char *advice = warning[0] != '\0' ? warning : run->refusal;
         set_trouble(run->runner, is_stalled ? text : advice);
         run->runner->news.status.is_advice = !is_stalled && advice[0] != '\0';
     }
@@ -304,9 +304,6 @@ static bool on_position(void *context, int64_t time_ms)
     if (app_has_fallback(&runner->view.app) && checkpoint->snapshot_ms == 0 &&
         run_check_retained(run, &(struct weir_error){0}) != WEIR_OK) {
         return true; /* what it has rebuilt may lack rows: see profile_pin() */
-    }
-    if (checkpoint->from_ms == FROM_MS_DRAINING && run->text.plan->has_state) {
-        migration_warn(runner); /* the version that began the drain was replaced */
     }
     tally_store(run, time_ms);
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
@@ -491,7 +488,7 @@ static uint32_t run_once(struct runner *runner)
                runner->recovery_retries++ < RECOVERY_RETRIES) {
         runner->has_tried_recovery = false;
     } else if (is_recovery && is_trouble) {
-        migration_warn(runner);
+        migration_warn(runner, "the old version cannot recover");
     }
     set_trouble(runner, is_trouble ? run.error.text : "");
     status->millicores = is_trouble ? 0 : status->millicores;

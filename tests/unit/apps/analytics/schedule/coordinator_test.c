@@ -68,7 +68,8 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .wanted_ms = s.apps->is_paused || settles ? 0 : time_ms + 3000,
         .start_ms = 1,
         .millicores = used < 1000 ? used : 1000,
-        .is_stuck = s.is_stuck};
+        .is_stuck = s.is_stuck,
+        .may_repeat = task.status.may_repeat};
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
     status.is_advice = s.has_advice;
     status.trouble[0] = s.has_advice || s.has_error ? '!' : '\0';
@@ -253,6 +254,7 @@ TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
     s.apps[0].version++;
     pass(5);
     ASSERT_TASKS(0, 1);
+    assert_true(s.schedule.apps->tasks->status.may_repeat);
 }
 
 TEST(an_update_waits_for_current_snapshots_but_not_for_ever)
@@ -291,6 +293,12 @@ TEST(an_update_waits_for_the_migration_after_a_drain)
         s.is_stuck = outcome == IS_STUCK;
         pass(outcome == IS_SLOW ? 600 : 5);
         assert_int_equal(s.schedule.apps->layout.version, 2);
+        s.is_draining = s.is_stuck = false;
+        s.apps[0].version++;
+        pass(5);
+        assert_int_equal(s.schedule.apps->layout.version, 3);
+        assert_int_equal(s.schedule.apps->tasks->status.may_repeat, outcome != ENDS);
+        assert_false(s.schedule.apps->tasks->status.is_advice);
     }
 }
 
