@@ -169,21 +169,29 @@ static void end_hold(struct ledgers *set, struct gauge *gauge)
     }
 }
 
+static bool is_sampled_here(struct ledgers *set, const Weir__QueueRow *row)
+{
+    return set->options.history != NULL && row != NULL &&
+           ledgers_serving(set, first_part(row)->ledger) != NULL;
+}
+
 void gauges_on_activity(struct ledgers *set, uint64_t queue)
 {
     struct gauge *gauge = find_gauge(set, queue);
     if (gauge != NULL) {
         gauge->is_idle = false;
         end_hold(set, gauge);
-    } else if (set->options.history != NULL) {
+    } else if (is_sampled_here(set, catalog_get(set->options.catalog, queue))) {
         add_gauge(set, queue);
     }
 }
 
 void gauges_on_row(struct ledgers *set, const Weir__QueueRow *row)
 {
-    if (find_gauge(set, row->id) != NULL || ledgers_serving(set, first_part(row)->ledger) != NULL) {
+    if (find_gauge(set, row->id) != NULL) {
         gauges_on_activity(set, row->id);
+    } else if (is_sampled_here(set, row)) {
+        add_gauge(set, row->id);
     }
 }
 
