@@ -283,12 +283,13 @@ def test_updates_are_exact_again_once_the_drained_sessions_have_closed(own_clust
 
 @pytest.mark.parametrize("is_swap", [True, False])
 def test_an_output_takes_over_the_window_of_another(own_cluster, is_swap):
-    """Each operator could keep its state. Without the swap, a drain would split the windows of the outputs that stay as they are."""
+    """Each operator could keep its state."""
     c = own_cluster
 
     def text(**sources):
         outputs = "".join(f"CREATE STREAM {name} WITH ('stream' = '{name}') AS SELECT k, n FROM {source};" for name, source in sources.items())
-        return f"{TABLES.splitlines()[0]} CREATE VIEW x AS {minutes(1)}; CREATE VIEW y AS {SESSION.replace('30', '10')} {outputs}"
+        return f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+            INSERT INTO x {minutes(1)}; INSERT INTO y {SESSION.replace('30', '10')} {outputs}"""
 
     def feed(seconds):
         c.run("weir", "put", "e", stdin=lines({"k": i, "v": 1, "ts": stamp(i)} for i in seconds))
@@ -299,12 +300,12 @@ def test_an_output_takes_over_the_window_of_another(own_cluster, is_swap):
     feed(range(100))
     wait_for("closed windows", 60, lambda: 59 in sums_of(c, "o") and 80 in sums_of(c, "q"))
     warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=text(o="y", p="y", q="x") if is_swap else text(o="x", p="y", q="y")).stderr
-    assert ("drains" if is_swap else "both versions") in warnings
+    assert "drains" in warnings and "both versions" not in warnings
     wait_for("the migration", 60, lambda: "the update keeps" in c.log("analyst-1"))
     feed([*range(100, 130), 900])
     for name in "opq":
         wait_for(f"the rows of {name}", 60, lambda name=name: sums_of(c, name).keys() >= set(range(130)))
-        assert sums_of(c, name) == Counter(range(130)) or (name == "p" and not is_swap), name
+        assert sums_of(c, name) == Counter(range(130)), name
 
 
 def lose_snapshots(cluster):

@@ -57,6 +57,45 @@ static bool can_drain(const struct drain_side *side, uint32_t outputs)
     return true;
 }
 
+/* Counts the unchanged windows of the outputs as changed. False: they also keep other state than a
+ * watermark, which would miss the drained rows or forget its own. */
+static bool change_kept_windows(struct drain_side *side, uint32_t outputs)
+{
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        const struct op_diff *own = &side->diff->operators[i];
+        if (!(side->feeds[i] & outputs) || !op_diff_continues(own) ||
+            watermark_side_at(own->op, 0)) {
+            continue;
+        }
+        if (!shape_is_window(own->op)) {
+            return false;
+        }
+        side->changes[i] |= (uint16_t)(side->feeds[i] & outputs);
+    }
+    return true;
+}
+
+/* For an output that starts to share a window: adds it to *drained together with the outputs that have
+ * the window, unless one of them must stay `whole`. Otherwise nothing changes. */
+static void drain_with_owners(struct drain_side *before, struct drain_side *after, size_t output,
+                              uint32_t whole, uint32_t *drained)
+{
+    struct drain_side old = *before, next = *after;
+    uint32_t group = 1U << output;
+    for (uint32_t known = 0; known != group; group = with_sharers(&next, group)) {
+        known = group;
+        if (!change_kept_windows(&old, group) || !change_kept_windows(&next, group)) {
+            return;
+        }
+    }
+    uint32_t all = *drained | group;
+    if (!(all & whole) && can_drain(&old, all) && can_drain(&next, all)) {
+        *before = old;
+        *after = next;
+        *drained = all;
+    }
+}
+
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs, struct drain *out)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
@@ -84,6 +123,8 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         if (outputs[i].is_inexact && !(all & whole) && can_drain(&before, all) &&
             can_drain(&after, all)) {
             out->outputs = all;
+        } else if (outputs[i].is_inexact) {
+            drain_with_owners(&before, &after, i, whole, &out->outputs);
         }
     }
     for (size_t i = 0; i < plan->output_count; i++) {

@@ -32,6 +32,11 @@ bool shape_is_session(const struct op *op)
     return is_kind(op, "session window") || is_kind(op, "stagger window");
 }
 
+bool shape_is_window(const struct op *op)
+{
+    return shape_is_session(op) || is_kind(op, "window") || is_kind(op, "hopping window");
+}
+
 static bool is_clock(const struct op *op)
 {
     return op->sets_time && !op->gives_window_starts;

@@ -58,6 +58,8 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
 bool shape_is_join(const struct op *op); /* of two streams */
 /* A session or stagger window. */
 bool shape_is_session(const struct op *op);
+/* Those, and any other window of a GROUP BY. */
+bool shape_is_window(const struct op *op);
 
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
