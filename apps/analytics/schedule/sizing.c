@@ -187,7 +187,7 @@ static bool waits_for_drained_windows(const struct scheduled_app *app)
     bool migrates = last.text_sum != 0 && last.text_sum != profile->text_sum;
     bool has_its_keys = app->layout.writers == 1 ||
                         memcmp(app->layout.keys, profile->keys, sizeof(profile->keys)) == 0;
-    return profile->division == DIVISION_BY_KEY && profile->reach_ms != INT64_MAX && has_its_keys &&
+    return profile->division == DIVISION_BY_KEY && !app_has_fallback(app) && has_its_keys &&
            (migrates || last.from_ms == FROM_MS_DRAINED);
 }
 

@@ -19,7 +19,7 @@ static struct scene {
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms;
-    bool is_draining, has_advice, has_error;
+    bool is_draining, is_drained, has_advice, has_error;
     bool has_no_exchange, is_stuck, never_settles;
 } s;
 
@@ -70,6 +70,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .millicores = used < 1000 ? used : 1000,
         .is_stuck = s.is_stuck,
         .may_repeat = task.status.may_repeat};
+    from_ms = s.is_drained ? FROM_MS_DRAINED : from_ms;
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
     status.is_advice = s.has_advice;
     status.trouble[0] = s.has_advice || s.has_error ? '!' : '\0';
@@ -445,6 +446,21 @@ TEST(the_writers_of_a_table_can_resume_until_the_new_ones_have_snapshots)
     move_keys(2);
     assert_int_equal(s.schedule.apps->epoch, epoch);
     assert_int_equal(s.schedule.apps->tasks[1].status.checkpoint.snapshot_ms, 7);
+}
+
+TEST(the_keys_of_a_table_stay_until_drained_windows_have_closed)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    s.profile.reach_ms = INT64_MAX;
+    s.snapshot_ms = 7;
+    move_keys(2);
+    s.is_drained = true;
+    pass(3);
+    s.profile.parallelism = (struct parallelism){4, 3};
+    pass(30);
+    ASSERT_TASKS(1, 2);
+    s.is_drained = false;
+    move_keys(3);
 }
 
 TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
