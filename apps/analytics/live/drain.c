@@ -1,8 +1,11 @@
 #include "apps/analytics/live/drain.h"
 
+#include <string.h>
+
 #include "apps/analytics/live/shape.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/temporal.h"
 
 /* The operators of one plan. By op.number, each has bits for the new plan's outputs. */
 struct drain_side {
@@ -33,66 +36,108 @@ static void find_changes(struct drain_side *side, const struct drain_side *other
     }
 }
 
-/* Adds the outputs that share an operator which starts empty. */
-static uint32_t with_sharers(const struct drain_side *after, uint32_t outputs)
+/* Marks an operator and all that follow it, in an array of bool by op.number. */
+static void mark_downstream(struct op *op, void *context)
 {
-    for (uint32_t known = 0; known != outputs;) {
-        known = outputs;
-        for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
-            outputs |= after->changes[i] & known ? after->feeds[i] : 0U;
+    bool *marks = context;
+    if (!marks[op->number]) {
+        marks[op->number] = true;
+        operator_each_reader(op, mark_downstream, marks);
+    }
+}
+
+/* Marks the operators that change for the outputs, and all that their drained rows reach. */
+static void mark_changes(const struct drain_side *side, uint32_t outputs, bool *marks)
+{
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        if (side->changes[i] & outputs) {
+            mark_downstream(side->diff->operators[i].op, marks);
         }
+    }
+}
+
+static uint32_t outputs_behind(const struct drain_side *side, const bool *marks)
+{
+    uint32_t outputs = 0;
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        outputs |= marks[i] ? side->feeds[i] : 0U;
     }
     return outputs;
 }
 
-/* No operator can be drained for one of the outputs while another takes its rows over. */
-static bool can_drain(const struct drain_side *side, uint32_t outputs)
+/* Whether a marked operator keeps state that would miss the drained rows, or forget its own. A
+ * temporal join keeps only its table. */
+static bool harms_kept_state(const struct drain_side *after, const bool *marks)
 {
-    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
-        uint32_t changes = side->changes[i] & outputs;
-        if (changes != 0 && changes != (side->feeds[i] & outputs)) {
-            return false;
+    for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
+        const struct op_diff *own = &after->diff->operators[i];
+        if (marks[i] && after->feeds[i] != 0 && own->other && !shape_is_window(own->op) &&
+            !operator_is_temporal(own->op) && !own->op->kind->is_clock &&
+            !watermark_side_at(own->op, 0)) {
+            return true;
         }
     }
-    return true;
+    return false;
 }
 
-/* Counts the unchanged windows of the outputs as changed. False: they also keep other state than a
- * watermark, which would miss the drained rows or forget its own. */
-static bool change_kept_windows(struct drain_side *side, uint32_t outputs)
+/* The old operator whose rows a new one may take over; NULL: there is none. */
+static struct op *counterpart(const struct plan *old, const struct op_diff *own)
 {
-    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
-        const struct op_diff *own = &side->diff->operators[i];
-        if (!(side->feeds[i] & outputs) || !op_diff_continues(own) ||
-            watermark_side_at(own->op, 0)) {
-            continue;
+    for (size_t i = 0; watermark_side_at(own->op, 0) && i < old->operator_count; i++) {
+        if (watermark_side_at(old->operators[i], 0)) {
+            return old->operators[i];
         }
-        if (!shape_is_window(own->op)) {
-            return false;
-        }
-        side->changes[i] |= (uint16_t)(side->feeds[i] & outputs);
     }
-    return true;
+    return own->other;
 }
 
-/* For an output that starts to share a window: adds it to *drained together with the outputs that have
- * the window, unless one of them must stay `whole`. Otherwise nothing changes. */
-static void drain_with_owners(struct drain_side *before, struct drain_side *after, size_t output,
-                              uint32_t whole, uint32_t *drained)
+/* Adds outputs and operators until each held row is in one version: what starts empty is drained for
+ * all its outputs, and what is drained starts empty. */
+static void widen(const struct drain_side *before, const struct drain_side *after,
+                  struct drain *drain)
 {
-    struct drain_side old = *before, next = *after;
-    uint32_t group = 1U << output;
-    for (uint32_t known = 0; known != group; group = with_sharers(&next, group)) {
-        known = group;
-        if (!change_kept_windows(&old, group) || !change_kept_windows(&next, group)) {
-            return;
+    for (bool has_grown = true; has_grown;) {
+        mark_changes(before, drain->outputs, drain->closes);
+        mark_changes(after, drain->outputs, drain->empties);
+        uint32_t sharers = outputs_behind(after, drain->empties);
+        has_grown = (sharers & ~drain->outputs) != 0;
+        drain->outputs |= sharers;
+        for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
+            const struct op_diff *own = &after->diff->operators[i];
+            struct op *old = counterpart(before->diff->plan, own);
+            if (old && drain->closes[old->number] != drain->empties[i] &&
+                (before->feeds[old->number] & after->feeds[i] & drain->outputs)) {
+                mark_downstream(old, drain->closes);
+                mark_downstream(own->op, drain->empties);
+                has_grown = true;
+            }
         }
     }
-    uint32_t all = *drained | group;
-    if (!(all & whole) && can_drain(&old, all) && can_drain(&next, all)) {
-        *before = old;
-        *after = next;
-        *drained = all;
+}
+
+/* Adds outputs whose new operators cannot all start empty. The old version still emits all that it holds
+ * for them, so they need no row from before the update. */
+static void add_overlapping(const struct drain_side *before, const struct drain_side *after,
+                            uint32_t outputs, struct drain *drain)
+{
+    bool marks[PLAN_OPERATORS_MAX] = {0};
+    mark_changes(before, outputs, marks);
+    drain->outputs |= outputs;
+    drain->overlapping = outputs;
+    for (size_t i = 0; i < before->diff->plan->operator_count; i++) {
+        if (marks[i] && !drain->closes[i]) {
+            drain->closes[i] = true;
+            drain->overlapping |= before->feeds[i] & drain->outputs;
+        }
+    }
+    for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
+        struct op *op = after->diff->operators[i].op;
+        if (after->feeds[i] != 0 && after->feeds[i] == (after->changes[i] & outputs) &&
+            shape_is_window(op)) {
+            memset(marks, 0, sizeof(marks));
+            mark_downstream(op, marks);
+            drain->empties[i] |= !harms_kept_state(after, marks);
+        }
     }
 }
 
@@ -100,7 +145,7 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     struct drain_side before = {.diff = &diff->before}, after = {.diff = &diff->after};
-    uint32_t same_watermark = 0, whole = 0, existing = 0;
+    uint32_t same_watermark = 0, whole = 0, existing = 0, inexact = 0;
     *out = (struct drain){0};
     for (size_t i = 0; i < plan->output_count; i++) {
         uint16_t bit = (uint16_t)(1U << i);
@@ -119,24 +164,28 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         after.changes[i] &= is_taken_over ? (uint16_t)existing : UINT16_MAX;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        uint32_t all = with_sharers(&after, out->outputs | 1U << i);
-        if (outputs[i].is_inexact && !(all & whole) && can_drain(&before, all) &&
-            can_drain(&after, all)) {
-            out->outputs = all;
-        } else if (outputs[i].is_inexact) {
-            drain_with_owners(&before, &after, i, whole, &out->outputs);
+        if (!outputs[i].is_inexact) {
+            continue;
+        }
+        struct drain wider = *out;
+        inexact |= 1U << i;
+        wider.outputs |= 1U << i;
+        widen(&before, &after, &wider);
+        if (!(wider.outputs & whole) && !harms_kept_state(&after, wider.empties)) {
+            *out = wider;
         }
     }
+    add_overlapping(&before, &after, inexact & ~out->outputs, out);
     for (size_t i = 0; i < plan->output_count; i++) {
         out->old_outputs |= (out->outputs & existing) >> i & 1 ? 1U << outputs[i].old : 0;
     }
     for (size_t i = 0; i < old->operator_count; i++) {
-        out->closes[i] = (before.changes[i] & out->outputs) != 0;
+        out->closes[i] &= is_drainable(old->operators[i]) && (before.feeds[i] & out->outputs) != 0;
     }
     for (size_t i = 0; out->outputs != 0 && i < plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        bool is_unused = after.feeds[i] == 0 && !own->other && is_drainable(own->op);
-        out->empties[i] = (after.changes[i] & out->outputs) != 0 || is_unused;
+        out->empties[i] =
+            is_drainable(own->op) && (after.feeds[i] != 0 ? out->empties[i] : !own->other);
     }
 }
 

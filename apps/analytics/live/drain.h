@@ -14,13 +14,14 @@ struct drain_output {
 
 /* Zeroed, nothing is drained. */
 struct drain {
-    uint32_t outputs, old_outputs;    /* bits, by their index in the new and in the old plan */
+    uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
+    uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
 };
 
-/* `diff` may keep state. `outputs`: one for each of the new plan's. An output is left out if its drain
- * would make another output wrong. */
+/* `diff` may keep state. `outputs`: one for each of the new plan's. Every inexact output is drained. It
+ * overlaps if emptying its operators would make running results or kept state wrong. */
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);
 

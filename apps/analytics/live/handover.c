@@ -373,7 +373,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->rewinds && !plan->has_state) {
         out->drain = (struct drain){0};
     }
-    out->repeating &= ~out->drain.outputs;
+    out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
     for (size_t i = 0; out->drain.outputs != 0 && i < old->output_count; i++) {
         const struct shape shape = shape_of(&c->before, &old->outputs[i]);
         out->drain.old_outputs |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock)
@@ -393,7 +393,9 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
         sql_error_add(
             warnings, place, p->change.has_new_front ? hint : NULL,
             "warning: the update drains this output: changed windows close early with the "
-            "records that they have, and the new ones start empty");
+            "records that they have, %s",
+            repeats ? "but those in shared or kept state may be in rows of both versions"
+                    : "and the new ones start empty");
     } else if (repeats || (may_repeat(c, p) && !is_exact(c, p))) {
         sql_error_add(warnings, place, p->change.has_new_front ? hint : NULL,
                       "warning: the update may change this output's times or windows; to lose no "

@@ -154,7 +154,7 @@ static void warn_of_inexact_start(struct run *run)
         migration_warn(runner, "the old version has no current snapshot");
     } else if (runner->transition.repeating != 0 &&
                (runner->lacks_starts || run->migration.old_version + 1 != layout->version)) {
-        migration_warn(runner, "an output of the version that ran last cannot be drained");
+        migration_warn(runner, "an output of the version that ran last cannot be drained exactly");
     }
 }
 
