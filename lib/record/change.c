@@ -4,13 +4,10 @@
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 
-static bool is_true(struct bytes value)
+bool change_text_deletes(struct bytes text)
 {
     int64_t truth = 0;
-    if (value.data[0] == '"') {
-        value = scalar_trimmed(bytes_of(value.data + 1, value.size - 2));
-    }
-    return value.size > 0 && scalar_read_boolean(value, &truth) == NULL && truth != 0;
+    return text.size > 0 && scalar_read_boolean(scalar_trimmed(text), &truth) == NULL && truth != 0;
 }
 
 bool change_is_deletion(struct bytes object)
@@ -26,7 +23,8 @@ bool change_is_deletion(struct bytes object)
          more && scan_name(&json, &name) && scan_value(&json, &value);
          more = json_take(&json, ',')) {
         if (names_match(name.raw, bytes_of_string(CHANGE_DELETED))) {
-            is_deletion = is_true(value);
+            is_deletion = change_text_deletes(
+                value.data[0] == '"' ? bytes_of(value.data + 1, value.size - 2) : value);
         }
     }
     return is_deletion;

@@ -181,6 +181,7 @@ def test_the_output_follows_updates_and_kills(own_cluster):
 @pytest.mark.main
 @pytest.mark.parametrize(("column", "deletion"), [
     ("__deleted BOOLEAN", {"__deleted": True}), ("`__deleted` STRING", {"__deleted": "true"}), ("__deleted STRING, w INT NOT NULL", {"__deleted": True}),
+    ("__deleted STRING, w INT NOT NULL", {"__deleted": "1"}), ("op STRING, __deleted AS op = 'd'", {"__deleted": True}),
     ("op STRING, __deleted AS op = 'd'", {"op": "d"}), ("unread INT", {"__deleted": "true"})])
 def test_an_input_may_declare_its_deletions(replay, column, deletion):
     table = INPUT.replace("g INT", column)
@@ -190,3 +191,13 @@ def test_an_input_may_declare_its_deletions(replay, column, deletion):
     assert not replay(f"{table} SELECT id FROM (SELECT * FROM t)", records)[0][1]
     assert len(replay(f"{table} SELECT id FROM t WHERE __deleted IS NOT NULL", records)[0][1]) == ("__deleted" in column)
     assert len(replay(f"{table} SELECT * FROM t", records)[0][1]) == ("__deleted" in column)
+
+
+@pytest.mark.parametrize(("computed", "shown"), [("gone IS NOT NULL", True), ("gone", "true")])
+def test_debezium_deletes_beside_a_computed_column(replay, computed, shown):
+    table = "CREATE TABLE t (id INT, gone STRING, __deleted AS {}, PRIMARY KEY (id) NOT ENFORCED) WITH ('format' = 'debezium-json');".format
+    events = [{"op": "c", "after": {"id": 1}}, {"op": "c", "after": {"id": 2}}, {"op": "d", "before": {"id": 2}},
+              {"op": "u", "after": {"id": 1, "gone": "yes"}}]
+    assert replay(f"{table(computed)} SELECT COUNT(*) AS n FROM t", events) == ([[{"n": n}] for n in (1, 2, 1, 0)], "")
+    assert replay(f"{table(computed)} SELECT * FROM t", events)[0][2] == [{"id": 2, "gone": None, "__deleted": shown}]
+    assert "cannot hold Debezium's deletions" in replay(f"{table('id + 1')} SELECT id FROM t")[1]

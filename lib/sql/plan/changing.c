@@ -34,29 +34,76 @@ static struct node *made_deletion(struct planner *planner, struct place place,
     return made_column(planner, place, rows, i);
 }
 
-/* Sets rows.retraction. Debezium's connectors write "true" and "false" as text. */
-static bool find_deletions(struct planner *planner, const struct statement *table,
-                           struct relation *rows)
+/* The first column called DELETED_FIELD from `at` on. At least rows->count: there is none. */
+static size_t next_deletion_column(const struct relation *rows, size_t at)
 {
-    struct place place = table->name_place;
-    size_t at = 0;
     while (at < rows->count &&
            !is_same_in_any_case(rows->columns[at].name, bytes_of_string(DELETED_FIELD))) {
         at++;
     }
+    return at;
+}
+
+/* The last column, which was just added, gives its values to column `at`. */
+static void replace_by_last(struct relation *rows, size_t at)
+{
+    rows->count--;
+    rows->columns[at].index = rows->columns[rows->count].index;
+    rows->columns[at].type = rows->columns[rows->count].type;
+}
+
+/* The computed column `at` becomes true also where the record's own `field` is. */
+static bool merge_deletions(struct planner *planner, struct place place, struct relation *rows,
+                            size_t at, size_t field)
+{
+    const struct node *yes = rows->columns[at].type.kind == TYPE_BOOLEAN
+                                 ? made_literal(planner, place, TYPE_BOOLEAN, 1)
+                                 : made_text(planner, place, bytes_of_string("true"));
+    const struct node *by_record =
+        made_call(planner, place, "CASE", made_column(planner, place, rows, field), yes);
+    const struct item item = {.value = made_call(planner, place, "COALESCE", by_record,
+                                                 made_column(planner, place, rows, at))};
+    if (!relation_extend(planner, rows, &item)) {
+        return false;
+    }
+    replace_by_last(rows, at);
+    return true;
+}
+
+/* Sets rows.retraction. Text is read as a boolean, as in change_is_deletion(). */
+static bool find_deletions(struct planner *planner, const struct statement *table,
+                           struct relation *rows)
+{
+    struct place place = table->name_place;
+    size_t at = next_deletion_column(rows, 0), field = next_deletion_column(rows, at + 1);
+    bool has_field = field < rows->count && rows->columns[field].type.kind == TYPE_BOOLEAN;
+    if (has_field) {
+        struct visible *column = &rows->columns[field];
+        column_note_read(planner, column);
+        column->is_hidden = true;
+        column->name.size = column->spelling.size = 0; /* queries mean the computed one */
+    }
     if (at == rows->count || !type_marks_deletions(rows->columns[at].type)) {
+        if (table->format.is_debezium) {
+            plan_error(planner, place, "declare it BOOLEAN or STRING",
+                       "the column " DELETED_FIELD " cannot hold Debezium's deletions");
+            return false;
+        }
         plan_warn(planner->plan, place, "declare it BOOLEAN or STRING",
                   "the column " DELETED_FIELD " of this table deletes no row");
+        rows->retraction = has_field ? rows->columns[field].index : rows->retraction;
         return true;
     }
     column_note_read(planner, &rows->columns[at]);
     rows->columns[at].is_hidden = !table->declares_deletion;
+    if (has_field && !merge_deletions(planner, place, rows, at, field)) {
+        return false;
+    }
     if (rows->columns[at].type.kind != TYPE_BOOLEAN) {
-        const struct node *text =
-            made_call(planner, place, "LOWER", made_column(planner, place, rows, at), NULL);
-        const struct item item = {
-            .value = made_call(planner, place, "=", text,
-                               made_text(planner, place, bytes_of_string("true")))};
+        struct node *truth =
+            made_call(planner, place, "TRY CAST", made_column(planner, place, rows, at), NULL);
+        truth->type = type_of(TYPE_BOOLEAN);
+        const struct item item = {.value = truth};
         if (!relation_extend(planner, rows, &item)) {
             return false;
         }
@@ -88,9 +135,7 @@ static bool fall_back_on_partition_key(struct planner *planner, const struct nod
         return false;
     }
     project_completes_key(rows->feed, rows->columns[at].index);
-    rows->count--;
-    rows->columns[at].index = rows->columns[rows->count].index;
-    rows->columns[at].type = rows->columns[rows->count].type;
+    replace_by_last(rows, at);
     return true;
 }
 

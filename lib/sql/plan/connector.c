@@ -376,12 +376,17 @@ static void allow_deletions(const struct connector *c)
         end = &(*end)->next;
     }
     bool is_json = table->format.kind == RECORD_JSON;
-    if (*end) {
-        const struct definition *own = *end;
-        table->declares_deletion = c->planner->plan->rules >= SQL_RULES_3;
-        table->format.has_tombstones = table->declares_deletion && is_json && !own->computed &&
-                                       type_marks_deletions(own->type);
-    } else if (is_json && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
+    const struct definition *own = *end;
+    table->declares_deletion = own && c->planner->plan->rules >= SQL_RULES_3;
+    if (own && !(own->computed && table->declares_deletion)) {
+        table->format.has_tombstones =
+            table->declares_deletion && is_json && type_marks_deletions(own->type);
+        return;
+    }
+    while (*end) { /* the record's field is read beside a computed column of its name */
+        end = &(*end)->next;
+    }
+    if (is_json && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
         **end = (struct definition){
             .place = table->name_place, .name = name, .type = type_of(TYPE_BOOLEAN)};
         table->format.has_tombstones = true;

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/change.h"
 #include "lib/record/names.h"
 #include "lib/record/path.h"
 #include "lib/sql/record/layout.h"
@@ -112,10 +113,9 @@ static bool is_deletion(const struct record_reader *reader, const struct record_
     for (size_t i = 0; reader->format.has_tombstones && i < reader->count; i++) {
         const struct column *column = &sink->batch->columns[sink->first + i];
         if (is_same_in_any_case(reader->columns[i].name, bytes_of_string(DELETED_FIELD))) {
-            return !column->nulls[row] &&
-                   (type_is_text(reader->columns[i].type)
-                        ? is_same_in_any_case(column->cells[row].text, bytes_of_string("true"))
-                        : column->cells[row].integer != 0);
+            return !column->nulls[row] && (type_is_text(reader->columns[i].type)
+                                               ? change_text_deletes(column->cells[row].text)
+                                               : column->cells[row].integer != 0);
         }
     }
     return false;
