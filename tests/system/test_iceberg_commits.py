@@ -363,6 +363,41 @@ def test_snapshots_and_their_files_are_bounded(delivery, kind):
     assert len(delivery.files(".avro")) < 120 and len(delivery.files(".json")) <= 21 + (kind == "rest")  # the server leaves a file 00000
 
 
+def test_the_next_expiry_deletes_what_a_failed_one_has_left(delivery):
+    lost = []
+
+    def respond(request):
+        response = delivery.lake.forward(request)
+        if b"remove-snapshots" in request.body and not lost:
+            lost.append(request)
+            return 504
+        return response
+    delivery.proxy.respond = respond
+    delivery.define()
+    delivery.lake.create(delivery.table, {"n": "long"}, properties={
+        "weir.expire-snapshots": "true", "history.expire.min-snapshots-to-keep": "1", "history.expire.max-snapshot-age-ms": "0"})
+    delivery.start(*windows_of(1))
+    delivery.put_more(25)
+    delivery.has_each_once()
+    lists = {os.path.basename(snapshot["manifest-list"]) for snapshot in delivery.metadata()["snapshots"]}
+    assert lost and {name for name in map(os.path.basename, delivery.files(".avro")) if name.startswith("snap-")} == lists
+
+
+def test_statistics_expire_with_their_snapshot(delivery):
+    delivery.define("directory")
+    delivery.start(*windows_of(1))
+    delivery.put_more(2)
+    delivery.settles(2)
+    metadata, kinds = delivery.metadata(), ("statistics", "partition-statistics")
+    entries = [{"snapshot-id": snapshot["snapshot-id"]} for snapshot in metadata["snapshots"]]
+    metadata["properties"] |= {"history.expire.min-snapshots-to-keep": "1", "history.expire.max-snapshot-age-ms": "0"}
+    metadata["refs"]["first"] = {"type": "tag", **entries[0]}
+    pathlib.Path(delivery.table, "metadata", "v4.metadata.json").write_text(json.dumps(metadata | dict.fromkeys(kinds, entries)))
+    delivery.put_more(15)
+    delivery.settles(17)
+    assert [delivery.metadata()[kind] for kind in kinds] == [entries[:1]] * 2
+
+
 def test_a_table_of_somebody_else_keeps_its_snapshots(delivery):
     delivery.define()
     delivery.lake.create(delivery.table, {"n": "long"}, properties={"history.expire.min-snapshots-to-keep": "1", "history.expire.max-snapshot-age-ms": "0"})

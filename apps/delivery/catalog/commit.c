@@ -1,6 +1,5 @@
 #include "apps/delivery/catalog/commit.h"
 
-#include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/iceberg/list.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -211,7 +210,7 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
         status = commit_chosen(a, &committed, error);
         if (status == STATUS_OK) {
             a->commit->snapshots = committed.snapshot_count;
-            status = expire_snapshots(catalog, &committed, error);
+            status = expire_snapshots(catalog, &committed, a->commit->backlog, error);
             if (status != STATUS_OK && status != STATUS_STALE) { /* the next commit tries again */
                 trace(TRACE_WARNING, "delivery", "cannot expire snapshots of %s: %s",
                       catalog->table, error->text);

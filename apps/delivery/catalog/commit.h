@@ -8,7 +8,7 @@
  * One thread at a time. Blocks. */
 #pragma once
 
-#include "apps/delivery/catalog/catalog.h"
+#include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/catalog/marks.h"
 
 struct commit_window {
@@ -26,7 +26,8 @@ struct commit_window {
 
 struct commit {
     const struct catalog *catalog;
-    struct commit_window *windows; /* of different shards */
+    struct commit_window *windows;  /* of different shards */
+    struct expire_backlog *backlog; /* is kept from one commit to the next */
     bool has_unique_keys;
     /* Called between steps 2 and 3 if the table is to get a further mark. Moves the marks that no window
      * can need again to the front, and returns their count. */

@@ -131,9 +131,18 @@ static void write_snapshot_log(const struct iceberg_metadata *base,
 void document_write_next(const struct iceberg_metadata *base, const char *base_uri,
                          const struct table_change *change, int64_t now_ms, struct json *json)
 {
-    static const char *const replaced[] = {
-        "last-updated-ms", "properties",   "last-sequence-number", "current-snapshot-id", "refs",
-        "snapshots",       "snapshot-log", "partition-specs",      "metadata-log",        NULL};
+    static const char *const replaced[] = {"last-updated-ms",
+                                           "properties",
+                                           "last-sequence-number",
+                                           "current-snapshot-id",
+                                           "refs",
+                                           "snapshots",
+                                           "snapshot-log",
+                                           "partition-specs",
+                                           "metadata-log",
+                                           "statistics",
+                                           "partition-statistics",
+                                           NULL};
     json_object_begin(json, NULL);
     catalog_copy_members(base->root, replaced, json);
     json_signed(json, "last-updated-ms",
@@ -141,6 +150,10 @@ void document_write_next(const struct iceberg_metadata *base, const char *base_u
     write_properties(base, change, json);
     write_snapshots(base, change, json);
     write_snapshot_log(base, change, json);
+    continue_array(base, "statistics", 0, change, json);
+    json_array_end(json);
+    continue_array(base, "partition-statistics", 0, change, json);
+    json_array_end(json);
     continue_array(base, "partition-specs", 0, change, json);
     if (change->adds_unpartitioned_spec) {
         json_object_begin(json, NULL);

@@ -3,6 +3,7 @@
  * whose data files they may delete. */
 #include "apps/delivery/catalog/expire.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "apps/delivery/iceberg/list.h"
@@ -115,7 +116,7 @@ size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
 struct file_uses {
     struct file_use {
         const char *uri;
-        bool is_needed;
+        bool is_needed, is_list;
     } * items;
     size_t count, capacity;
     struct arena arena;
@@ -141,21 +142,21 @@ static int by_name_needed_first(const void *a, const void *b)
     return order != 0 ? order : y->is_needed - x->is_needed;
 }
 
-static enum status add_uses(const struct catalog *catalog, const struct iceberg_snapshot *snapshot,
-                            bool is_needed, struct file_uses *uses, struct error *error)
+static enum status add_uses(const struct catalog *catalog, const char *list_uri, bool is_needed,
+                            struct file_uses *uses, struct error *error)
 {
     AUTO(iceberg_list_release) struct iceberg_list list = {0};
     struct storage storage = catalog->storage;
     const struct iceberg_io io = storage_io(&storage);
-    enum status status = iceberg_list_read(&list, snapshot->manifest_list, &io, error);
+    enum status status = iceberg_list_read(&list, list_uri, &io, error);
     for (size_t i = 0; i <= list.count && status == STATUS_OK; i++) {
-        struct bytes uri =
-            arena_copy(&uses->arena, bytes_of_string(i < list.count ? list.manifests[i].uri
-                                                                    : snapshot->manifest_list));
+        struct bytes uri = arena_copy(
+            &uses->arena, bytes_of_string(i < list.count ? list.manifests[i].uri : list_uri));
         if (uri.data == NULL || !ARRAY_ROOM(uses->items, uses->count, uses->capacity)) {
             return error_set(error, STATUS_NO_MEMORY, "out of memory");
         }
-        uses->items[uses->count++] = (struct file_use){(const char *)uri.data, is_needed};
+        uses->items[uses->count++] =
+            (struct file_use){(const char *)uri.data, is_needed, i == list.count};
     }
     return status;
 }
@@ -168,44 +169,97 @@ static bool is_own_avro_file(const struct iceberg_metadata *table, const char *u
            extension != NULL && strcmp(extension, ".avro") == 0;
 }
 
-enum status expire_snapshots(const struct catalog *catalog, const struct iceberg_metadata *table,
+/* Sorted. A snapshot of the backlog that `table` still has counts as needed. */
+static enum status find_uses(const struct catalog *catalog, const struct iceberg_metadata *table,
+                             const struct expire_backlog *backlog, struct file_uses *uses,
                              struct error *error)
+{
+    enum status status = STATUS_OK;
+    /* A snapshot's manifests are new or its parent's, so a later one with a parent needs no look. */
+    for (size_t i = 0; i < table->snapshot_count && status == STATUS_OK; i++) {
+        const struct iceberg_snapshot *kept = &table->snapshots[i];
+        if (kept->sequence_number <= backlog->last_sequence_number ||
+            find_parent(table, kept) == NULL) {
+            status = add_uses(catalog, kept->manifest_list, true, uses, error);
+        }
+    }
+    for (size_t at = 0; at < backlog->lists.size && status == STATUS_OK;) {
+        const char *uri = (const char *)backlog->lists.data + at;
+        status = add_uses(catalog, uri, false, uses, error);
+        if (status != STATUS_UNAVAILABLE && status != STATUS_CANCELLED &&
+            status != STATUS_NO_MEMORY) {
+            status = STATUS_OK; /* another writer or an earlier attempt may have deleted the list */
+        }
+        at += strlen(uri) + 1;
+    }
+    array_sort(uses->items, uses->count, sizeof(*uses->items), by_name_needed_first);
+    return status;
+}
+
+/* Deletes either the lists or the manifests. False: some are left. */
+static bool delete_unused(const struct catalog *catalog, const struct iceberg_metadata *table,
+                          const struct file_uses *uses, bool of_lists)
+{
+    for (size_t i = 0; i < uses->count; i++) {
+        const struct file_use *use = &uses->items[i];
+        if (!use->is_needed && use->is_list == of_lists &&
+            (i == 0 || compare_file_names(use - 1, use) != 0) &&
+            is_own_avro_file(table, use->uri) && !storage_delete(&catalog->storage, use->uri)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void expire_backlog_release(struct expire_backlog *backlog)
+{
+    buf_release(&backlog->lists);
+    *backlog = (struct expire_backlog){0};
+}
+
+static void extend_backlog(struct expire_backlog *backlog, const struct iceberg_metadata *table,
+                           const struct table_change *change)
+{
+    if (backlog->attempts == EXPIRE_ATTEMPTS || strcmp(backlog->uuid, table->uuid) != 0) {
+        expire_backlog_release(backlog);
+        (void)snprintf(backlog->uuid, sizeof(backlog->uuid), "%s", table->uuid);
+    }
+    backlog->attempts++;
+    for (size_t i = 0; i < change->expired_count; i++) {
+        const struct iceberg_snapshot *one = find_snapshot(table, change->expired[i], NULL);
+        struct buf *lists = &backlog->lists;
+        size_t size = strlen(one->manifest_list) + 1;
+        if (lists->size == 0 ||
+            memmem(lists->data, lists->size, one->manifest_list, size) == NULL) {
+            status_ignore(buf_append(lists, one->manifest_list, size), "at worst an orphan");
+        }
+        if (one->sequence_number > backlog->last_sequence_number) {
+            backlog->last_sequence_number = one->sequence_number;
+        }
+    }
+}
+
+enum status expire_snapshots(const struct catalog *catalog, const struct iceberg_metadata *table,
+                             struct expire_backlog *backlog, struct error *error)
 {
     AUTO(iceberg_metadata_release) struct iceberg_metadata after = {0};
     AUTO(file_uses_release) struct file_uses uses = {0};
-    AUTO(buf_release) struct buf unused = {0};
     int64_t ids[EXPIRE_BATCH_MAX];
     const struct table_change change = {
         .expired = ids, .expired_count = expire_choose(table, (int64_t)clock_unix_ms(), ids)};
     if (change.expired_count == 0) {
         return STATUS_OK;
     }
+    extend_backlog(backlog, table, &change); /* a commit that fails may have been applied */
     enum status status = catalog_commit(catalog, table, &change, &after, error);
     if (status != STATUS_OK || after.current == NULL) {
         return status;
     }
-    /* A snapshot's manifests are new or its parent's, so a later one with a parent needs no look. */
-    int64_t last = find_snapshot(table, ids[change.expired_count - 1], NULL)->sequence_number;
-    for (size_t i = 0; i < after.snapshot_count && status == STATUS_OK; i++) {
-        if (after.snapshots[i].sequence_number <= last ||
-            find_parent(&after, &after.snapshots[i]) == NULL) {
-            status = add_uses(catalog, &after.snapshots[i], true, &uses, error);
-        }
+    status = find_uses(catalog, &after, backlog, &uses, error);
+    /* The lists go last, because the next attempt finds the manifests through them. */
+    if (status == STATUS_OK && delete_unused(catalog, table, &uses, false) &&
+        delete_unused(catalog, table, &uses, true)) {
+        expire_backlog_release(backlog);
     }
-    for (size_t i = 0; i < change.expired_count && status == STATUS_OK; i++) {
-        const struct iceberg_snapshot *expired = find_snapshot(table, ids[i], NULL);
-        status =
-            add_uses(catalog, expired, find_snapshot(&after, ids[i], NULL) != NULL, &uses, error);
-    }
-    array_sort(uses.items, uses.count, sizeof(*uses.items), by_name_needed_first);
-    for (size_t i = 0; i < uses.count && status == STATUS_OK; i++) {
-        const struct file_use *use = &uses.items[i];
-        if (!use->is_needed && (i == 0 || compare_file_names(use - 1, use) != 0) &&
-            is_own_avro_file(table, use->uri)) {
-            status_ignore(buf_append(&unused, use->uri, strlen(use->uri) + 1),
-                          "at worst an orphan");
-        }
-    }
-    storage_discard(&catalog->storage, &unused);
     return status;
 }

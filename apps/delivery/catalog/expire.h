@@ -10,12 +10,24 @@ enum {
     EXPIRE_YOUNG_MAX = 1000,                    /* that the default age keeps */
     EXPIRE_BATCH_MIN = 10,
     EXPIRE_BATCH_MAX = 100,
+    EXPIRE_ATTEMPTS = 10, /* after so many failures in a row, the backlog is given up */
 };
+
+/* The snapshots that may have expired, and whose files are not deleted yet. A zeroed struct is empty. */
+struct expire_backlog {
+    char uuid[64];    /* of their table */
+    struct buf lists; /* the URIs of their manifest lists, each with a zero */
+    int64_t last_sequence_number;
+    unsigned attempts;
+};
+void expire_backlog_release(struct expire_backlog *backlog); /* leaves it empty */
 
 /* The IDs of the snapshots to expire now, oldest first. Returns their count. Pure. */
 size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
                      int64_t out[EXPIRE_BATCH_MAX]);
 
-/* `table` has all snapshots. Blocks. Fails as catalog_commit() and iceberg_list_read(). */
+/* `table` has all snapshots. What a failure leaves in `backlog` is deleted by the next expiry. Blocks.
+ * Fails as catalog_commit() and iceberg_list_read(). */
 NODISCARD enum status expire_snapshots(const struct catalog *catalog,
-                                       const struct iceberg_metadata *table, struct error *error);
+                                       const struct iceberg_metadata *table,
+                                       struct expire_backlog *backlog, struct error *error);

@@ -106,20 +106,25 @@ struct iceberg_io storage_io(struct storage *storage)
         .context = storage, .put = put_uri, .get = get_uri, .random = fill_name};
 }
 
+bool storage_delete(const struct storage *storage, const char *uri)
+{
+    char bucket[SPEC_BUCKET_BYTES];
+    struct object object;
+    struct error error = {0};
+    if (storage_locate(storage->store, uri, bucket, &object, &error) != STATUS_OK ||
+        objects_delete(storage->objects, storage->store, &object, &error) != STATUS_OK) {
+        trace(TRACE_WARNING, "delivery", "cannot delete the unused file %s: %s", uri, error.text);
+        return false;
+    }
+    return true;
+}
+
 void storage_discard(const struct storage *storage, struct buf *uris)
 {
-    for (size_t at = 0; at < uris->size;) {
-        const char *uri = (const char *)uris->data + at;
-        char bucket[SPEC_BUCKET_BYTES];
-        struct object object;
-        struct error error = {0};
-        if (storage_locate(storage->store, uri, bucket, &object, &error) != STATUS_OK ||
-            objects_delete(storage->objects, storage->store, &object, &error) != STATUS_OK) {
-            trace(TRACE_WARNING, "delivery", "cannot delete the unused file %s: %s", uri,
-                  error.text);
-            break;
-        }
-        at += strlen(uri) + 1;
+    const char *text = (const char *)uris->data;
+    size_t at = 0;
+    while (at < uris->size && storage_delete(storage, text + at)) {
+        at += strlen(text + at) + 1;
     }
     uris->size = 0;
 }

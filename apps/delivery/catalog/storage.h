@@ -22,6 +22,9 @@ NODISCARD enum status storage_locate(const struct target *store, const char *uri
 /* It borrows `storage`, and fails as storage_locate() and objects_put(). */
 struct iceberg_io storage_io(struct storage *storage);
 
+/* Deletes a file that nothing refers to. False: that failed, and is logged. */
+bool storage_delete(const struct storage *storage, const char *uri);
+
 /* Deletes files that nothing refers to, and empties `uris`, which is like storage.written. A failure is
  * logged, and leaves the remaining ones as orphans. */
 void storage_discard(const struct storage *storage, struct buf *uris);

@@ -253,7 +253,10 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
                       struct commit_window *window)
 {
     struct transfer *t = s->transfer;
+    AUTO(expire_backlog_release) struct expire_backlog of_redrive = {0};
     struct commit commit = {.catalog = catalog,
+                            .backlog = t->lane == NULL ? &of_redrive
+                                                       : &t->lane->delivery->committer.backlog,
                             .windows = window,
                             .has_unique_keys = s->plan->spec.unique_keys[0] != '\0',
                             .find_obsolete = find_obsolete_marks,

@@ -327,6 +327,7 @@ static void *end(void *context)
     poller_close(delivery->poller);
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
+    expire_backlog_release(&delivery->committer.backlog);
     (void)pthread_cond_destroy(&delivery->committer.changed);
     (void)pthread_mutex_destroy(&delivery->lock);
     free(delivery);

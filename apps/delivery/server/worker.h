@@ -14,6 +14,7 @@
 
 #include <weir/weir.h>
 
+#include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/record/bundle.h"
 #include "apps/delivery/sink/sink.h"
@@ -114,6 +115,7 @@ struct committer {
     bool is_creating; /* a lane creates the table */
     uint64_t cut_ms, gather_until_ms;
     uint64_t snapshots, manifests; /* of the table, at the last commit */
+    struct expire_backlog backlog; /* belongs to the lane that commits */
 };
 
 struct delivery {
