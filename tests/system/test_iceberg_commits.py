@@ -162,6 +162,27 @@ def test_columns_come_from_more_than_the_first_window(delivery):
     assert [field["type"] for field in delivery.metadata()["schemas"][0]["fields"]] == ["double", "long", "boolean"]
 
 
+def test_a_failing_creation_keeps_its_sample(delivery):
+    creations = []
+
+    def respond(request):
+        if b"stage-create" not in request.body:
+            return delivery.lake.forward(request)
+        creations.append(request.body)
+        return 503
+    delivery.proxy.respond = respond
+    delivery.define()
+    delivery.put_more(1)
+    delivery.start()
+    wait_for("a creation", 30, lambda: creations)
+    delivery.put({"n": 1, "late": True})
+    before = len(creations)
+    wait_for("two more", 60, lambda: len(creations) >= before + 2)
+    assert len(set(creations)) == 1
+    delivery.proxy.respond = delivery.lake.forward
+    delivery.settles(2)
+
+
 def test_a_rewind_delivers_again(delivery):
     delivery.define("directory")
     delivery.start(*windows_of(2))

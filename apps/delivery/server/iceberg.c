@@ -11,9 +11,31 @@
 #include "lib/delivery/spec/usable.h"
 
 enum {
-    STAGED_MS_MAX = 60 * 60 * 1000, /* older files may have been removed as orphans */
+    STAGED_MS_MAX = 60 * 60 * 1000,    /* older files may have been removed as orphans */
+    SAMPLE_AGE_MS_MAX = 5 * 60 * 1000, /* later records may have a column that was missing */
     SETUP_STEPS_MAX = 5,
 };
+
+/* What the attempts for a group share. */
+struct iceberg_staged {
+    struct iceberg_writer *writer; /* NULL: there are no files */
+    struct iceberg_files files;
+    struct place *store;
+    const struct worker *worker;
+    uint64_t written_ms; /* Unix */
+    struct buf unused;   /* their URIs, while it is certain that no commit has them */
+
+    struct columns sampled;    /* for a table that is still to be created */
+    uint32_t sampled_version;  /* of the plan */
+    uint64_t sampled_until_ms; /* steady */
+};
+
+static struct iceberg_staged *staged_of(struct progress *p)
+{
+    p->staged = p->staged != NULL ? p->staged : calloc(1, sizeof(*p->staged));
+    CHECK(p->staged != NULL); /* as in transfer_send() */
+    return p->staged;
+}
 
 /* ---- the table ---- */
 
@@ -117,16 +139,30 @@ static enum status prepare_writer(struct open_table *table, struct iceberg_write
 
 /* ---- a new table ---- */
 
+static enum status refresh_sample(const struct sending *s, struct progress *p, struct error *error)
+{
+    struct iceberg_staged *staged = staged_of(p);
+    if (staged->sampled_version == s->plan->version &&
+        clock_steady_ms() < staged->sampled_until_ms) {
+        return STATUS_OK;
+    }
+    columns_release(&staged->sampled);
+    staged->sampled = (struct columns){0};
+    enum status status = sample_columns(s, p->group, &staged->sampled, error);
+    staged->sampled_version = s->plan->version;
+    staged->sampled_until_ms = status == STATUS_OK ? clock_steady_ms() + SAMPLE_AGE_MS_MAX : 0;
+    return status;
+}
+
 /* Loads it, too. MORE: the records give no columns. */
 static enum status create_table(const struct sending *s, struct open_table *table,
-                                const struct group *group, struct error *error)
+                                struct progress *p, struct error *error)
 {
-    AUTO(columns_release) struct columns inferred = {0};
     AUTO(iceberg_creation_release) struct iceberg_creation creation = {0};
     const struct spec *spec = &table->plan->spec;
-    const struct columns *columns = spec->columns[0] != '\0' ? &table->plan->columns : &inferred;
-    enum status status =
-        columns == &inferred ? sample_columns(s, group, &inferred, error) : STATUS_OK;
+    bool infers = spec->columns[0] == '\0';
+    const struct columns *columns = infers ? &staged_of(p)->sampled : &table->plan->columns;
+    enum status status = infers ? refresh_sample(s, p, error) : STATUS_OK;
     if (status == STATUS_OK && columns->count == 0) {
         return STATUS_MORE;
     }
@@ -142,13 +178,13 @@ static enum status create_table(const struct sending *s, struct open_table *tabl
 
 /* Lanes take turns, so that only one of them samples the stream. */
 static enum status create_table_once(const struct sending *s, struct open_table *table,
-                                     const struct group *group, struct error *error)
+                                     struct progress *p, struct error *error)
 {
     if (!committer_lock(s->transfer)) {
         return error_set(error, STATUS_CANCELLED, "the shard's lease has ended");
     }
     enum status status = catalog_load(&table->catalog, &table->metadata, error);
-    status = status == STATUS_NOT_FOUND ? create_table(s, table, group, error) : status;
+    status = status == STATUS_NOT_FOUND ? create_table(s, table, p, error) : status;
     committer_unlock(s->transfer);
     return status;
 }
@@ -172,15 +208,6 @@ static enum status refuse_without_columns(const struct spec *spec, struct progre
 
 /* ---- the files of a group ---- */
 
-struct iceberg_staged {
-    struct iceberg_writer *writer; /* NULL: there are no files */
-    struct iceberg_files files;
-    struct place *store;
-    const struct worker *worker;
-    uint64_t written_ms; /* Unix */
-    struct buf unused;   /* their URIs, while it is certain that no commit has them */
-};
-
 static void unstage(struct iceberg_staged *staged)
 {
     if (staged->unused.size > 0) {
@@ -197,6 +224,7 @@ static void unstage(struct iceberg_staged *staged)
     iceberg_files_release(&staged->files);
     place_drop(staged->store);
     buf_release(&staged->unused);
+    columns_release(&staged->sampled);
     *staged = (struct iceberg_staged){0};
 }
 
@@ -217,9 +245,7 @@ static bool is_usable(const struct iceberg_staged *staged, const struct open_tab
 static enum status stage_files(const struct sending *s, struct open_table *table,
                                struct progress *p, struct error *error)
 {
-    struct iceberg_staged *staged = p->staged =
-        p->staged != NULL ? p->staged : calloc(1, sizeof(*staged));
-    CHECK(staged != NULL); /* as in transfer_send() */
+    struct iceberg_staged *staged = staged_of(p);
     if (is_usable(staged, table) && iceberg_writer_fits(staged->writer, &table->metadata)) {
         return STATUS_OK;
     }
@@ -264,7 +290,7 @@ enum status iceberg_stage(const struct sending *s, const struct place *place, st
     status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
     p->receipt.is_absent = status == STATUS_NOT_FOUND && !p->may_be_committed;
     if (status == STATUS_NOT_FOUND && !s->plan->spec.no_create) {
-        status = create_table_once(s, &table, p->group, error);
+        status = create_table_once(s, &table, p, error);
     }
     if (status != STATUS_OK) {
         return status == STATUS_MORE ? refuse_without_columns(&s->plan->spec, p, error) : status;
