@@ -70,6 +70,15 @@ def console(cluster, admin):
     return Browser(cluster.env["WEIR_CONSOLE_URL"], admin.key)
 
 
+def test_iceberg_has_its_metrics(cluster, admin, name, tmp_path):
+    put(cluster, name, [{"id": 1}] * 3 + [{"id": "A-1"}])
+    cluster.run("weirctl", "delivery", "target", "create", f"{name}-lake", "--iceberg", tmp_path)
+    cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--target", f"{name}-lake", "--table", "db.t", "--columns", "id int",
+                "--backup", name, "--interval", "1s")
+    expect_counts(cluster, f"delivery/{name}", delivered=3, rejected=1)
+    assert [firehose_sum(admin, name, f"DeliveryToIceberg.{kind}RowCount") for kind in ("Incoming", "Successful", "Failed")] == [4, 3, 1]
+
+
 @pytest.mark.main
 def test_rejected_records_are_not_delivered(cluster, admin, console, name):
     flow, create = f"delivery/{name}", ("weirctl", "delivery", "create", name, "--stream", name, "--target", name, "--interval", "1s")

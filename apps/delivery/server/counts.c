@@ -106,6 +106,7 @@ static Weir__FlowIncrement__Destination destination_of(struct transfer *t)
            : type == TARGET_SEARCH   ? DESTINATION(SEARCH)
            : type == TARGET_SPLUNK   ? DESTINATION(SPLUNK)
            : type == TARGET_REDSHIFT ? DESTINATION(REDSHIFT)
+           : type == TARGET_ICEBERG  ? DESTINATION(ICEBERG)
                                      : DESTINATION(OTHER);
 }
 

@@ -194,6 +194,10 @@ static const struct {
     {"DeliveryToAmazonOpenSearchService.Records", FLOW_HISTORY_DELIVERED | TO(SEARCH)},
     {"DeliveryToSplunk.Records", FLOW_HISTORY_DELIVERED | TO(SPLUNK)},
     {"DeliveryToRedshift.Records", FLOW_HISTORY_DELIVERED | TO(REDSHIFT)},
+    {"DeliveryToIceberg.IncomingRowCount", (ALL_OUTCOMES - FLOW_HISTORY_FILTERED) | TO(ICEBERG)},
+    {"DeliveryToIceberg.SuccessfulRowCount", FLOW_HISTORY_DELIVERED | TO(ICEBERG)},
+    {"DeliveryToIceberg.FailedRowCount",
+     FLOW_HISTORY_REJECTED | FLOW_HISTORY_GIVEN_UP | TO(ICEBERG)},
     {"SucceedConversion.Records", FLOW_HISTORY_DELIVERED | TO(CONVERTED_OBJECTS)},
     {"FailedConversion.Records", FLOW_HISTORY_UNCONVERTED},
     /* Firehose does not have these. */
