@@ -83,6 +83,13 @@ def test_a_spreadsheet_gives_named_and_typed_columns(stream):
     assert values == [2, "L", 1234.5] and at.startswith("2026-03-14 11:30:00")
 
 
+def test_automatic_columns_read_no_more_than_64_mib(stream):
+    stream.put_records(*[gzip.compress(json.dumps({"pad": "x" * 2**20}).encode())] * 64, b'{"beyond": 1}')
+    said = stream.deliver("--columns", "auto", "--input-format", "json").stderr
+    stream.rig.ctl("delete", stream.name)
+    assert "pad string" in said and "beyond" not in said
+
+
 def test_a_bad_row_fails_alone(stream):
     code, said = stream.put(b"k,n\na,1\nb,2,3\nc,4\n", "--rows")
     assert code == 1 and "line 3: the row has 3 fields" in said

@@ -14,6 +14,20 @@
 
 enum { POSITION_MAX = 100000 };
 
+/* A heading need not be a valid path, so it is tried as a name first. */
+static void make_row_paths(struct input *input)
+{
+    const char *field = input->field;
+    const struct bytes paths[] = {
+        arena_format(&input->paths, strchr(field, '"') ? "$['%s']" : "$[\"%s\"]", field),
+        bytes_of_string(field)};
+    for (size_t i = 0; i < 2 && !input->paths.failed; i++) {
+        if (path_is_valid(paths[i])) {
+            input->row_paths[input->row_path_count++] = paths[i];
+        }
+    }
+}
+
 void input_init(struct input *input, struct values *values, const char *option, size_t bytes_max)
 {
     const char *field = values_text(values, option), *delimiter = values->program->delimiter;
@@ -29,6 +43,9 @@ void input_init(struct input *input, struct values *values, const char *option, 
     }
     input->has_rows = values_text(values, "--rows") != NULL;
     if (input->has_rows) {
+        if (field != NULL) {
+            make_row_paths(input);
+        }
         return;
     }
     if (field == NULL || field[strspn(field, "0123456789+-")] == '\0') {
@@ -44,6 +61,7 @@ void input_release(struct input *input)
 {
     lines_release(&input->lines);
     arena_release(&input->keys);
+    arena_release(&input->paths);
 }
 
 /* ---- lines ---- */
@@ -143,19 +161,14 @@ static struct bytes csv_key(struct input *input, struct bytes line)
     return value.size == 0 && input->takes_any_bytes ? raw : value;
 }
 
-/* A heading need not be a valid path, so it is tried as a name first. */
 static const char *row_key(struct input *input, struct bytes row, struct bytes *out)
 {
-    struct bytes field = bytes_of_string(input->field);
-    struct bytes quoted = arena_format(
-        &input->keys, strchr(input->field, '"') ? "$['%s']" : "$[\"%s\"]", input->field);
-    const struct bytes paths[] = {quoted, field};
-    for (size_t i = 0; i < 2 && !input->keys.failed; i++) {
-        if (path_is_valid(paths[i]) && path_text(paths[i], row, &input->keys, out) == STATUS_OK) {
+    for (size_t i = 0; i < input->row_path_count; i++) {
+        if (path_text(input->row_paths[i], row, &input->keys, out) == STATUS_OK) {
             return NULL;
         }
     }
-    return input->keys.failed
+    return input->keys.failed || input->paths.failed
                ? "out of memory"
                : "the row has no value in a field with the name that --key-field gives";
 }

@@ -20,6 +20,10 @@ struct input {
     bool has_rows; /* --rows: the lines are JSON objects */
     bool has_warned;
     struct arena keys; /* those that are no plain part of their line */
+
+    struct bytes row_paths[2]; /* what `field` can mean with --rows */
+    size_t row_path_count;
+    struct arena paths;
 };
 
 /* Reads `option` and --delimiter. `bytes_max` is the limit of a line. */

@@ -170,7 +170,7 @@ struct sample {
     uint64_t unreadable; /* parts of records */
     struct weir_reader_options from;
     uint64_t wanted, records;
-    uint64_t bytes, bytes_max; /* beyond that, each further shard is read only once; 0: no limit */
+    uint64_t bytes, bytes_max; /* of rows; the last record may exceed it; 0: no limit */
     struct infer *infer;
     struct infer_counts counts;
     bool failed; /* out of memory */
@@ -191,8 +191,8 @@ static enum status sample_object(void *context, struct bytes object)
 static enum status count_unreadable(void *context, struct bytes part, const char *why)
 {
     struct sample *sample = context;
-    (void)part;
     (void)why;
+    sample->bytes += part.size;
     sample->unreadable++;
     return STATUS_OK;
 }
@@ -213,19 +213,30 @@ static void sample_record(struct sample *sample, struct bytes record)
     sample->records++;
 }
 
-/* Reads until the sample has `until` records, or the shard has no more. */
-static enum weir_status sample_shard(const struct program *program, uint32_t shard, uint64_t until,
+static bool sample_has_room(const struct sample *sample, uint64_t records, uint64_t bytes)
+{
+    return sample->records < records && (sample->bytes_max == 0 || sample->bytes < bytes);
+}
+
+/* Reads the shard's share of what is still wanted from so many `shards`, or all that it has. */
+static enum weir_status sample_shard(const struct program *program, uint32_t shard, uint64_t shards,
                                      struct sample *sample, struct weir_error *error)
 {
+    uint64_t until = sample->records + (sample->wanted - sample->records + shards - 1) / shards;
+    uint64_t until_bytes =
+        sample->bytes_max == 0
+            ? 0
+            : sample->bytes + (sample->bytes_max - sample->bytes + shards - 1) / shards;
     struct weir_reader *reader = NULL;
     enum weir_status status = weir_reader_open(program->client, sample->stream, shard,
                                                &sample->from, program->timeout_ms, &reader, error);
-    for (bool more = true; status == WEIR_OK && more && sample->records < until;) {
+    for (bool more = true;
+         status == WEIR_OK && more && sample_has_room(sample, until, until_bytes);) {
         struct weir_records *records = NULL;
         status = weir_reader_get(reader, program_left_ms(program), &records, error);
-        more = status == WEIR_OK && records->count > 0 && !records->at_tip &&
-               (sample->bytes_max == 0 || sample->bytes < sample->bytes_max);
-        for (size_t i = 0; status == WEIR_OK && i < records->count && sample->records < until;
+        more = status == WEIR_OK && records->count > 0 && !records->at_tip;
+        for (size_t i = 0;
+             status == WEIR_OK && i < records->count && sample_has_room(sample, until, until_bytes);
              i++) {
             const struct weir_read_record *record = &records->records[i];
             sample_record(sample, bytes_of(record->data, record->data_size));
@@ -252,10 +263,11 @@ static enum weir_status sample_stream(const struct program *program, struct samp
     for (uint32_t i = 0; status == WEIR_OK && i < stream->shard_count; i++) {
         shards += is_readable(stream->shards[i].state);
     }
-    for (uint32_t i = 0; status == WEIR_OK && shards > 0 && sample->records < sample->wanted; i++) {
+    for (uint32_t i = 0; status == WEIR_OK && shards > 0 &&
+                         sample_has_room(sample, sample->wanted, sample->bytes_max);
+         i++) {
         if (is_readable(stream->shards[i].state)) {
-            uint64_t share = (sample->wanted - sample->records + shards - 1) / shards;
-            status = sample_shard(program, i, sample->records + share, sample, error);
+            status = sample_shard(program, i, shards, sample, error);
             shards--;
         }
     }

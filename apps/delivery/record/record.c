@@ -17,6 +17,7 @@
 /* A record on its way, and what is known of it. */
 struct arrival {
     const struct spec *spec;
+    const struct columns *columns;
     const struct item *item;
     struct bytes partition_key;
     const struct record_keys *keys;
@@ -252,16 +253,14 @@ static enum status fail_input(void *context, struct bytes part, const char *why)
 
 static enum status read_input_format(struct arrival a, struct bytes data)
 {
-    AUTO(columns_release) struct columns columns = {0};
     const struct object_sink sink = {add_input_object, fail_input, &a};
     enum input_format format = a.spec->input;
     bool has_columns =
         (format == INPUT_CSV || format == INPUT_CSV_HEADER) && a.spec->columns[0] != '\0';
     const struct input_options input = {.format = format,
                                         .delimiter = (uint8_t)a.spec->input_delimiter[0],
-                                        .columns = has_columns ? &columns : NULL};
-    enum status status = has_columns ? spec_columns(a.spec, &columns, NULL) : STATUS_OK;
-    return status == STATUS_OK ? record_objects(data, input, &sink) : status;
+                                        .columns = has_columns ? a.columns : NULL};
+    return record_objects(data, input, &sink);
 }
 
 static enum status split(const struct arrival *a, struct bytes data)
@@ -343,11 +342,14 @@ static enum status add_tombstone(const struct arrival *a, struct bytes data)
     return json.failed ? STATUS_NO_MEMORY : add_one(a, buf_bytes(&json.out));
 }
 
-enum status record_add(const struct spec *spec, struct bytes data, struct bytes partition_key,
-                       const struct item *item, struct bundle *bundle)
+enum status record_add(const struct spec *spec, const struct columns *columns, struct bytes data,
+                       struct bytes partition_key, const struct item *item, struct bundle *bundle)
 {
-    const struct arrival a = {
-        .spec = spec, .item = item, .partition_key = partition_key, .bundle = bundle};
+    const struct arrival a = {.spec = spec,
+                              .columns = columns,
+                              .item = item,
+                              .partition_key = partition_key,
+                              .bundle = bundle};
     enum status status = STATUS_OK;
     if (spec->backup_all) {
         /* A delimiter between gzip members would hide all but the first from readers. */

@@ -5,6 +5,8 @@
 
 #include "apps/delivery/record/bundle.h"
 
+struct columns;
+
 /* Partition keys that a function has given to a record, or expressions have made of it. */
 struct record_keys {
     struct prefix_key keys[SPEC_KEYS_MAX];
@@ -13,10 +15,11 @@ struct record_keys {
 
 /* A record as it comes. When the definition has a function or expressions, it waits for them among
  * GROUP_PASSING. `partition_key` is the one that it was put with, for the function's event; `item`
- * says where it comes from. NO_MEMORY: part of it may be in. */
-NODISCARD enum status record_add(const struct spec *spec, struct bytes data,
-                                 struct bytes partition_key, const struct item *item,
-                                 struct bundle *bundle);
+ * says where it comes from. `columns` are those of spec_columns(); only CSV input reads them.
+ * NO_MEMORY: part of it may be in. */
+NODISCARD enum status record_add(const struct spec *spec, const struct columns *columns,
+                                 struct bytes data, struct bytes partition_key,
+                                 const struct item *item, struct bundle *bundle);
 
 /* What the function has made of a record, and the keys that it gave to it. Ditto. */
 NODISCARD enum status record_add_passed(const struct spec *spec, struct bytes data,

@@ -280,9 +280,9 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
                                        record->position.offset,
                               .arrival_ms = record->position.arrival_ms,
                               .sub_sequence = record->sub_sequence};
-    enum status status =
-        record_add(&lane->open_plan->spec, bytes_of(record->data, record->data_size),
-                   bytes_of(record->key, record->key_size), &item, &lane->open);
+    enum status status = record_add(&lane->open_plan->spec, &lane->open_plan->columns,
+                                    bytes_of(record->data, record->data_size),
+                                    bytes_of(record->key, record->key_size), &item, &lane->open);
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
     if (lane->open.bytes > before) {

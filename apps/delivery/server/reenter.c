@@ -81,7 +81,8 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
         e->spec->unpack = wanted;
         record = buf_bytes(&packed);
     }
-    return record_add(e->spec, record, partition_key, item, e->transfer->bundle);
+    return record_add(e->spec, &e->transfer->plan->columns, record, partition_key, item,
+                      e->transfer->bundle);
 }
 
 static enum status keep_error(struct bundle *bundle, struct bytes line, const struct item *item)

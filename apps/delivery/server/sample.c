@@ -40,7 +40,7 @@ static uint64_t sample_record(struct sample *sample, const struct weir_read_reco
     uint64_t bytes = 0;
     sample->failed |=
         plan_wants_record(plan, record) &&
-        record_add(&plan->spec, bytes_of(record->data, record->data_size),
+        record_add(&plan->spec, &plan->columns, bytes_of(record->data, record->data_size),
                    bytes_of(record->key, record->key_size), &item, &bundle) != STATUS_OK;
     for (size_t i = 0; i < bundle.count; i++) {
         if (group_is_in(&bundle.groups[i], WINDOW_DATA)) {

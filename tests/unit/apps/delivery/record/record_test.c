@@ -68,8 +68,8 @@ static void assert_group(const struct bundle *bundle, size_t at, const char *exp
 static void add(const struct spec *spec, const char *text, struct bundle *bundle)
 {
     const struct item item = {.arrival_ms = 1000};
-    assert_int_equal(record_add(spec, bytes_of_string(text), (struct bytes){0}, &item, bundle),
-                     STATUS_OK);
+    assert_int_equal(
+        record_add(spec, NULL, bytes_of_string(text), (struct bytes){0}, &item, bundle), STATUS_OK);
 }
 
 TEST(a_line_end_is_written_where_there_is_none)
@@ -204,8 +204,8 @@ TEST(what_services_pack_is_unpacked)
     struct spec spec;
     spec_init(&spec);
     spec.unpack = SPEC_UNPACK_LOGS;
-    assert_int_equal(record_add(&spec, bytes_of(log_events, sizeof(log_events)), (struct bytes){0},
-                                &item, &bundle),
+    assert_int_equal(record_add(&spec, NULL, bytes_of(log_events, sizeof(log_events)),
+                                (struct bytes){0}, &item, &bundle),
                      STATUS_OK);
     assert_group(&bundle, 0, "a\nb\n");
     add(&spec, "no gzip", &bundle);
