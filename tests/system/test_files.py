@@ -90,6 +90,14 @@ def test_automatic_columns_read_no_more_than_64_mib(stream):
     assert "pad string" in said and "beyond" not in said
 
 
+def test_a_large_document_names_its_rows(stream):
+    document = json.dumps({"meta": {}, "result": {"records": [{"n": n, "pad": "x" * 10000} for n in range(1300)]}}).encode()
+    code, said = stream.put(document, "--rows")
+    assert code == 1 and "--row-path 'result.records'" in said
+    assert stream.put(document, "--rows", "--row-path", "result.records")[0] == 0
+    assert stream.sql("SELECT n + 1 FROM $s WHERE n = 1299")[0] == [(1300,)]
+
+
 def test_a_bad_row_fails_alone(stream):
     code, said = stream.put(b"k,n\na,1\nb,2,3\nc,4\n", "--rows")
     assert code == 1 and "line 3: the row has 3 fields" in said

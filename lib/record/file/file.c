@@ -96,6 +96,15 @@ static enum file_event next_in_window(struct file_reader *reader, struct file_ro
                                  : FILE_NEEDS_INPUT;
 }
 
+static const char *advice_for_long_row(struct file_reader *reader)
+{
+    if (reader->options.format != FILE_JSON || reader->options.note == NULL) {
+        return "";
+    }
+    const char *advice = json_rows_advice(reader, reader->text.rest);
+    return advice != NULL ? advice : ": if an array in it has the rows, name that with --row-path";
+}
+
 static enum file_event next_in_file(struct file_reader *reader, struct file_row *out)
 {
     struct file_text *text = &reader->text;
@@ -104,9 +113,7 @@ static enum file_event next_in_file(struct file_reader *reader, struct file_row 
         CHECK(!text->is_over);
         if (text->rest.size > FILE_ROW_BYTES_MAX) {
             return file_reject(out, FILE_FAILED, "the row is longer than 10 MiB%s",
-                               reader->options.format == FILE_JSON && reader->options.note != NULL
-                                   ? ": if an array in it has the rows, name that with --row-path"
-                                   : "");
+                               advice_for_long_row(reader));
         }
         if (!file_text_extend(text)) {
             out->error = text->failure;

@@ -53,7 +53,7 @@ struct file_reader {
     uint64_t rows;
 
     enum json_place place;
-    struct bytes only_array; /* the member of the first object that has an array of objects */
+    const char *advice; /* of json_rows_advice(), while there is only one row */
 
     struct csv_column *columns; /* NULL until the header is found */
     size_t count, named;        /* columns; the number of the last one that has a heading */
@@ -80,6 +80,9 @@ enum file_event file_reject(struct file_row *row, enum file_event event, const c
 /* json_rows.c and csv_rows.c. FILE_NEEDS_INPUT: the text must be extended. */
 enum file_event json_rows_next(struct file_reader *reader, struct file_row *out);
 enum file_event csv_rows_next(struct file_reader *reader, struct file_row *out);
+/* The end of a message that names the --row-path for the file's first value, which may be cut off.
+ * It lives as long as the reader. NULL: there is none. */
+const char *json_rows_advice(struct file_reader *reader, struct bytes document);
 
 /* csv_header.c */
 /* The first row of a text that is not empty. */

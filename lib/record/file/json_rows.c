@@ -54,19 +54,61 @@ static struct bytes on_one_line(struct file_reader *reader, struct bytes object)
     return buf_bytes(out);
 }
 
-static void find_array_of_objects(struct file_reader *reader, struct bytes object)
+/* Narrows an object, which may be cut off, to the member that is more than half of it. */
+static bool enter_main_member(struct bytes *object, struct scan_string *name)
 {
-    struct json_reader json = scan_of(object, NULL);
+    struct json_reader json = scan_of(*object, NULL);
+    for (bool more = json_take(&json, '{'); more && scan_name(&json, name);) {
+        const uint8_t *from = json.at;
+        bool is_whole = scan_value(&json, NULL);
+        size_t size = (size_t)(json.at - from);
+        if (size > object->size / 2) {
+            *object = bytes_of(from, size);
+            return true;
+        }
+        more = is_whole && json_take(&json, ',');
+    }
+    return false;
+}
+
+/* The path of the array of objects that is most of the document, or NULL. */
+static const char *guess_row_path(struct file_reader *reader, struct bytes document)
+{
+    enum { STEPS_MAX = 8, NAME_BYTES_MAX = 64 };
+    const char *path = "";
     struct scan_string name;
-    struct bytes value;
-    for (bool more = json_take(&json, '{');
-         more && scan_name(&json, &name) && scan_value(&json, &value);
-         more = json_take(&json, ',')) {
-        struct json_reader inner = scan_of(value, NULL);
-        if (value.size > object.size / 2 && json_take(&inner, '[') && json_take(&inner, '{')) {
-            reader->only_array = arena_copy(&reader->arena, name.raw);
+    for (int step = 0; step < STEPS_MAX && path != NULL && enter_main_member(&document, &name);
+         step++) {
+        if (name.is_escaped || name.raw.size > NAME_BYTES_MAX || !utf8_is_valid(name.raw) ||
+            memchr(name.raw.data, '\'', name.raw.size) != NULL) {
+            break; /* it could not be pasted into a command */
+        }
+        struct path_steps steps = path_steps_of(name.raw);
+        const char *quote =
+            name.raw.size > 0 && bytes_equal(path_next(&steps).name, name.raw) ? "" : "\"";
+        struct bytes longer =
+            arena_format(&reader->arena, "%s%s%s%.*s%s", path, step > 0 ? "." : "", quote,
+                         (int)name.raw.size, (const char *)name.raw.data, quote);
+        struct json_reader json = scan_of(document, NULL);
+        path = (const char *)longer.data;
+        if (json_take(&json, '[') && json_take(&json, '{')) {
+            return path;
         }
     }
+    return NULL;
+}
+
+const char *json_rows_advice(struct file_reader *reader, struct bytes document)
+{
+    bool is_wanted =
+        reader->rows == 0 && reader->place == JSON_AT_TOP && reader->options.note != NULL;
+    const char *path = is_wanted ? guess_row_path(reader, document) : NULL;
+    if (path == NULL) {
+        return NULL;
+    }
+    struct bytes advice =
+        arena_format(&reader->arena, ": --row-path '%s' makes a row of each element", path);
+    return (const char *)advice.data;
 }
 
 /* One of JSON lines ends with its line, any other value where its brackets are closed. */
@@ -114,9 +156,7 @@ static enum file_event read_json_row(struct file_reader *reader, struct file_row
     if (!utf8_is_valid(value)) {
         return file_reject(out, FILE_BAD_ROW, "the row is not UTF-8: convert the file with iconv");
     }
-    if (reader->rows == 0 && reader->place == JSON_AT_TOP && reader->options.note != NULL) {
-        find_array_of_objects(reader, value);
-    }
+    reader->advice = json_rows_advice(reader, value);
     out->data = on_one_line(reader, value);
     return FILE_ROW;
 }
@@ -161,13 +201,19 @@ static bool pass_punctuation(struct file_reader *reader)
 
 static enum file_event end_of_json(const struct file_reader *reader, struct file_row *out)
 {
-    if (reader->rows == 1 && reader->only_array.size > 0) {
-        file_note(reader, "the file is one object: --row-path '%s' makes a row of each element",
-                  (const char *)reader->only_array.data);
+    if (reader->advice != NULL) {
+        file_note(reader, "the file is one object%s", reader->advice);
     }
     return reader->place == JSON_AT_TOP
                ? FILE_END
                : file_reject(out, FILE_FAILED, "invalid JSON: a closing bracket is missing");
+}
+
+static enum file_event reject_row_path(struct file_reader *reader, struct file_row *out)
+{
+    const char *advice = json_rows_advice(reader, reader->text.rest);
+    return file_reject(out, FILE_FAILED, "there is no array at %s%s", reader->options.row_path,
+                       advice != NULL ? advice : "");
 }
 
 enum file_event json_rows_next(struct file_reader *reader, struct file_row *out)
@@ -187,9 +233,8 @@ enum file_event json_rows_next(struct file_reader *reader, struct file_row *out)
             }
         } else if (!pass_wrapper(reader)) {
             return !text->is_over && left <= FILE_ROW_BYTES_MAX ? FILE_NEEDS_INPUT
-                   : reader->place == JSON_AT_TOP
-                       ? file_reject(out, FILE_FAILED, "there is no array at %s", path)
-                       : end_of_json(reader, out);
+                   : reader->place == JSON_AT_TOP               ? reject_row_path(reader, out)
+                                                                : end_of_json(reader, out);
         }
     }
 }

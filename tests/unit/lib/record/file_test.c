@@ -146,6 +146,19 @@ TEST(json_becomes_one_line_for_each_row)
     assert_with(.row_path = "r", "{\"x\":[]}", "!<1: there is no array at r>");
 }
 
+TEST(the_array_that_has_the_rows_is_named)
+{
+#define WRAPPED "{\"d\":{\"a.b\":[{\"k\":1},{\"k\":2}]}}\n"
+#define WHOLE   "{'d':{'a.b':[{'k':1},{'k':2}]}}"
+#define ADVICE  ": --row-path 'd.\"a.b\"' makes a row of each element"
+    assert_rows(WRAPPED, WHOLE);
+    assert_string_equal(notes, "the file is one object" ADVICE "\n");
+    assert_with(.row_path = "d", WRAPPED, "!<1: there is no array at d" ADVICE ">");
+    assert_with(.row_path = "d.\"a.b\"", WRAPPED, "{'k':1}{'k':2}");
+    assert_rows(WRAPPED WRAPPED, WHOLE WHOLE);
+    assert_string_equal(notes, "");
+}
+
 TEST(other_encodings_are_converted_or_named)
 {
     assert_rows("\xff\xfek\0\n\0\xe4\0\x3d\xd8\x00\xde", "{'k':'ä😀'}");
