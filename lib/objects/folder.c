@@ -39,7 +39,31 @@ static enum status sync_folder(const char *path, struct error *error)
     return fd < 0 || fsync(fd) != 0 ? failed("cannot sync", path, error) : STATUS_OK;
 }
 
-/* Makes the folders between the target's own, which must be there, and the file. */
+static void close_folder(DIR **folder)
+{
+    if (*folder != NULL) {
+        (void)closedir(*folder);
+    }
+}
+
+static bool is_dot_entry(const struct dirent *entry)
+{
+    return strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+}
+
+static bool is_empty_folder(const char *path)
+{
+    AUTO(close_folder) DIR *folder = opendir(path);
+    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    while (entry != NULL && is_dot_entry(entry)) {
+        entry = readdir(folder);
+    }
+    return folder != NULL && entry == NULL;
+}
+
+/* Makes the folders between the target's own, which must be there, and the file. Nothing goes into a
+ * folder before its name is synced. So only an empty one can be unsynced, because its creator has
+ * failed, has died or is still at work. */
 static enum status make_folders(char *path, size_t from, struct error *error)
 {
     enum status status = STATUS_OK;
@@ -50,10 +74,13 @@ static enum status make_folders(char *path, size_t from, struct error *error)
         if (!made && errno != EEXIST) {
             status = failed("cannot create", path, error);
         }
-        if (made && status == STATUS_OK) { /* the one above has a new name in it */
+        if (status == STATUS_OK && (made || is_empty_folder(path))) {
             char *slash = strrchr(path, '/');
             *slash = '\0';
             status = sync_folder(path, error);
+            /* An operator may have made it in a folder that is closed to this process. */
+            status =
+                !made && status == STATUS_DENIED && access(path, W_OK) != 0 ? STATUS_OK : status;
             *slash = '/';
         }
         *at = '/';
@@ -247,13 +274,6 @@ struct walk {
     struct error *error;
 };
 
-static void close_folder(DIR **folder)
-{
-    if (*folder != NULL) {
-        (void)closedir(*folder);
-    }
-}
-
 /* The path has `length` bytes, the last a slash. It ends, since paths are bounded. */
 static enum status walk_folder(struct walk *walk, size_t length) /* NOLINT(misc-no-recursion) */
 {
@@ -270,8 +290,7 @@ static enum status walk_folder(struct walk *walk, size_t length) /* NOLINT(misc-
     for (errno = 0; status == STATUS_OK && (entry = readdir(folder)) != NULL; errno = 0) {
         struct stat about;
         size_t end = length + strlen(entry->d_name);
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            end + 2 > PATH_BYTES) {
+        if (is_dot_entry(entry) || end + 2 > PATH_BYTES) {
             continue;
         }
         memcpy(walk->path + length, entry->d_name, end - length + 1);
@@ -288,8 +307,17 @@ static enum status walk_folder(struct walk *walk, size_t length) /* NOLINT(misc-
             status = listing->visit(listing->context, key, (uint64_t)about.st_size);
         }
     }
-    return status == STATUS_OK && errno != 0 ? failed("cannot list", walk->path, walk->error)
-                                             : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    walk->path[length] = '\0';
+    if (errno != 0) {
+        return failed("cannot list", walk->path, walk->error);
+    }
+    /* EINVAL: a file system without syncs, such as a read-only image. No put succeeds there. */
+    return listing->must_be_durable && fsync(dirfd(folder)) != 0 && errno != EINVAL
+               ? failed("cannot sync", walk->path, walk->error)
+               : STATUS_OK;
 }
 
 enum status folder_each(const struct target *target, const struct objects_listing *listing,

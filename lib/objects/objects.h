@@ -27,6 +27,9 @@ struct objects_listing {
     /* In place of objects, what their keys have up to the first slash after the prefix, which then
      * is empty or ends with a slash. */
     bool only_folders;
+    /* A directory shows a file before its name is synced, and also if that fails. With this, OK means
+     * that all visited objects survive a power cut. */
+    bool must_be_durable;
     /* Anything but OK ends the listing, which returns it. It may use the client. */
     enum status (*visit)(void *context, const char *key, uint64_t bytes);
     void *context;

@@ -32,6 +32,7 @@ set(cluster unit/client/handle/scene.c unit/client/handle/fake_cluster.c unit/cl
 
 weir_test_needs(lib/http LINK http SOURCES ${certificates})
 weir_test_needs(lib/objects/responses WRAP exchange_run)
+weir_test_needs(apps/delivery/catalog/directory WRAP fsync)
 weir_test_needs(base/tables WRAP calloc)
 weir_test_needs(base/random WRAP getrandom)
 weir_test_needs(proto/net/memory WRAP malloc calloc realloc)

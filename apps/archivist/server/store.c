@@ -267,6 +267,7 @@ static enum status visit_key(void *context, const char *key, uint64_t bytes)
     return visitor->status;
 }
 
+/* Repairs adopt the objects that they find, and sweeps delete what those replace. */
 static enum status walk(struct lane *lane, const char *prefix, bool only_folders,
                         struct visitor *visitor, struct error *error)
 {
@@ -274,6 +275,7 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
     const struct objects_listing listing = {.bucket = store_object(lane, prefix, key).bucket,
                                             .prefix = key,
                                             .only_folders = only_folders,
+                                            .must_be_durable = !only_folders,
                                             .visit = visit_key,
                                             .context = visitor};
     visitor->root_bytes = strlen(lane->location.root);

@@ -27,6 +27,7 @@ struct table_folder {
     char name[SPEC_TABLE_BYTES]; /* below the root */
     char location[LOCATION_BYTES];
     uint64_t oldest, newest; /* versions; newest 0: there are none */
+    bool must_be_durable;    /* the versions that are listed */
     char key[VERSION_KEY_BYTES];
 };
 
@@ -70,8 +71,11 @@ static enum status note_version(void *context, const char *key, uint64_t bytes)
 
 static enum status list_versions(struct table_folder *folder, struct error *error)
 {
-    const struct objects_listing listing = {
-        .bucket = folder->name, .prefix = VERSION_PREFIX, .visit = note_version, .context = folder};
+    const struct objects_listing listing = {.bucket = folder->name,
+                                            .prefix = VERSION_PREFIX,
+                                            .must_be_durable = folder->must_be_durable,
+                                            .visit = note_version,
+                                            .context = folder};
     folder->newest = 0;
     enum status status = objects_each(folder->objects, folder->root, &listing, error);
     if (status == STATUS_UNSUPPORTED) {
@@ -165,6 +169,7 @@ enum status directory_load(const struct catalog *catalog, struct iceberg_metadat
 {
     AUTO(buf_release) struct buf text = {0};
     struct table_folder folder = table_folder_of(catalog);
+    folder.must_be_durable = true; /* checkpoints follow its marks */
     enum status status =
         update_hint(&folder, error); /* the last writer may have died before that */
     const struct object object = version_object(&folder, folder.newest);
