@@ -154,22 +154,6 @@ static void load_application(const struct db_application *application, void *con
     db_lease_each(c->db, application->id, 0, INT64_MAX, feed_lease, c);
 }
 
-struct stream_list {
-    struct controller *c;
-};
-
-static void load_stream_of_application(const struct db_lease_stream *row, void *context)
-{
-    /* Also of streams that were deleted while nobody was active. */
-    feed_stream(((struct stream_list *)context)->c, row->stream);
-}
-
-static void load_streams(const struct db_application *application, void *context)
-{
-    struct stream_list list = {.c = context};
-    db_lease_stream_each(list.c->db, application->id, load_stream_of_application, &list);
-}
-
 static uint64_t begin(struct controller *c)
 {
     feed(c, &(struct lease_input){.type = LEASE_ACTIVATED});
@@ -179,7 +163,6 @@ static uint64_t begin(struct controller *c)
         feed_stream(c, streams[i]->id);
     }
     db_application_each(c->db, load_application, c);
-    db_application_each(c->db, load_streams, c);
     feed(c, &(struct lease_input){.type = LEASE_LOADED});
     leases_flush(c);
     return 0;

@@ -71,7 +71,6 @@ struct app {
 
 struct known_stream {
     uint32_t stream, shards;
-    bool gone;
 };
 
 struct leases {
@@ -79,7 +78,7 @@ struct leases {
     bool active;
     struct app **app; /* ascending by id */
     size_t app_count, app_capacity;
-    struct known_stream *stream; /* ascending */
+    struct known_stream *stream; /* all that exist, ascending */
     size_t stream_count, stream_capacity;
     uint64_t next_tick_ms;
 };

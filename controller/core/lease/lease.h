@@ -82,9 +82,9 @@ enum lease_input_type {
     LEASE_DEACTIVATED, /* everything is forgotten */
     LEASE_APPLICATION, /* .application: its row, workers and streams, all of them; or it is .gone */
     LEASE_ROW,         /* .application, .row; or .row's shard has no lease any more: .gone */
-    LEASE_STREAM,      /* .stream has had .shards shards so far; or it is .gone */
-    LEASE_SHARD_GONE,  /* .shard: its records are not kept any more */
-    LEASE_TICK,        /* lease_deadline() has passed */
+    LEASE_STREAM, /* .stream has had .shards shards so far; or it is .gone, like any not yet named */
+    LEASE_SHARD_GONE, /* .shard: its records are not kept any more */
+    LEASE_TICK,       /* lease_deadline() has passed */
 };
 
 struct lease_input {

@@ -124,8 +124,7 @@ static struct known_stream *stream_get(const struct leases *l, uint32_t stream)
 
 bool stream_is_gone(const struct leases *l, uint32_t stream)
 {
-    const struct known_stream *known = stream_get(l, stream);
-    return known != NULL && known->gone;
+    return stream_get(l, stream) == NULL;
 }
 
 uint32_t stream_shards(const struct leases *l, uint32_t stream)
@@ -333,6 +332,14 @@ static enum status take_row(struct leases *l, uint64_t now, const struct lease_i
 static enum status take_stream(struct leases *l, const struct lease_input *in)
 {
     struct known_stream *known = stream_get(l, in->stream);
+    if (in->gone) {
+        if (known != NULL) {
+            l->stream_count--;
+            memmove(known, known + 1,
+                    (size_t)(l->stream + l->stream_count - known) * sizeof(*known));
+        }
+        return STATUS_OK;
+    }
     if (known == NULL) {
         if (!ARRAY_ROOM(l->stream, l->stream_count, l->stream_capacity)) {
             return STATUS_NO_MEMORY;
@@ -341,7 +348,7 @@ static enum status take_stream(struct leases *l, const struct lease_input *in)
         memmove(known + 1, known, (size_t)(l->stream + l->stream_count - known) * sizeof(*known));
         l->stream_count++;
     }
-    *known = (struct known_stream){.stream = in->stream, .shards = in->shards, .gone = in->gone};
+    *known = (struct known_stream){.stream = in->stream, .shards = in->shards};
     return STATUS_OK;
 }
 

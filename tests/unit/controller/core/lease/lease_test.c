@@ -47,6 +47,7 @@ static void tell_rows(struct fixture *f)
 static void activate(struct fixture *f)
 {
     step(f, (struct lease_input){.type = LEASE_ACTIVATED});
+    step(f, (struct lease_input){.type = LEASE_STREAM, .stream = 1});
     tell_app(f);
     tell_rows(f);
     step(f, (struct lease_input){.type = LEASE_LOADED});
@@ -503,6 +504,7 @@ static size_t moved_at_once(uint32_t moves)
     m.l = leases_new(&(struct lease_limits){.term_ms = TERM, .moves = moves});
     assert_non_null(m.l);
     many_step(&m, (struct lease_input){.type = LEASE_ACTIVATED});
+    many_step(&m, (struct lease_input){.type = LEASE_STREAM, .stream = 1});
     many_workers(&m, 1);
     many_rows(&m, 0, 100);
     many_step(&m, (struct lease_input){.type = LEASE_LOADED});
