@@ -477,8 +477,18 @@ static uint64_t next_sample(struct controller *c)
     return controller_now(c) + SAMPLE_MS;
 }
 
+/* The deletion of an archived stream can be undone, and then its sizes tell what is lost. */
+static bool is_size_needed(uint64_t shard, void *context)
+{
+    const struct controller *c = context;
+    const struct db_shard *row = watch_shard(c->watch, shard);
+    return (row != NULL && row->phase != DB_SHARD_DELETED) ||
+           db_deleted_exists(c->db, (uint32_t)(shard >> 32));
+}
+
 static uint64_t sample(struct controller *c)
 {
+    lag_sweep(lag_of(c), is_size_needed, c);
     AUTO(lags_release) struct lags lags = {.c = c};
     lags_gather(&lags);
     if (lags.arena.failed) {
@@ -549,17 +559,11 @@ static void release(struct controller *c)
     sweep_trends(trends_of(c));
 }
 
-/* The deletion of an archived stream can be undone, and then its sizes tell what is lost. */
 static void applied(struct controller *c, const struct db_changes *changes)
 {
     for (size_t i = 0; i < changes->shards.count; i++) {
-        const struct db_shard *row = watch_shard(c->watch, changes->shards.id[i]);
-        const Weir__StreamAttributes *a =
-            row != NULL && row->phase == DB_SHARD_DELETED
-                ? watch_attributes(c->watch, (uint32_t)(row->id >> 32))
-                : NULL;
-        if (a != NULL && a->archive_local_s == 0) {
-            lag_forget(lag_of(c), row->id);
+        if (!is_size_needed(changes->shards.id[i], c)) {
+            lag_forget(lag_of(c), changes->shards.id[i]);
         }
     }
 }

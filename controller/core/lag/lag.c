@@ -40,6 +40,15 @@ void lag_forget(struct lag *lag, uint64_t shard)
     }
 }
 
+void lag_sweep(struct lag *lag, bool (*is_needed)(uint64_t shard, void *context), void *context)
+{
+    IDMAP_FOR_EACH (node, &lag->rows) {
+        if (!is_needed(node->key, context)) {
+            lag_forget(lag, node->key);
+        }
+    }
+}
+
 void lag_clear(struct lag *lag)
 {
     IDMAP_FOR_EACH (node, &lag->rows) {

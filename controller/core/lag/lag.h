@@ -6,6 +6,7 @@
  * Pure: no clock, no I/O. One thread. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -29,6 +30,8 @@ struct lag *lag_new(void); /* NULL: out of memory */
 void lag_free(struct lag *lag);
 void lag_clear(struct lag *lag);
 void lag_forget(struct lag *lag, uint64_t shard);
+/* Forgets all shards that are not needed. */
+void lag_sweep(struct lag *lag, bool (*is_needed)(uint64_t shard, void *context), void *context);
 
 /* What a leader says now. NO_MEMORY. */
 NODISCARD enum status lag_report(struct lag *lag, const struct lag_shard *shard);

@@ -259,6 +259,11 @@ Weir__DeletedStream *db_deleted_next(struct db *db, uint32_t stream, struct aren
                          arena);
 }
 
+bool db_deleted_exists(struct db *db, uint32_t stream)
+{
+    return DB_NUMBER(db, DB_DELETED_COUNT, stream) > 0;
+}
+
 void db_deleted_remove(struct db *db, uint32_t stream)
 {
     DB_RUN(db, DB_DELETED_REMOVE, stream);

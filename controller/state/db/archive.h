@@ -75,6 +75,7 @@ void db_deleted_put(struct db *db, const Weir__DeletedStream *deleted);
 Weir__DeletedStream *db_deleted_find(struct db *db, const char *name, struct arena *arena);
 /* The same for the lowest id above `stream`. */
 Weir__DeletedStream *db_deleted_next(struct db *db, uint32_t stream, struct arena *arena);
+bool db_deleted_exists(struct db *db, uint32_t stream);
 void db_deleted_remove(struct db *db, uint32_t stream);
 /* Removes those that were deleted at least so long ago. */
 void db_deleted_expire(struct db *db, uint64_t keep_ms);

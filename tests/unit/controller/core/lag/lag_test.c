@@ -108,3 +108,23 @@ TEST(a_time_gives_an_offset_that_skips_no_later_record)
     assert_int_equal(lag_offset_at(lag, 2, 2001), 0);
     lag_free(lag);
 }
+
+static bool is_tenth(uint64_t shard, void *context)
+{
+    (void)context;
+    return shard % 10 == 0;
+}
+
+TEST(a_sweep_keeps_only_the_shards_that_are_needed)
+{
+    struct lag *lag = lag_new();
+    assert_non_null(lag);
+    for (uint64_t shard = 1; shard <= 1000; shard++) {
+        report(lag, shard, 10, 1000);
+    }
+    lag_sweep(lag, is_tenth, NULL);
+    for (uint64_t shard = 1; shard <= 1000; shard++) {
+        assert_int_equal(lag_find(lag, shard) != NULL, is_tenth(shard, NULL));
+    }
+    lag_free(lag);
+}
