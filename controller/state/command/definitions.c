@@ -8,6 +8,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/db/definition_tags.h"
+#include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/definition.pb-c.h"
@@ -239,6 +240,21 @@ static void rewind_run(struct db *db, const Weir__DefinitionControl *in, Weir__D
     }
 }
 
+/* Orders have their delivery's name. If they stayed, they would count against DEFINITIONS_MAX. */
+static void delete_orders(struct db *db, const Weir__Definition *row)
+{
+    static const char *const kinds[] = {SPEC_RELEASE_KIND, SPEC_REDRIVE_KIND, SPEC_TEST_KIND};
+    if (strcmp(row->kind, SPEC_KIND) != 0 || !command_has_reached(db, COMMAND_VERSION_6)) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        AUTO(free_row) Weir__Definition *order = db_definition_find(db, kinds[i], row->name);
+        if (order != NULL) {
+            db_definition_delete(db, order->id);
+        }
+    }
+}
+
 static void delete_row(struct db *db, const Weir__DefinitionControl *in,
                        const Weir__Definition *row, struct db_result *result)
 {
@@ -248,6 +264,7 @@ static void delete_row(struct db *db, const Weir__DefinitionControl *in,
                        row->name);
     } else if (change_leases(db, in, false, result)) {
         keep_tags(db, row, result);
+        delete_orders(db, row);
         db_definition_delete(db, row->id);
         answer(db, row, result);
     }

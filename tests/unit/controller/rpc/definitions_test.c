@@ -1,10 +1,12 @@
 /* DEFINITION_CONTROL against a real controller. */
+#include <stdio.h>
+
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/lease.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/rpc/rig.h"
 
-static char kind[] = "delivery", name[] = "lake", body_1[] = "{\"a\":1}", body_2[] = "{\"a\":2}";
+static char kind[32] = "delivery", name[] = "lake", body_1[] = "{\"a\":1}", body_2[] = "{\"a\":2}";
 
 static ProtobufCBinaryData bytes(char *text)
 {
@@ -77,6 +79,31 @@ TEST_IN(rig_setup, rig_teardown, a_change_makes_a_version_and_older_ones_are_kep
     assert_int_equal(call(rig, WEIR__DEFINITION_CONTROL__ACTION__DELETE, NULL, 0, 0), STATUS_OK);
     assert_int_equal(call(rig, WEIR__DEFINITION_CONTROL__ACTION__GET, NULL, 0, 0),
                      STATUS_NOT_FOUND);
+}
+
+static enum status call_for_kind(struct rig *rig, Weir__DefinitionControl__Action action,
+                                 const char *other)
+{
+    (void)snprintf(kind, sizeof(kind), "%s", other);
+    enum status status = call(rig, action, body_1, 0, 0);
+    (void)snprintf(kind, sizeof(kind), "delivery");
+    return status;
+}
+
+TEST_IN(rig_setup, rig_teardown, orders_are_deleted_with_their_delivery)
+{
+    static const char *const kinds[] = {"sql", "delivery", "delivery-release", "delivery-redrive",
+                                        "delivery-test"};
+    struct rig *rig = *state;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        assert_int_equal(call_for_kind(rig, WEIR__DEFINITION_CONTROL__ACTION__CREATE, kinds[i]),
+                         STATUS_OK);
+    }
+    assert_int_equal(call(rig, WEIR__DEFINITION_CONTROL__ACTION__DELETE, NULL, 0, 0), STATUS_OK);
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        assert_int_equal(call_for_kind(rig, WEIR__DEFINITION_CONTROL__ACTION__GET, kinds[i]),
+                         i == 0 ? STATUS_OK : STATUS_NOT_FOUND);
+    }
 }
 
 /* Lists, with a report when `of` is not 0. */
