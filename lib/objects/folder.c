@@ -165,6 +165,15 @@ enum status folder_put(const struct target *target, const struct object *object,
     return status;
 }
 
+/* Those above the file whose paths are longer than `kept` bytes. Cuts `path`. */
+static void remove_empty_folders(char *path, size_t kept)
+{
+    for (char *at = strrchr(path, '/'); at != NULL && at > path + kept; at = strrchr(path, '/')) {
+        *at = '\0';
+        (void)rmdir(path); /* fails unless it is empty */
+    }
+}
+
 enum status folder_delete(const struct target *target, const struct object *object,
                           struct error *error)
 {
@@ -172,7 +181,13 @@ enum status folder_delete(const struct target *target, const struct object *obje
     if (path_of(target, object, path) == 0) {
         return error_set(error, STATUS_INVALID, "the object name is not a valid path");
     }
-    return unlink(path) == 0 || errno == ENOENT ? STATUS_OK : failed("cannot remove", path, error);
+    if (unlink(path) != 0 && errno != ENOENT) {
+        return failed("cannot remove", path, error);
+    }
+    if (object->prune_from != 0) {
+        remove_empty_folders(path, strlen(path) - object->key.size + object->prune_from);
+    }
+    return STATUS_OK;
 }
 
 static bool is_missing(const char *path)
@@ -201,10 +216,8 @@ enum status folder_try(const struct target *target, const struct object *object,
     }
     enum status status = folder_put(target, object, error);
     status = status == STATUS_OK ? folder_delete(target, object, error) : status;
-    for (char *at = own == 0 ? NULL : strrchr(path, '/'); at != NULL && at > path + existing;
-         at = strrchr(path, '/')) {
-        *at = '\0';
-        (void)rmdir(path); /* fails where a delivery has written meanwhile */
+    if (own != 0) {
+        remove_empty_folders(path, existing);
     }
     return status;
 }

@@ -16,6 +16,9 @@ struct object {
     const char *kms_key;       /* the store is to encrypt it with this (SSE-KMS); NULL or "": no */
     const char *storage_class; /* NULL or "": the store's default */
     bool must_be_new; /* only in a directory: objects_put() replaces none, and says EXISTS */
+    /* Only in a directory: objects_delete() also removes the empty directories that the key names
+     * after so many bytes; 0: none. A concurrent put into one of them may fail. */
+    size_t prune_from;
 };
 
 struct objects_range {

@@ -210,12 +210,21 @@ static void note_deletion(struct worker *worker, const char *name, const struct 
     }
 }
 
+/* Where the stream's ID begins in the key of a shard's object; 0 for other objects. */
+static size_t stream_id_at(const struct lane *lane, const char *name)
+{
+    const char *slash = strchr(name, '/');
+    bool is_of_shard = slash != NULL && slash[1] >= '0' && slash[1] <= '9';
+    return is_of_shard ? strlen(lane->location.root) + (size_t)(slash + 1 - name) : 0;
+}
+
 /* Uploads do not depend on deletions, so a rejection is reported apart from other failures. */
 static enum status remove_object(void *context, const char *name, struct error *error)
 {
     struct lane *lane = context;
     char key[STORE_KEY_BYTES];
-    const struct object object = store_object(lane, name, key);
+    struct object object = store_object(lane, name, key);
+    object.prune_from = stream_id_at(lane, name);
     if (worker_is_stopping(lane->worker)) {
         return error_set(error, STATUS_CANCELLED, "the worker is stopping");
     }

@@ -87,3 +87,23 @@ TEST(a_trial_leaves_no_folder_behind_and_a_key_is_rejected)
     assert_int_equal(folder_put(&target, &object, &error), STATUS_INVALID);
     assert_int_equal(rmdir(target.path), 0);
 }
+
+TEST(the_last_deletion_prunes_directories_up_to_the_given_part_of_the_key)
+{
+    struct target target = {.path = "/tmp/weir-folder-XXXXXX"};
+    const struct object head = {
+        .bucket = "", .key = bytes_of_string("line/7/0/heads/a"), .prune_from = strlen("line/")};
+    struct object piece = head;
+    struct error error;
+    char line[sizeof(target.path) + sizeof("/line")];
+    piece.key = bytes_of_string("line/7/1/b");
+    assert_non_null(mkdtemp(target.path));
+    assert_int_equal(folder_put(&target, &head, &error), STATUS_OK);
+    assert_int_equal(folder_put(&target, &piece, &error), STATUS_OK);
+    assert_int_equal(folder_delete(&target, &head, &error), STATUS_OK);
+    assert_false(folder_lacks(&target, &piece));
+    assert_int_equal(folder_delete(&target, &piece, &error), STATUS_OK);
+    (void)snprintf(line, sizeof(line), "%s/line", target.path);
+    assert_int_equal(rmdir(line), 0);
+    assert_int_equal(rmdir(target.path), 0);
+}
