@@ -4,7 +4,7 @@ import json
 import pathlib
 import shutil
 
-from .base import expect, wait_until
+from .base import expect, patient, wait_until
 from .checkers import KEYS, Flow, Source, key_of, wrong_totals
 from .clients import ACCOUNT, Caller, client, policy
 from .retries import attempt, is_tolerated
@@ -13,6 +13,7 @@ from .subscriber import Subscriber
 from .workloads import AT_LEAST_ONCE, ONCE, ORDERED, TOTALS, arn, batch, successful
 
 WAIT_S = 120
+TIMEOUT = "--timeout", f"{patient(50):.0f}s"
 THROTTLED = "Throttl", "ProvisionedThroughputExceeded"
 # What a change is told if an earlier attempt of it took effect without a response.
 DONE_BEFORE = "already", "exists", "there is no", "EntityAlreadyExists", "NoSuchEntity", "NotFound", "NonExistentQueue", "QueueDoesNotExist"
@@ -26,6 +27,8 @@ def persist(call, *words, **arguments):
         except Exception as problem:
             if is_tolerated(problem, *THROTTLED):
                 problems.append(problem)
+                return None
+            if problems and is_tolerated(problem, "not ACTIVE"):  # the earlier attempt is still at work
                 return None
             if problems and is_tolerated(problem, *DONE_BEFORE):
                 return [None]
@@ -64,10 +67,11 @@ class Lifetimes:
 
     def __init__(self, cluster, broker):
         self.cluster, self.broker = cluster, broker
-        self.kinesis, self.sqs, self.sns, self.iam = (client(cluster, name, broker=broker, attempts=1) for name in ("kinesis", "sqs", "sns", "iam"))
+        self.kinesis, self.sqs, self.sns, self.iam = (client(cluster, name, broker=broker, attempts=1, read_timeout=patient(50))
+                                                      for name in ("kinesis", "sqs", "sns", "iam"))
 
     def ctl(self, *words):
-        persist(self.cluster.run, "weirctl", *words, "--timeout", "100s", stdin="")
+        persist(self.cluster.run, "weirctl", *words, *TIMEOUT, stdin="")
 
     # -- streams and their readers ----------------------------------------------------------------------
 
@@ -86,7 +90,7 @@ class Lifetimes:
         def records():
             expect(running.poll() is None, f"the consumer of {stream} has exited: {running.printed[-3:]}")
             return ["{" + rest for rest in running.lines("{")]
-        with Running(self.cluster.env, "weir", "consume", f"of-{stream}", stream, "--quiet", "--timeout", "100s") as running:
+        with Running(self.cluster.env, "weir", "consume", f"of-{stream}", stream, "--quiet", *TIMEOUT) as running:
             yield records
             running.stop()
         self.ctl("app", "delete", f"of-{stream}", "--force")

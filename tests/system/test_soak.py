@@ -9,13 +9,13 @@ import traceback
 import pytest
 
 from harness import levels
-from harness.lifetimes import Lifetimes, produce
+from harness.lifetimes import WAIT_S, Lifetimes, produce
 from harness.load import Load
 
 MINUTES = float(os.environ.get("WEIR_TEST_MINUTES") or 6)
 ROUND_S = 15  # at least
 SAMPLES_MIN = 24  # so that a leak of one in each round exceeds the noise
-FAILURES_MAX = 5
+FAILED_ROUNDS_MAX = max(5, MINUTES / 4)  # each may leave resources behind
 # Small buffers and short retentions, which are full early in the run.
 SETTINGS = "segment-bytes=256KiB", "journal-file-bytes=4MiB", "journal-files=4", "ring-bytes=4MiB", "block-bytes=512KiB", "queue-cache-bytes=1MiB"
 CONTROLLER_SETTINGS = "snapshot-entries=400", "trailing-entries=100", "topic-shards=2", "topic-retention=1h"
@@ -45,15 +45,21 @@ def steady_load(new, failures):
         with noting(failures):
             produce(stream, topic.source)
             new.receive(topic)
-    with pipeline(new, "steady") as stream, new.topic("steady") as topic, Load(step, [None], pause=1):
+            return
+        time.sleep(ROUND_S)
+    with pipeline(new, "steady") as stream, new.topic("steady") as topic, Load(step, [None], pause=1) as load:
         yield
+        load.finish(WAIT_S)
 
 
-@contextlib.contextmanager
-def one_of_each(new, number):
+def run_round(new, number, sample):
+    """Calls sample() while a resource of each kind exists. Returns the failures."""
+    def enter(resource):
+        stack.enter_context(noting(failures))  # if it fails, the others are still checked and deleted
+        return stack.enter_context(resource)
+    failures = []
     suffix = ".fifo" if number % 2 else ""
-    with contextlib.ExitStack() as stack:
-        enter = stack.enter_context
+    with contextlib.ExitStack() as stack, noting(failures):
         orders, secrets = enter(pipeline(new, f"orders{number}")), enter(new.stream(f"secrets{number}"))
         new.ctl("stream", "encrypt", secrets.name)
         enter(new.fan_out(secrets))
@@ -65,11 +71,19 @@ def one_of_each(new, number):
         for shards in "2", "1":
             new.ctl("stream", "reshard", orders.name, shards)
             produce(orders)
-        yield
+        sample()
+    return failures
 
 
 @pytest.mark.cluster(deliveries=1, analysts=1, archivists=1, console=True, settings=SETTINGS, controller_settings=CONTROLLER_SETTINGS)
 def test_everything_levels_off(own_admin):
+    def sample():
+        nonlocal sampled
+        time.sleep(max(0, sampled + ROUND_S - time.monotonic()))
+        sampled = time.monotonic()
+        samples.append(levels.take_sample(cluster, store, (sampled - began) / 60))
+        print(json.dumps(samples[-1]), file=file, flush=True)
+
     cluster, samples, failures = own_admin.cluster, [], []
     brokers = [Lifetimes(cluster, broker) for broker in range(cluster.brokers)]
     for folder in (store := pathlib.Path(cluster.dir, "cold")), (scratch := pathlib.Path(cluster.dir, "analyst-1", "scratch")):
@@ -82,14 +96,12 @@ def test_everything_levels_off(own_admin):
     print(f"cluster in {cluster.dir}, samples in {path}", flush=True)
     with open(path, "w", encoding="ascii") as file, noting(failures), steady_load(brokers[0], failures):
         began = sampled = time.monotonic()
-        number = 0
-        while (sampled < began + 60 * MINUTES or len(samples) < SAMPLES_MIN) and len(failures) < FAILURES_MAX:
+        number = failed_rounds = 0
+        while (sampled < began + 60 * MINUTES or len(samples) < SAMPLES_MIN) and failed_rounds < FAILED_ROUNDS_MAX:
             number += 1
-            with noting(failures), one_of_each(brokers[number % len(brokers)], number):
-                time.sleep(max(0, sampled + ROUND_S - time.monotonic()))
-                sampled = time.monotonic()
-                samples.append(levels.take_sample(cluster, store, (sampled - began) / 60))
-                print(json.dumps(samples[-1]), file=file, flush=True)
+            if found := run_round(brokers[number % len(brokers)], number, sample):
+                failures.extend(f"round {number}: {failure}" for failure in found)
+                failed_rounds += 1
 
     if len(samples) >= SAMPLES_MIN:
         print(levels.report(samples))
