@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/trace.h"
 #include "broker/server/queue_transfers.h"
 #include "broker/server/server_internal.h"
+#include "proto/net/flat.h"
 #include "proto/schema/archive.pb-c.h"
 #include "proto/schema/monitor.pb-c.h"
 
@@ -59,6 +61,12 @@ static struct method method_of(const struct session_call *call)
 static uint64_t shard_of(const struct session_call *call, const ProtobufCMessageDescriptor *type)
 {
     uint64_t shard = 0;
+    if (call->method == RPC_PUT) {
+        Weir__Put put;
+        AUTO(arena_release) struct arena arena = {0};
+        const Weir__Put *message = flat_unpack(type, call->body, &put, &arena);
+        return message == NULL ? 0 : message->shard;
+    }
     ProtobufCMessage *request =
         protobuf_c_message_unpack(type, NULL, call->body.size, call->body.data);
     if (request != NULL) {

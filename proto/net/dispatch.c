@@ -236,7 +236,11 @@ static void on_call(struct session *session, const struct frame *frame)
     };
     list_push(&session->incoming, &incoming->node);
     session->incoming_count++;
-    session->options.handlers->called(session, &incoming->call);
+    if (h->method == RPC_PUT_MANY) {
+        put_many_serve(session, &incoming->call);
+    } else {
+        session->options.handlers->called(session, &incoming->call);
+    }
 }
 
 static void on_error_reply(struct session *session, struct session_request *request,

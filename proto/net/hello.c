@@ -82,6 +82,8 @@ static void keep_hello(struct session *session, Weir__Hello *hello)
         session->standing = hello->standing;
         hello->standing = NULL;
     }
+    session->takes_put_many =
+        hello->put_many && net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER;
     session->peer.boot = hello->boot;
     session->peer.process = hello->process;
     session->protocol =
@@ -140,6 +142,7 @@ static void fill_hello(struct session *session, struct hello_fields *fields, Wei
     out->protocol_min = PROTOCOL_VERSION_MIN;
     out->protocol_max = PROTOCOL_VERSION;
     out->software = fields->software;
+    out->put_many = own->role == RPC_ROLE_BROKER;
     /* A broker tells it since version 5: it follows what those commands set. */
     out->commands =
         own->role == RPC_ROLE_CONTROLLER || own->role == RPC_ROLE_BROKER ? FORMAT_COMMAND : 0;

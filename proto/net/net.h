@@ -157,7 +157,8 @@ struct session_call {
     void (*cancelled)(struct session_call *call);
     bool gone;            /* nobody waits for the reply any more */
     bool replies_if_gone; /* set by the handler: the last reply is sent after a cancellation too */
-    /* NULL for calls from sessions. A process that asks itself fills in method, caller, body,
+    /* NULL for calls from sessions, except for the puts of a PUT_MANY.
+     * A process that asks itself fills in method, caller, body,
      * attachment and this, and hands the call to whoever serves such calls: the reply comes here,
      * from inside session_reply(), and the call is its maker's again. `error` is set and `payload`
      * NULL when the status is not OK; both are borrowed. Such calls get no session_reply_more(). */
@@ -239,6 +240,9 @@ struct session_payload {
     const struct bytes *pieces;
     uint32_t piece_count;
     struct bytes packed; /* in place of body: a message that is packed already */
+    /* Of a call: all of this stays valid until `done`. Such PUTs leave at the end of the turn, in
+     * one request (put_many.h), and their errors may come through `done`. */
+    bool is_lent;
 };
 
 /* BUSY         more than SESSION_QUEUE_MAX is queued: wait for `writable`
@@ -265,7 +269,11 @@ struct session_request {
     uint64_t sent_from; /* where in the stream its bytes begin, at the earliest */
     uint64_t sent_to;   /* and end */
     struct rpc_deadline deadline;
-    uint64_t overdue_id; /* the newest call when its time was first up; 0: it was not */
+    uint64_t overdue_id;            /* the newest call when its time was first up; 0: it was not */
+    struct session_payload payload; /* of a lent PUT */
+    struct shared_call *shared;     /* the PUT_MANY that it is in, or NULL */
+    uint32_t index;                 /* its place there */
+    enum status failure;            /* that `done` is about to get */
     void (*done)(struct session_request *request, const struct session_reply *reply);
 };
 

@@ -1,7 +1,18 @@
 /* A payload as bytes. */
 #include <string.h>
 
+#include "proto/net/flat.h"
 #include "proto/net/session.h"
+
+struct session_payload session_payload_flatten(struct session_payload payload, uint8_t *room)
+{
+    const uint8_t *end = payload.body == NULL ? NULL : flat_pack(payload.body, room);
+    if (end != NULL) {
+        payload.body = NULL;
+        payload.packed = bytes_of(room, (size_t)(end - room));
+    }
+    return payload;
+}
 
 size_t session_body_size(struct session_payload payload)
 {

@@ -117,11 +117,7 @@ enum status session_put_frame(struct session *session, struct frame_header *h,
 {
     CHECK_HOME(session->options.loop->home);
     uint8_t flat[FLAT_BYTES_MAX];
-    const uint8_t *flat_end = payload.body == NULL ? NULL : flat_pack(payload.body, flat);
-    if (flat_end != NULL) {
-        payload.body = NULL;
-        payload.packed = bytes_of(flat, (size_t)(flat_end - flat));
-    }
+    payload = session_payload_flatten(payload, flat);
     enum status status = measure(payload, h);
     if (status == STATUS_OK && session->pipe != NULL) {
         return pipe_put_frame(session, h, payload);
@@ -283,6 +279,12 @@ enum status session_call(struct session *session, enum rpc_method method,
     if (status != STATUS_OK) {
         return status;
     }
+    if (method == RPC_PUT && payload.is_lent && payload.piece_count == 1 &&
+        session->takes_put_many) {
+        *request = (struct session_request){.session = session, .payload = payload, .done = done};
+        put_many_add(request, timeout_ms);
+        return STATUS_OK;
+    }
     return session_put_call(session, method, payload, timeout_ms, request, done);
 }
 
@@ -291,13 +293,23 @@ static void tell_cancelled(struct session *session)
     while (!list_empty(&session->cancelled)) {
         struct session_request *request =
             CONTAINER_OF(list_pop(&session->cancelled), struct session_request, node);
-        session_finish(session, request, STATUS_CANCELLED, "the call was cancelled");
+        session_finish(session, request, request->failure,
+                       request->failure == STATUS_CANCELLED ? "the call was cancelled"
+                                                            : status_text(request->failure));
     }
 }
 
 static void on_tell_cancelled(struct net_turn *turn)
 {
     tell_cancelled(CONTAINER_OF(turn, struct session, tell_cancelled));
+}
+
+void session_fail_later(struct session_request *request, enum status status)
+{
+    struct session *session = request->session;
+    request->failure = status;
+    list_push(&session->cancelled, &request->node);
+    net_turn_schedule(session->options.loop, &session->tell_cancelled);
 }
 
 void session_interrupt(struct session_request *request)
@@ -308,19 +320,23 @@ void session_interrupt(struct session_request *request)
 void session_cancel(struct session_request *request)
 {
     struct session *session = request->session;
-    if (rpc_calls_take(&session->calls, request->id) == NULL) {
-        return; /* cancelled before, and not told yet */
+    put_many_flush(session); /* it may be among them */
+    if (request->shared != NULL) {
+        put_many_leave(request);
+    } else if (rpc_calls_take(&session->calls, request->id) != NULL) {
+        net_timer_stop(session->options.loop, &request->timeout);
+        put_cancel(session, request->id);
+    } else {
+        return; /* it has failed before, and is not told yet */
     }
-    net_timer_stop(session->options.loop, &request->timeout);
-    put_cancel(session, request->id);
-    list_push(&session->cancelled, &request->node);
-    net_turn_schedule(session->options.loop, &session->tell_cancelled);
+    session_fail_later(request, STATUS_CANCELLED);
 }
 
 /* What was never given to the kernel cannot have happened. */
 static void end_calls(struct session *session)
 {
     struct session_request *request;
+    put_many_flush(session);
     tell_cancelled(session);
     while ((request = rpc_calls_take_any(&session->calls)) != NULL) {
         bool may_have_left = session->conn.taken > request->sent_from;
@@ -489,6 +505,7 @@ struct session *session_alloc(const struct session_options *options)
     }
     session->options = *options;
     list_init(&session->cancelled);
+    put_many_init(&session->puts);
     list_init(&session->incoming);
     list_init(&session->listener_node);
     list_init(&session->unfinished_node);

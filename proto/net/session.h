@@ -7,6 +7,7 @@
 #include "proto/net/conn.h"
 #include "proto/net/gate.h"
 #include "proto/net/pool.h"
+#include "proto/net/put_many.h"
 #include "proto/rpc/calls.h"
 #include "proto/wire/frame.h"
 
@@ -58,6 +59,8 @@ struct session {
     struct list cancelled;           /* of session_request, to be told */
     struct net_turn tell_cancelled;
     struct session_request hello;
+    bool takes_put_many; /* both sides are brokers that know it */
+    struct put_queue puts;
 
     struct list incoming; /* of struct incoming, until the last reply */
     uint32_t incoming_count;
@@ -117,10 +120,14 @@ void session_put_error(struct session *session, uint64_t call, unsigned method, 
 /* Hands a request its last reply. It must be out of the table. */
 void session_finish(struct session *session, struct session_request *request, enum status status,
                     const char *text);
+/* The same at the end of the turn. */
+void session_fail_later(struct session_request *request, enum status status);
 
 /* For pipe.c: a session without a connection, and its last callbacks, after which it is freed. */
 struct session *session_alloc(const struct session_options *options);
 void session_end(struct session *session);
+/* The same payload, with its message packed into `room`, of FLAT_BYTES_MAX, if it is flat. */
+struct session_payload session_payload_flatten(struct session_payload payload, uint8_t *room);
 /* Returns the size. */
 size_t session_pack_body(struct session_payload payload, uint8_t *out);
 

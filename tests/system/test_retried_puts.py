@@ -9,6 +9,7 @@ from botocore.httpsession import URLLib3Session
 from harness import attempt
 from harness.base import wait_for
 from harness.clients import error_of, unique
+from harness.queue_load import metric
 
 pytestmark = pytest.mark.cluster(deliveries=1, settings=("limit-operations=off", "limit-read-calls=0", "limit-read-bytes=0"))
 FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
@@ -191,3 +192,21 @@ def test_a_client_request_token_stands_for_one_transaction(admin, lease):
     transact(ClientRequestToken=token, TransactItems=[{"Update": adding(1) | lease}])
     assert error_of(transact, TransactItems=[{"Update": lease | adding(2)}], ClientRequestToken=token) == "IdempotentParameterMismatchException"
     assert admin.dynamodb.get_item(**lease)["Item"]["n"] == {"N": "1"}
+
+
+@pytest.mark.main
+def test_a_call_is_forwarded_in_one_request_for_each_broker(admin):
+    kinesis, name, shards = admin.kinesis, unique("wide"), 48
+    kinesis.create_stream(StreamName=name, ShardCount=shards)
+    wait_active(kinesis, name)
+    records = [{"PartitionKey": "k", "Data": b"%d" % i, "ExplicitHashKey": str((2 * i + 1) * 2 ** 127 // shards)} for i in range(shards)]
+
+    def requests():
+        return sum(metric(admin.cluster, 'weir_rpc_calls_total{method="PUT_MANY"}'))
+
+    first = kinesis.put_records(StreamName=name, Records=records)["Records"]  # waits for all leaders
+    before = requests()
+    second = lossy(admin, "kinesis", [lambda: None]).put_records(StreamName=name, Records=records)["Records"]
+    assert requests() - before == 2 * 2  # two attempts, two other brokers
+    assert ({stored["SequenceNumber"]: stored["Data"] for stored in read_all(kinesis, name)} ==
+            {result["SequenceNumber"]: record["Data"] for result, record in zip(first + second, 2 * records, strict=True)})

@@ -225,7 +225,7 @@ void api_put(struct api *api, struct session_call *call)
                                         .after = message->after,
                                         .limited = message->limited,
                                         .encrypt = message->encrypt,
-                                        .keeps = message->keeps && call->local == NULL &&
+                                        .keeps = message->keeps && call->session != NULL &&
                                                  call->caller.role == RPC_ROLE_BROKER,
                                         .came_us = net_clock_us()};
     api_admit(api, call, &request);

@@ -93,7 +93,7 @@ static void send_on(struct hop *hop)
 {
     const struct hop_request *r = &hop->request;
     const struct session_payload payload = {
-        .packed = r->call.body, .pieces = &r->call.attachment, .piece_count = 1};
+        .packed = r->call.body, .pieces = &r->call.attachment, .piece_count = 1, .is_lent = true};
     struct session *link = r->exit->link(r->exit->context, r->shard, r->broker);
     enum status status = link == NULL ? STATUS_UNAVAILABLE
                                       : session_call(link, r->call.method, payload, r->timeout_ms,

@@ -382,7 +382,8 @@ static void send_remote(struct routed_call *call, const struct route_exit *exit)
         session_call(session, call->method,
                      (struct session_payload){.body = call->message,
                                               .pieces = &call->attachment,
-                                              .piece_count = call->attachment.size > 0},
+                                              .piece_count = call->attachment.size > 0,
+                                              .is_lent = true},
                      remote_timeout_ms(call), &call->remote, on_remote_reply);
     if (status == STATUS_OK) {
         call->is_remote = true;
