@@ -8,6 +8,7 @@
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 #include "proto/schema/balance.pb-c.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/control.pb-c.h"
 
 struct part {
@@ -26,6 +27,7 @@ static void send_part(const struct api *api, struct part *part, uint32_t count,
         weir__shard_load__init(m);
         m->shard = part->load[i].shard;
         m->permille = part->load[i].permille;
+        m->is_idle = part->load[i].is_idle;
         if (part->load[i].can_split) {
             hash_key_to_bytes(part->load[i].split, part->split[i]);
             m->split = (ProtobufCBinaryData){.data = part->split[i], .len = HASH_KEY_BYTES};
@@ -47,12 +49,26 @@ void loads_send(struct api *api, struct session *session, uint64_t boot)
     if (session == NULL || part == NULL) {
         return;
     }
+    /* To a controller of release 1.0, a shard without reports has an unknown load. */
+    bool may_rest = session_commands(session) >= COMMAND_VERSION_6;
     do {
-        uint32_t count = api_loads(api, &cursor, part->load, LOADS_IN_MESSAGE);
+        uint32_t count = api_loads(api, may_rest, &cursor, part->load, LOADS_IN_MESSAGE);
         if (count > 0) {
             send_part(api, part, count, session, boot);
         }
     } while (cursor != 0);
+}
+
+static void repeat_idle_shards(struct loads *l, uint64_t now_ms)
+{
+    if (l->sweep_left == 0) {
+        uint32_t leading;
+        api_tidy_loads(l->api, l->sweep_began_ms);
+        l->sweep_began_ms = now_ms;
+        l->sweep_left = shards_count(l->shards, &leading) / LOADS_IDLE_PER_REPORT + 1;
+    }
+    l->sweep_left--;
+    shards_sweep(l->shards, SHARD_TASK_SCALING, LOADS_IDLE_PER_REPORT);
 }
 
 /* ---- traffic ---- */
@@ -257,6 +273,7 @@ void loads_run(struct loads *l, uint64_t now_ms)
 {
     if (now_ms >= l->next_ms) {
         l->next_ms = now_ms + LOADS_EVERY_MS;
+        repeat_idle_shards(l, now_ms);
         loads_send(l->api, orders_session(l->orders), l->boot);
     }
     if (tick_has_passed(l->traffic_ms, now_ms, TRAFFIC_EVERY_MS)) {

@@ -9,6 +9,7 @@
 enum {
     LOADS_EVERY_MS = 500,
     LOADS_IN_MESSAGE = 2000,
+    LOADS_IDLE_PER_REPORT = 4, /* idle shards that are repeated, in case a report was lost */
     TRAFFIC_EVERY_MS = 2000,
     TRAFFIC_BUSY_MAX = 48,  /* shards with most traffic that are reported, … */
     TRAFFIC_LARGE_MAX = 16, /* … and those with most bytes */
@@ -29,6 +30,9 @@ struct loads {
     bool is_asked;       /* ... and not answered yet */
     struct session_request request;
     bool has_failed; /* the last report may be lost */
+
+    uint64_t sweep_began_ms;
+    uint32_t sweep_left; /* reports until all idle shards have been repeated */
 
     /* As of the last look at all shards, which is repeated when `credit` reaches their number. */
     uint64_t led_bytes, large[TRAFFIC_LARGE_MAX], credit;

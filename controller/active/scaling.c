@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
@@ -10,7 +11,20 @@
 
 enum { LOADS_MAX = 4000 /* of one message */, LOOK_MS_MAX = 1000, WARM_UNIT_BYTES = 1024 * 1024 };
 
+enum {
+    AWAKE_MS = 10000, /* a stream is judged in every tick for so long after a report or a change */
+    STREAMS_PER_TICK = 100, /* of the others, in turn */
+};
+
+struct awake_stream {
+    struct idmap_node node; /* by stream */
+    uint64_t until_ms;
+};
+
 struct scalings {
+    struct idmap awake;
+    uint32_t swept; /* the last stream that had its turn; 0: none */
+    uint64_t sweep_began_ms;
     struct scaling *core;
     uint64_t write_bytes; /* the brokers' limit for a shard; 0: none, or not known yet */
 };
@@ -19,6 +33,20 @@ static struct scaling *core(const struct controller *c)
 {
     const struct scalings *own = duty_state(c, DUTY_SCALING);
     return own->core;
+}
+
+/* Without memory it waits for its turn. */
+static void keep_stream_awake(struct controller *c, uint32_t stream)
+{
+    struct scalings *own = duty_state(c, DUTY_SCALING);
+    struct awake_stream *awake = (struct awake_stream *)idmap_find(&own->awake, stream);
+    if (awake == NULL && (awake = calloc(1, sizeof(*awake))) != NULL) {
+        awake->node.key = stream;
+        idmap_insert(&own->awake, &awake->node);
+    }
+    if (awake != NULL) {
+        awake->until_ms = controller_now(c) + AWAKE_MS;
+    }
 }
 
 void handle_shard_loads(struct controller *c, struct client *client, Weir__ShardLoads *in)
@@ -37,7 +65,9 @@ void handle_shard_loads(struct controller *c, struct client *client, Weir__Shard
         if (row == NULL || row->leader.broker != client->broker) {
             continue; /* a former leader */
         }
-        struct scaling_report report = {.shard = load->shard, .permille = load->permille};
+        struct scaling_report report = {
+            .shard = load->shard, .permille = load->permille, .is_idle = load->is_idle};
+        keep_stream_awake(c, (uint32_t)(load->shard >> 32));
         if (load->split.len == HASH_KEY_BYTES) {
             report.can_split = true;
             report.split = hash_key_from_bytes(load->split.data);
@@ -141,17 +171,27 @@ static struct reshard_shard *open_of(const struct controller *c, uint32_t stream
     return open;
 }
 
-static void look(struct controller *c, const struct db_stream *stream,
-                 const Weir__StreamAttributes *attributes)
+static void look(struct controller *c, const struct db_stream *stream)
 {
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
+    if (c->options.scaling.shards_max == 0 ||
+        attributes->mode != WEIR__STREAM_MODE__STREAM_ON_DEMAND) {
+        return;
+    }
     uint64_t now_ms = controller_now(c);
     if (stream->state != DB_STREAM_ACTIVE) {
         scaling_rest(core(c), now_ms, stream->id); /* from when the change has ended */
+        keep_stream_awake(c, stream->id);
         return;
     }
     size_t count = 0;
     AUTO(free_pointer) struct reshard_shard *open = open_of(c, stream->id, &count);
     uint32_t warm = scaling_warm_shards(c, attributes->limits, attributes->warm_mibps);
+    for (size_t i = 0; open != NULL && i < count; i++) {
+        const struct db_shard *row = watch_shard(c->watch, db_shard_id(stream->id, open[i].number));
+        scaling_extend_idle(core(c), now_ms, row->id,
+                            row->phase == DB_SHARD_ACTIVE && disks_client(c, row->leader) != NULL);
+    }
     struct scaling_plan plan;
     if (open == NULL || !scaling_judge(core(c), now_ms, stream->id, open, count, warm, &plan)) {
         return;
@@ -191,21 +231,52 @@ void scaling_metrics(const struct controller *c, struct metrics *m)
     }
 }
 
+static void judge_awake_streams(struct controller *c)
+{
+    struct scalings *own = duty_state(c, DUTY_SCALING);
+    IDMAP_FOR_EACH (node, &own->awake) {
+        const struct db_stream *stream = watch_stream(c->watch, (uint32_t)node->key);
+        if (stream == NULL || ((struct awake_stream *)node)->until_ms <= controller_now(c)) {
+            idmap_remove(&own->awake, node);
+            free(node);
+        } else {
+            look(c, stream);
+        }
+    }
+}
+
+static void judge_next_streams(struct controller *c)
+{
+    struct scalings *own = duty_state(c, DUTY_SCALING);
+    size_t count = 0;
+    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ON_DEMAND, &count);
+    ARRAY_SEARCH(size_t, first, count, streams[first]->id <= own->swept);
+    for (size_t i = first; i < count && i < first + STREAMS_PER_TICK; i++) {
+        own->swept = streams[i]->id;
+        if (idmap_find(&own->awake, own->swept) == NULL) {
+            look(c, streams[i]);
+        }
+    }
+    if (first + STREAMS_PER_TICK >= count) {
+        scaling_tidy(own->core, own->sweep_began_ms); /* every idle shard was extended since */
+        own->sweep_began_ms = controller_now(c);
+        own->swept = 0;
+    }
+}
+
 static uint64_t tick(struct controller *c)
 {
     uint64_t every_ms = c->options.scaling.window_ms / 4;
-    size_t count = 0;
-    const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ON_DEMAND, &count);
-    for (size_t i = 0; i < count && c->options.scaling.shards_max > 0; i++) {
-        look(c, streams[i], watch_attributes(c->watch, streams[i]->id));
-    }
-    scaling_tidy(core(c), controller_now(c));
+    judge_awake_streams(c);
+    judge_next_streams(c);
     return controller_now(c) + (every_ms < LOOK_MS_MAX ? every_ms : LOOK_MS_MAX);
 }
 
 static void clear(struct controller *c)
 {
-    scaling_clear(core(c));
+    struct scalings *own = duty_state(c, DUTY_SCALING);
+    idmap_free_nodes(&own->awake);
+    scaling_clear(own->core);
 }
 
 static bool make(struct controller *c)
@@ -217,7 +288,9 @@ static bool make(struct controller *c)
 
 static void release(struct controller *c)
 {
-    scaling_free(core(c));
+    struct scalings *own = duty_state(c, DUTY_SCALING);
+    idmap_free_nodes(&own->awake);
+    scaling_free(own->core);
 }
 
 const struct duty scaling_duty = {

@@ -11,6 +11,7 @@ enum {
     AWS_WRITE_RECORDS = 1000,
     AWS_READ_BYTES = 2 * 1024 * 1024,
     PERMILLE_MAX = 100000,
+    WAKING_MS = 500,           /* see ShardLoad.is_idle */
     THROTTLING_PERMILLE = 500, /* at which the controllers split */
     HOT_KEY_PERCENT = 60,      /* a key with so much of the load cannot be helped by a split */
 };
@@ -18,7 +19,7 @@ enum {
 struct entry {
     struct idmap_node node; /* by shard */
     uint64_t asked_ms;
-    bool has_before;
+    bool has_before, is_resting;
     uint64_t bytes_before, records_before;      /* the shard's counters at `asked_ms` */
     uint64_t read_bytes;                        /* since then */
     uint64_t throttled_key, throttled_until_ms; /* the last one, folded */
@@ -267,9 +268,10 @@ bool loads_take(struct loads *loads, uint64_t shard, struct hash_range range, ui
     }
     uint64_t bytes = counters->in_bytes - e->bytes_before, read_bytes = e->read_bytes;
     uint64_t records = counters->in_records + counters->write_exceeded - e->records_before;
-    uint64_t elapsed_ms = now_ms - e->asked_ms;
+    uint64_t elapsed_ms = e->is_resting ? WAKING_MS : now_ms - e->asked_ms;
     bool known = e->has_before && elapsed_ms > 0, is_contended = now_ms < e->contended_until_ms;
     e->has_before = true;
+    e->is_resting = false;
     e->bytes_before += bytes;
     e->records_before += records;
     e->read_bytes = 0;
@@ -288,4 +290,11 @@ bool loads_take(struct loads *loads, uint64_t shard, struct hash_range range, ui
     out->can_split = choose_split(e, range, is_contended, &out->split);
     forget_half(e);
     return true;
+}
+
+bool loads_rest(struct loads *loads, uint64_t shard)
+{
+    struct entry *e = (struct entry *)idmap_find(&loads->entries, shard);
+    e->is_resting = e->total == 0;
+    return e->is_resting;
 }

@@ -43,5 +43,9 @@ bool loads_take(struct loads *loads, uint64_t shard, struct hash_range range, ui
                 const struct shard_counters *counters, const struct api_limits *capacity,
                 struct api_load *out);
 
+/* After loads_take(): the next one may be much later, and then covers only the last 500 ms.
+ * False: not yet, because old notes still count. */
+bool loads_rest(struct loads *loads, uint64_t shard);
+
 /* Forgets shards that were not asked for since `since_ms`. */
 void loads_tidy(struct loads *loads, uint64_t since_ms);

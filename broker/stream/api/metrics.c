@@ -144,7 +144,8 @@ void api_metrics_each(const struct api *api,
     }
 }
 
-uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint32_t capacity)
+uint32_t api_loads(struct api *api, bool may_rest, uint64_t *cursor, struct api_load *out,
+                   uint32_t capacity)
 {
     struct shards *set = api->options.shards;
     uint64_t now_ms = net_now_ms(api->options.loop);
@@ -157,15 +158,25 @@ uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint
             continue;
         }
         const struct api_limits limits = api_limits_of(api, shard->id);
-        count += loads_take(api->loads, shard->id, row->range, now_ms, &shard->counters, &limits,
-                            &out[count]);
-        shard_mark(shard, SHARD_TASK_SCALING); /* idleness is reported too */
+        struct api_load *load = &out[count];
+        bool is_known =
+            loads_take(api->loads, shard->id, row->range, now_ms, &shard->counters, &limits, load);
+        load->is_idle =
+            is_known && may_rest && load->permille == 0 && loads_rest(api->loads, shard->id);
+        if (!load->is_idle) {
+            shard_mark(shard, SHARD_TASK_SCALING);
+        }
+        count += is_known;
         if (count == capacity) {
             *cursor = shard->id;
             return count;
         }
     }
     *cursor = 0;
-    loads_tidy(api->loads, now_ms > FORGET_MS ? now_ms - FORGET_MS : 0);
     return count;
+}
+
+void api_tidy_loads(struct api *api, uint64_t since_ms)
+{
+    loads_tidy(api->loads, since_ms > FORGET_MS ? since_ms - FORGET_MS : 0);
 }

@@ -8,7 +8,7 @@
 struct track {
     struct idmap_node node; /* by shard */
     bool has_mean;          /* a whole window has been seen */
-    bool can_split;
+    bool can_split, is_idle;
     uint64_t first_ms, last_ms; /* reports */
     uint64_t window_ms;         /* when the present window began */
     uint64_t weight, time_ms;   /* permille x ms, ms: of the window so far */

@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "controller/core/scaling/internal.h"
+
+enum { WAKING_MS = 500 }; /* that the first report after idleness covers (control.proto) */
 
 struct scaling *scaling_new(const struct scaling_config *config)
 {
@@ -68,8 +71,31 @@ static void end_window(const struct scaling *s, struct track *t, uint64_t now_ms
     }
 }
 
+static void pass_idle_time(const struct scaling *s, struct track *t, uint64_t until_ms)
+{
+    while (t->last_ms < until_ms) {
+        uint64_t window_end_ms = max_u64(t->window_ms + s->config.window_ms, t->last_ms + 1);
+        uint64_t to_ms = min_u64(until_ms, window_end_ms);
+        t->time_ms += to_ms - t->last_ms;
+        t->last_ms = to_ms;
+        end_window(s, t, to_ms);
+        advance_parts(s, t, to_ms);
+    }
+}
+
+void scaling_extend_idle(struct scaling *s, uint64_t now_ms, uint64_t shard, bool is_observed)
+{
+    struct track *t = (struct track *)idmap_find(&s->tracks, shard);
+    if (t != NULL && !is_observed) {
+        t->is_idle = false;
+    } else if (t != NULL && t->is_idle && now_ms > WAKING_MS) {
+        pass_idle_time(s, t, now_ms - WAKING_MS);
+    }
+}
+
 enum status scaling_report(struct scaling *s, uint64_t now_ms, const struct scaling_report *report)
 {
+    scaling_extend_idle(s, now_ms, report->shard, true);
     struct track *t = (struct track *)idmap_find(&s->tracks, report->shard);
     /* Who was silent for so long has been led elsewhere, or by nobody: what was is not what is. */
     bool fresh = t == NULL || now_ms - t->last_ms > 4 * s->config.window_ms;
@@ -83,6 +109,7 @@ enum status scaling_report(struct scaling *s, uint64_t now_ms, const struct scal
     }
     if (fresh) {
         *t = (struct track){.node = t->node,
+                            .is_idle = report->is_idle,
                             .first_ms = now_ms,
                             .last_ms = now_ms,
                             .window_ms = now_ms,
@@ -96,6 +123,7 @@ enum status scaling_report(struct scaling *s, uint64_t now_ms, const struct scal
     t->last_ms = now_ms;
     t->can_split = report->can_split;
     t->split = report->split;
+    t->is_idle = report->is_idle;
     end_window(s, t, now_ms);
     advance_parts(s, t, now_ms);
     return STATUS_OK;

@@ -57,10 +57,15 @@ struct scaling_report {
     uint32_t permille; /* of its capacity; more than 1000 where more was asked for than it gave */
     bool can_split;    /* `split` is inside its range, and would take load away */
     struct hash_key split; /* the first key of the second half of the load */
+    bool is_idle;          /* its load is 0 until the next report */
 };
 /* NO_MEMORY: it is as if nothing had been reported. */
 NODISCARD enum status scaling_report(struct scaling *scaling, uint64_t now_ms,
                                      const struct scaling_report *report);
+/* Before a shard is judged: if it was reported as idle, it has been so until now. Unless
+ * `is_observed`, no leader could report otherwise, and its load is unknown until one does. */
+void scaling_extend_idle(struct scaling *scaling, uint64_t now_ms, uint64_t shard,
+                         bool is_observed);
 
 struct scaling_split {
     uint32_t shard;

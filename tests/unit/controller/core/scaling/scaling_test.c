@@ -247,3 +247,48 @@ TEST(what_was_not_heard_of_for_long_is_dropped_and_the_rest_kept)
     assert_false(judge(&w, 0));
     end(&w);
 }
+
+static void report_idle(struct world *w)
+{
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct scaling_report report = {.shard = (uint64_t)STREAM << 32 | i, .is_idle = true};
+        assert_int_equal(scaling_report(w->scaling, w->now_ms, &report), STATUS_OK);
+    }
+}
+
+static bool judge_after_silence(struct world *w, uint64_t ms, bool is_observed)
+{
+    w->now_ms += ms;
+    for (uint32_t i = 0; i < w->count; i++) {
+        scaling_extend_idle(w->scaling, w->now_ms, (uint64_t)STREAM << 32 | i, is_observed);
+    }
+    return judge(w, 0);
+}
+
+TEST(idle_shards_merge_without_further_reports_while_their_leaders_are_there)
+{
+    struct world w;
+    begin(&w, SHARDS);
+    report_idle(&w);
+    assert_false(judge_after_silence(&w, 20000, false));
+    assert_false(judge_after_silence(&w, 20000, true));
+    report_idle(&w);
+    assert_false(judge_after_silence(&w, 7000, true));
+    assert_true(judge_after_silence(&w, 2000, true));
+    assert_int_equal(w.plan.merge_count, SHARDS / 2);
+    end(&w);
+}
+
+TEST(a_load_after_idleness_counts_only_for_its_own_time)
+{
+    struct world w;
+    begin(&w, 4);
+    report_idle(&w);
+    w.now_ms += 2750;
+    w.permille[1] = 900;
+    run(&w, 250);
+    assert_false(judge(&w, 0));
+    run(&w, 1000);
+    assert_true(judge(&w, 0));
+    end(&w);
+}
