@@ -98,9 +98,12 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
     uint32_t stamped = 0, tokens = 0;
     at = encode_stamps(table, end, each, &stamped, at + 4);
     out->size += (size_t)(at - start);
-    uint32_t in_segment = token_table_count_below(&table->tokens, end) -
-                          token_table_count_below(&table->tokens, base);
-    uint32_t most = (uint32_t)max_u64(has_named ? 0 : in_segment, TOKENS_ENCODED_MAX - stamped);
+    uint32_t most = TOKENS_ENCODED_MAX - stamped;
+    if (!has_named && table->tokens.count > most) {
+        uint32_t in_segment = token_table_count_below(&table->tokens, end) -
+                              token_table_count_below(&table->tokens, base);
+        most = (uint32_t)max_u64(in_segment, most);
+    }
     status = token_table_encode(&table->tokens, end, most, out, &tokens);
     if (status != STATUS_OK) {
         out->size = before;

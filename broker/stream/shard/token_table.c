@@ -157,6 +157,9 @@ static uint64_t token_batch_end(struct token_batch batch)
 
 uint32_t token_table_count_below(const struct token_table *table, uint64_t end)
 {
+    if (table->newest.base + table->newest.count <= end) {
+        return table->count; /* saves a search, each step of which decodes half a block */
+    }
     ARRAY_SEARCH(uint32_t, at, table->count, token_batch_end(token_table_at(table, at)) <= end);
     return at;
 }
