@@ -33,6 +33,7 @@ struct ring_duty {
     struct idmap opened;
     bool has_builtin_keys; /* they exist, or have been proposed */
     uint64_t tick_ms;
+    uint64_t roll_ms; /* cluster time before which no stream needs a new data key */
 };
 
 static struct ring_duty *own(const struct controller *c)
@@ -390,16 +391,17 @@ void ring_first_data_key(struct controller *c, uint32_t stream)
 static void roll_stream(struct controller *c, uint32_t stream, const Weir__RingKey *key)
 {
     AUTO(attributes_release) Weir__StreamAttributes *a = db_attributes_get(c->db, stream);
-    if (a == NULL || !a->encrypted || a->n_data_keys == 0) {
+    if (a == NULL || !a->encrypted || a->n_data_keys == 0 || key == NULL ||
+        ring_key_usable(key) != STATUS_OK) {
         return;
     }
     const Weir__DataKey *newest = a->data_keys[a->n_data_keys - 1];
-    bool is_old = newest->created_ms + DATA_KEY_AGE_DAYS * day_ms < controller_clock_ms(c);
-    if (key == NULL || ring_key_usable(key) != STATUS_OK ||
-        (ring_key_wrapped_newest(key, a) && !is_old)) {
-        return;
+    uint64_t due_ms =
+        ring_key_wrapped_newest(key, a) ? newest->created_ms + DATA_KEY_AGE_DAYS * day_ms : 0;
+    own(c)->roll_ms = min_u64(own(c)->roll_ms, due_ms); /* a failed proposal stays due */
+    if (due_ms <= controller_clock_ms(c)) {
+        propose_data_key(c, key, stream, a->data_key_version + 1);
     }
-    propose_data_key(c, key, stream, a->data_key_version + 1);
 }
 
 /* Following an alias that has moved reads the whole ring, so neighbours share the result. */
@@ -445,7 +447,10 @@ void ring_look(struct controller *c)
         gone.gone = true;
         submit_ring(c, &gone);
     }
-    roll_streams(c);
+    if (look.now_ms >= own(c)->roll_ms) {
+        own(c)->roll_ms = look.now_ms + day_ms; /* in case a row cannot be read now */
+        roll_streams(c);
+    }
 }
 
 /* Tools look their aliases up before they create the first queue or topic. */
@@ -457,6 +462,9 @@ static bool lacks_builtin_keys(struct controller *c)
 
 static void on_applied(struct controller *c, const struct db_changes *changes)
 {
+    if (changes->streams.count > 0 || changes->for_archive || changes->renewed) {
+        own(c)->roll_ms = 0; /* every change of a ring key sets `for_archive` */
+    }
     if (changes->settings && lacks_builtin_keys(c)) {
         duty_at(c, DUTY_RING, controller_now(c));
     }
@@ -486,6 +494,7 @@ static uint64_t begin(struct controller *c)
         make_default(c, RING_DEFAULT_ALIAS, "streams");
     }
     own(c)->has_builtin_keys = false;
+    own(c)->roll_ms = 0;
     return tick(c);
 }
 
