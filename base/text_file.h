@@ -13,6 +13,9 @@ void text_file_free(char **text);
 
 /* Replaces the file atomically with one that only its owner can read. IO. */
 NODISCARD enum status text_file_write(const char *path, const char *text, struct error *error);
+/* Likewise for `name` in the open directory `dir`, and syncs both. `dir_path` is for the error. */
+NODISCARD enum status text_file_store(int dir, const char *dir_path, const char *name,
+                                      const char *text, struct error *error);
 
 /* The value of the first line "key = value" below "[section]", or for "" above all sections. It points
  * into `text`, which may be NULL. {NULL, 0}: there is none. */

@@ -71,23 +71,19 @@ static void write_stamps_text(uv_work_t *work)
 {
     struct stamps_file *file = work->data;
     AUTO(close_fd) int dir = open(file->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    AUTO(close_fd)
-    int fd =
-        dir < 0 ? -1 : openat(dir, "stamps.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool is_stored = fd >= 0 && dprintf(fd, "%s", file->text) >= 0 && fsync(fd) == 0 &&
-                     renameat(dir, "stamps.new", dir, "stamps") == 0 && fsync(dir) == 0;
-    file->error = is_stored ? 0 : errno;
+    file->status = dir < 0 ? error_set(&file->error, STATUS_IO, "%s: cannot open: %s", file->dir,
+                                       strerror(errno))
+                           : text_file_store(dir, file->dir, "stamps", file->text, &file->error);
 }
 
 static void on_stamps_written(uv_work_t *work, int code)
 {
     (void)code; /* it is never cancelled */
     struct stamps_file *file = work->data;
-    if (file->error != 0 && !file->has_failed) {
-        trace(TRACE_WARNING, "brokers", "cannot write %s/stamps: %s", file->dir,
-              strerror(file->error));
+    if (file->status != STATUS_OK && !file->has_failed) {
+        trace(TRACE_WARNING, "brokers", "%s", file->error.text);
     }
-    file->has_failed = file->error != 0;
+    file->has_failed = file->status != STATUS_OK;
     file->is_writing = false;
     free(file->text);
 }

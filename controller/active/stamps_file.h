@@ -8,6 +8,8 @@
 
 #include <uv.h>
 
+#include "base/status.h"
+
 /* Starts zeroed. It must not be freed while `is_writing`. */
 struct stamps_file {
     bool is_writing, has_failed;
@@ -15,7 +17,8 @@ struct stamps_file {
     uv_work_t work;
     const char *dir;
     char *text;
-    int error; /* an errno value, or 0 */
+    enum status status;
+    struct error error;
 };
 
 /* Blocks, and borrows `dir`. The caller frees the words. NULL and none: the file is absent or unusable. */

@@ -20,6 +20,7 @@
 
 #include "base/cleanup.h"
 #include "base/formats.h"
+#include "base/text_file.h"
 #include "controller/server/server.h"
 #include "proto/rpc/rpc.h"
 
@@ -43,22 +44,6 @@ static enum status read_text(int dir, const char *path, const char *name, char o
         return failed(error, path, name, "cannot read");
     }
     out[size] = '\0';
-    return STATUS_OK;
-}
-
-static enum status write_text(int dir, const char *path, const char *name, const char *text,
-                              struct error *error)
-{
-    char temporary[64];
-    (void)snprintf(temporary, sizeof(temporary), "%s.new", name);
-    AUTO(close_fd) int fd = openat(dir, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    size_t size = strlen(text);
-    if (fd < 0 || write(fd, text, size) != (ssize_t)size || fsync(fd) != 0) {
-        return failed(error, path, temporary, "cannot write");
-    }
-    if (renameat(dir, temporary, dir, name) != 0 || fsync(dir) != 0) {
-        return failed(error, path, name, "cannot replace");
-    }
     return STATUS_OK;
 }
 
@@ -135,7 +120,7 @@ static enum status claim(int dir, const char *path, const uint8_t cluster[CLUSTE
     rpc_cluster_id_format(cluster, uuid);
     (void)snprintf(text, sizeof(text), "weir controller %d\ncluster %s\nid %u\n", FORMAT_CONTROLLER,
                    uuid, id);
-    return write_text(dir, path, "identity", text, error);
+    return text_file_store(dir, path, "identity", text, error);
 }
 
 static enum status raise_boot(int dir, const char *path, uint64_t *out_boot, struct error *error)
@@ -152,7 +137,7 @@ static enum status raise_boot(int dir, const char *path, uint64_t *out_boot, str
     }
     boot++;
     (void)snprintf(text, sizeof(text), "%llu\n", boot);
-    status = write_text(dir, path, "boot", text, error);
+    status = text_file_store(dir, path, "boot", text, error);
     if (status == STATUS_OK) {
         *out_boot = boot;
     }
@@ -197,7 +182,7 @@ enum status server_directory_open(const char *path, const uint8_t cluster[CLUSTE
         status = claim(dir, path, cluster, id, error);
     }
     if (status == STATUS_OK && !has_file(dir, "boot") && !has_file(dir, "emptied")) {
-        status = write_text(dir, path, "emptied", changed, error);
+        status = text_file_store(dir, path, "emptied", changed, error);
     }
     if (status == STATUS_OK) {
         status = raise_boot(dir, path, out_boot, error);
@@ -215,7 +200,7 @@ enum status server_rejoin_begin(const char *path, uint64_t boot, uint64_t index,
                    (unsigned long long)index);
     AUTO(close_fd) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return dir < 0 ? failed(error, path, "", "cannot open")
-                   : write_text(dir, path, "rejoin", text, error);
+                   : text_file_store(dir, path, "rejoin", text, error);
 }
 
 static bool belongs_to_log(const char *name)
@@ -250,7 +235,7 @@ static enum status set_aside(int dir, const char *path, uint64_t boot, struct er
         }
     }
     (void)closedir(listing);
-    return status == STATUS_OK ? write_text(aside, name, "identity", identity, error) : status;
+    return status == STATUS_OK ? text_file_store(aside, name, "identity", identity, error) : status;
 }
 
 enum status server_rejoin_finish(const char *path, uint64_t *boot, uint64_t *out_index,
@@ -277,7 +262,7 @@ enum status server_rejoin_finish(const char *path, uint64_t *boot, uint64_t *out
     }
     (void)snprintf(text, sizeof(text), "%llu\n", new_boot);
     enum status status = set_aside(dir, path, new_boot, error);
-    status = status == STATUS_OK ? write_text(dir, path, "boot", text, error) : status;
+    status = status == STATUS_OK ? text_file_store(dir, path, "boot", text, error) : status;
     if (status == STATUS_OK && (renameat(dir, name, dir, "rejoined") != 0 || fsync(dir) != 0)) {
         status = failed(error, path, name, "cannot rename");
     }

@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -232,3 +233,12 @@ def test_backups_may_overlap(own_cluster, tmp_path):
     os.mkfifo(pipe := tmp_path / "pipe")
     assert "regular file" in own_cluster.run("weirctl", "controller", "backup", "--out", str(pipe), check=False).stderr
     assert pipe.is_fifo()
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_killed_backup_leaves_no_file(own_cluster, tmp_path):
+    c = own_cluster
+    (tmp_path / "backup").write_text("older")
+    command = "prlimit", "--fsize=1000", "--core=0", f"{c.bin}/weirctl", "controller", "backup", "--out", tmp_path / "backup"
+    assert subprocess.run(command, env=c.env, capture_output=True, check=False).returncode == -signal.SIGXFSZ
+    assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == {"backup": b"older"}

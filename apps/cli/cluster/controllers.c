@@ -9,11 +9,12 @@
 #include <unistd.h>
 
 #include "apps/cli/common/program.h"
+#include "base/backoff.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
 
-enum { BACKUP_PATH_BYTES = 4096 };
+enum { BACKUP_PATH_BYTES = 4096, BACKUP_RETRY_MS = 200, BACKUP_RETRY_MAX_MS = 5000 };
 
 struct controller_word {
     uint32_t id;
@@ -196,7 +197,9 @@ static enum weir_status fetch_backup(const struct program *program, int fd, stru
                                      struct weir_error *error)
 {
     uint64_t until_ms = clock_steady_ms() + program->timeout_ms;
-    for (uint32_t attempt = 1;; attempt++) {
+    struct rng rng;
+    rng_init(&rng, random_u64());
+    for (uint32_t retries = 0;; retries++) {
         enum weir_status status = weir_controllers_backup(program->client, write_piece, &fd,
                                                           program->timeout_ms, out, error);
         if (status != WEIR_EXPIRED || clock_steady_ms() >= until_ms) {
@@ -205,10 +208,7 @@ static enum weir_status fetch_backup(const struct program *program, int fd, stru
         if (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0) {
             return WEIR_CANCELLED;
         }
-        uint8_t jitter_ms = 0;
-        random_fill(&jitter_ms, sizeof(jitter_ms));
-        uint32_t pause_ms = attempt * jitter_ms;
-        clock_sleep_ms(pause_ms);
+        clock_sleep_ms(backoff_jittered_ms(&rng, BACKUP_RETRY_MS, BACKUP_RETRY_MAX_MS, retries));
     }
 }
 
@@ -219,19 +219,37 @@ static bool sync_parent(char *path)
     return fd < 0 || fsync(fd) == 0 || errno == EINVAL;
 }
 
+/* A file beside `path` that vanishes with the process. -1 if the system cannot create or name one. */
+static int open_unnamed(const char *path)
+{
+    AUTO(free_pointer) char *copy = strdup(path);
+    if (copy == NULL || access("/proc/self/fd", X_OK) != 0) {
+        return -1;
+    }
+    return open(dirname(copy), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+}
+
+static bool link_unnamed(int fd, const char *path)
+{
+    char self[sizeof("/proc/self/fd/-2147483648")];
+    (void)snprintf(self, sizeof(self), "/proc/self/fd/%d", fd);
+    return linkat(AT_FDCWD, self, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+}
+
 /* The file is there whole or not at all, also if several commands write it at once. */
 static int write_backup(struct program *program, const char *path, struct weir_backup *out)
 {
     char new[BACKUP_PATH_BYTES];
     struct weir_error error;
-    if (snprintf(new, sizeof(new), "%s.new-XXXXXX", path) >= (int)sizeof(new)) {
+    if (snprintf(new, sizeof(new), "%s.new-%" PRIx64, path, random_u64()) >= (int)sizeof(new)) {
         return program_fail(program, WEIR_INVALID, "--out: the name is too long");
     }
     struct stat old;
     if (stat(path, &old) == 0 && !S_ISREG(old.st_mode)) {
         return program_fail(program, WEIR_INVALID, "--out: %s is not a regular file", path);
     }
-    int fd = mkostemp(new, O_CLOEXEC);
+    int unnamed = open_unnamed(path);
+    int fd = unnamed >= 0 ? unnamed : open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return program_fail(program, WEIR_INVALID, "%s: %s", path, strerror(errno));
     }
@@ -239,10 +257,11 @@ static int write_backup(struct program *program, const char *path, struct weir_b
     enum weir_status status = fetch_backup(program, fd, out, &error);
     int code = EXIT_CODE_OK;
     if (status == WEIR_CANCELLED) {
-        code = program_fail(program, WEIR_IO, "%s: %s", new, strerror(errno));
+        code = program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
     } else if (status != WEIR_OK) {
         code = program_error(program, &error);
-    } else if (fsync(fd) != 0 || rename(new, path) != 0) {
+    } else if (fsync(fd) != 0 || (unnamed >= 0 && !link_unnamed(fd, new)) ||
+               rename(new, path) != 0) {
         code = program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
     }
     (void)close(fd);
