@@ -130,6 +130,19 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
     judge_filesystems(judge, processes->asks, processes->answers, processes->count);
 }
 
+/* An older release has nothing to check, and a user's verdict covers only what that user may see. */
+static bool has_check_failed(enum weir_status status)
+{
+    return status != WEIR_OK && status != WEIR_UNSUPPORTED && status != WEIR_DENIED;
+}
+
+static void add_unchecked(struct judge *judge, const char *code, const char *what,
+                          enum weir_status status)
+{
+    judge_add(judge, ABOUT(code, "cluster", ""), WARNING, "try again, or raise --timeout",
+              "%s cannot be checked: %s", what, weir_status_text(status));
+}
+
 static enum weir_status check_queues(const struct health_options *options,
                                      const struct weir_cluster *cluster, struct judge *judge,
                                      uint32_t timeout_ms)
@@ -138,7 +151,7 @@ static enum weir_status check_queues(const struct health_options *options,
     struct weir_queues *all = NULL;
     struct weir_error error;
     enum weir_status status = weir_queue_admin(options->client, &request, timeout_ms, &all, &error);
-    if (status == WEIR_UNAVAILABLE) {
+    if (has_check_failed(status)) {
         judge_add(judge, ABOUT("queues_unknown", "queue", "", "weirctl broker list"), WARNING,
                   "check that the controllers and brokers are up", "queues cannot be checked: %s",
                   error.text);
@@ -167,8 +180,14 @@ static void check_drains(const struct health_options *options, const struct weir
                          uint32_t timeout_ms, struct judge *judge)
 {
     struct weir_moves *moves = NULL;
-    if (!has_unfinished_drain(cluster) ||
-        weir_moves_status(options->client, timeout_ms, &moves, NULL) != WEIR_OK) {
+    if (!has_unfinished_drain(cluster)) {
+        return;
+    }
+    enum weir_status status = weir_moves_status(options->client, timeout_ms, &moves, NULL);
+    if (has_check_failed(status)) {
+        add_unchecked(judge, "drains_unknown", "the drains", status);
+    }
+    if (status != WEIR_OK) {
         return;
     }
     if (moves->move_count == 0 && moves->waits_for[0] != '\0') {
@@ -190,12 +209,13 @@ static bool check_cluster(const struct health_options *options, const struct wei
     if (cluster->active_controller != 0) {
         enum weir_status status = weir_archive_status(options->client, timeout_ms, &archive, NULL);
         out->archive = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without one */
+        if (has_check_failed(status)) {
+            add_unchecked(&out->judge, "archive_unknown", "the archive", status);
+        }
         check_drains(options, cluster, timeout_ms, &out->judge);
         status = risks_get(options->client, timeout_ms, &arena, &risks, NULL);
         if (status != WEIR_OK && status != WEIR_UNSUPPORTED) {
-            judge_add(&out->judge, ABOUT("risks_unknown", "cluster", ""), WARNING,
-                      "try again, or raise --timeout", "the replicas cannot be checked: %s",
-                      weir_status_text(status));
+            add_unchecked(&out->judge, "risks_unknown", "the replicas", status);
         }
     }
     const struct processes *all = &out->processes;
@@ -227,7 +247,7 @@ static void check_flows(const struct health_options *options, const struct budge
         flows_check(&probe, true, &out->judge, options->arena, &out->unhealthy);
     if (out->flows == WEIR_OK) {
         out->apps = out->unhealthy->sees_all_applications ? WEIR_OK : WEIR_DENIED;
-    } else if (out->flows != WEIR_UNSUPPORTED && out->flows != WEIR_DENIED) {
+    } else if (has_check_failed(out->flows)) {
         judge_flows_unknown(&out->judge, weir_status_text(out->flows));
     }
 }

@@ -5,7 +5,7 @@
 #include "apps/status/prom.h"
 #include "apps/status/rules.h"
 
-enum { RESTORE_FILE_GRACE_S = 3600 };
+enum { RESTORE_FILE_GRACE_S = 3600, STAMPS_GRACE_S = 5 };
 
 static const struct rule {
     const char *reason, *code;
@@ -81,6 +81,13 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
         }
     }
     judge_displaced_disks(judge, metrics);
+    if (prom_max(metrics, "weir_controller_stamps_unstored_seconds") > STAMPS_GRACE_S) {
+        judge_add(
+            judge, ABOUT("stamps_not_stored", "controller", name), WARNING,
+            "see its log, and check the disk and the permissions of its data-dir",
+            "%s cannot write its file stamps: after a restart it may accept old copies of brokers' disks",
+            name);
+    }
     if (prom_max(metrics, "weir_controller_restore_file_ignored") > 0) {
         judge_add(
             judge, ABOUT("restore_file_ignored", "controller", name), WARNING,

@@ -117,12 +117,7 @@ static void on_acknowledged(struct controller *c, struct session_call *call, str
 void handle_flow_acknowledge(struct controller *c, struct session_call *call,
                              Weir__FlowAcknowledge *in)
 {
-    if (stamps_acknowledge(c, in->id)) {
-        Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
-        reply.ids = &in->id;
-        reply.n_ids = 1;
-        command_note(c, "the displaced %s were given up", in->id);
-        reply_message(call, &reply.base);
+    if (stamps_acknowledge(c, call, in->id)) {
         return;
     }
     struct flows *all = duty_state(c, DUTY_FLOWS);

@@ -10,7 +10,11 @@
 #include "controller/active/duty.h"
 #include "controller/active/stamps_file.h"
 
-enum { STAMP_STARTS = 8, STAMP_HINT_BYTES = 48 };
+enum {
+    STAMP_STARTS = 8,
+    STAMP_HINT_BYTES = 48,
+    STAMP_ID_BYTES = sizeof("disks/broker-4294967295")
+};
 
 /* It is sent and stored as words, in this order. */
 struct stamp_row {
@@ -33,6 +37,12 @@ struct stamps {
     struct idmap disks;
     bool is_dirty, is_closed;
     struct stamps_file file;
+    uint64_t unstored_ms; /* when the first write since the last successful one began; or 0 */
+    struct {
+        struct session_call *call; /* NULL: none waits */
+        char id[STAMP_ID_BYTES];
+        bool is_writing;
+    } acknowledgement; /* takes effect when it is stored */
 };
 
 /* ---- the table ---- */
@@ -100,6 +110,13 @@ static bool is_displaced(const struct stamp_row *row)
     return row->displaced % 2 == 1;
 }
 
+static bool is_displaced_as(const struct stamp_row *row, const char *id)
+{
+    char name[STAMP_ID_BYTES];
+    (void)snprintf(name, sizeof(name), "disks/broker-%u", (uint32_t)(row->key >> 32));
+    return is_displaced(row) && strcmp(name, id) == 0;
+}
+
 static void set_displaced(struct controller *c, uint64_t key, bool displaced)
 {
     struct stamp_row row = get_stamp(c, key);
@@ -146,8 +163,12 @@ void stamps_import(struct controller *c, const uint64_t *words, size_t count)
     }
 }
 
+static void on_stamps_stored(void *context);
+
 void stamps_load(struct controller *c)
 {
+    stamps_of(c)->file.on_written = on_stamps_stored;
+    stamps_of(c)->file.context = c;
     size_t count = 0;
     uint64_t *words = stamps_file_read(&stamps_of(c)->file, c->options.dir, &count);
     stamps_import(c, words, count);
@@ -174,17 +195,79 @@ static bool is_removed_disk(const struct controller *c, uint32_t broker, uint32_
     return db_disk_gen_is_taken(c->db, broker, disk_gen); /* else our metadata is behind */
 }
 
+static void acknowledge_in_words(uint64_t *words, size_t count, const char *id)
+{
+    for (size_t i = 0; i < count; i += STAMP_WORDS) {
+        struct stamp_row row;
+        memcpy(&row, words + i, sizeof(row));
+        row.displaced += is_displaced_as(&row, id);
+        memcpy(words + i, &row, sizeof(row));
+    }
+}
+
+static void finish_acknowledgement(struct controller *c, bool is_stored)
+{
+    struct stamps *all = stamps_of(c);
+    struct session_call *call = all->acknowledgement.call;
+    char *id = all->acknowledgement.id;
+    all->acknowledgement.call = NULL;
+    all->acknowledgement.is_writing = false;
+    if (!is_stored) {
+        session_reply_error(
+            call, STATUS_IO, NULL,
+            "controller-%u cannot write its file stamps: see its log, repair that, and try again",
+            c->options.id);
+        return;
+    }
+    IDMAP_FOR_EACH (node, &all->disks) {
+        if (is_displaced_as(stamp_row_at(node), id)) {
+            set_displaced(c, node->key, false);
+        }
+    }
+    Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
+    reply.ids = &id;
+    reply.n_ids = 1;
+    command_note(c, "the displaced %s were given up", id);
+    reply_message(call, &reply.base);
+}
+
 static void write_stamps(struct controller *c)
 {
     struct stamps *all = stamps_of(c);
+    bool acknowledges = all->acknowledgement.call != NULL;
+    if (all->file.is_writing || !(all->is_dirty || all->file.has_failed || acknowledges)) {
+        return;
+    }
+    if (all->unstored_ms == 0) {
+        all->unstored_ms = net_now_ms(c->options.loop);
+    }
     size_t count = 0;
-    bool is_due =
-        (all->is_dirty || all->file.has_failed) && !all->file.is_writing && !all->is_closed;
-    uint64_t *words = is_due ? stamps_export(c, &count) : NULL;
+    uint64_t *words = all->is_closed ? NULL : stamps_export(c, &count);
     if (words != NULL) {
+        if (acknowledges) {
+            acknowledge_in_words(words, count, all->acknowledgement.id);
+        }
+        all->acknowledgement.is_writing = acknowledges;
         all->is_dirty = false;
         stamps_file_write(&all->file, net_loop_uv(c->options.loop), words, count);
         free(words);
+    }
+    if (acknowledges && !all->file.is_writing) {
+        finish_acknowledgement(c, false);
+    }
+}
+
+static void on_stamps_stored(void *context)
+{
+    struct controller *c = context;
+    struct stamps *all = stamps_of(c);
+    if (!all->file.has_failed) {
+        all->unstored_ms = 0;
+    }
+    if (all->acknowledgement.is_writing) {
+        finish_acknowledgement(c, !all->file.has_failed);
+    } else if (all->acknowledgement.call != NULL) {
+        write_stamps(c);
     }
 }
 
@@ -315,6 +398,10 @@ bool stamps_reject(struct controller *c, struct session_call *call, const Weir__
 
 void stamps_write_metrics(const struct controller *c, struct metrics *m)
 {
+    uint64_t since_ms = stamps_of(c)->unstored_ms;
+    metrics_one(m, "weir_controller_stamps_unstored_seconds", METRIC_GAUGE,
+                "For how long writes of the file stamps have failed or hung.",
+                since_ms == 0 ? 0 : (double)(net_now_ms(c->options.loop) - since_ms) / 1000);
     metrics_family(m, "weir_controller_displaced_disk", METRIC_GAUGE,
                    "1: that disk was rejected because an older copy of it has run in its place.");
     IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
@@ -327,16 +414,21 @@ void stamps_write_metrics(const struct controller *c, struct metrics *m)
     }
 }
 
-bool stamps_acknowledge(struct controller *c, const char *id)
+bool stamps_acknowledge(struct controller *c, struct session_call *call, const char *id)
 {
+    struct stamps *all = stamps_of(c);
     bool is_found = false;
-    IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
-        char name[sizeof("disks/broker-4294967295")];
-        (void)snprintf(name, sizeof(name), "disks/broker-%u", (uint32_t)(node->key >> 32));
-        if (is_displaced(stamp_row_at(node)) && strcmp(name, id) == 0) {
-            set_displaced(c, node->key, false);
-            is_found = true;
-        }
+    IDMAP_FOR_EACH (node, &all->disks) {
+        is_found |= is_displaced_as(stamp_row_at(node), id);
+    }
+    if (is_found && all->acknowledgement.call != NULL) {
+        session_reply_error(call, STATUS_BUSY, NULL,
+                            "controller-%u is still storing an acknowledgement: try again",
+                            c->options.id);
+    } else if (is_found) {
+        all->acknowledgement.call = call;
+        (void)snprintf(all->acknowledgement.id, sizeof(all->acknowledgement.id), "%s", id);
+        write_stamps(c);
     }
     return is_found;
 }

@@ -86,6 +86,7 @@ static void on_stamps_written(uv_work_t *work, int code)
     file->has_failed = file->status != STATUS_OK;
     file->is_writing = false;
     free(file->text);
+    file->on_written(file->context);
 }
 
 void stamps_file_write(struct stamps_file *file, uv_loop_t *loop, const uint64_t *words,

@@ -13,6 +13,8 @@
 /* Starts zeroed. It must not be freed while `is_writing`. */
 struct stamps_file {
     bool is_writing, has_failed;
+    void (*on_written)(void *context); /* after each write, also a failed one */
+    void *context;
     /* Private. Another thread's, while is_writing. */
     uv_work_t work;
     const char *dir;
@@ -23,6 +25,7 @@ struct stamps_file {
 
 /* Blocks, and borrows `dir`. The caller frees the words. NULL and none: the file is absent or unusable. */
 uint64_t *stamps_file_read(struct stamps_file *file, const char *dir, size_t *out_count);
-/* Replaces the file that was read, in the background. It must not be writing. */
+/* Replaces the file that was read, in the background. It must not be writing. Without memory it
+ * only sets `has_failed`. */
 void stamps_file_write(struct stamps_file *file, uv_loop_t *loop, const uint64_t *words,
                        size_t count);
