@@ -130,6 +130,7 @@ struct replica {
     uint64_t acked;         /* the last end we acknowledged in this epoch */
     bool owes_answer; /* to an append that brought nothing to write; the promise is not synced */
 
+    bool has_caught_up; /* with a leader, since this start */
     bool uncertain, has_clear_at;
     bool needs_floor; /* promises may be lost, too: silent until the controllers' epoch is known */
     uint64_t uncertain_end, clear_at; /* when both are reached the mark is cleared */

@@ -33,6 +33,7 @@ static struct replica_report report_of(const struct replica *r)
     return (struct replica_report){
         .ok = true,
         .certain = !r->uncertain || MUTANT(CORRUPT_TAIL_COUNTS),
+        .restarted = !r->has_caught_up,
         .promised = r->promised,
         .last_epoch = r->last.epoch,
         .boot = r->boot,

@@ -188,6 +188,7 @@ static void learn(struct replica *r, const struct replica_append *a, struct repl
     if (may_begin(r, a->log_start)) {
         replica_move_log_start(r, a->log_start, out);
     }
+    r->has_caught_up |= r->verified >= a->leader_end;
     uncertain_received(r, a, out);
     uncertain_check(r, out);
 }

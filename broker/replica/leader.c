@@ -206,6 +206,7 @@ static uint64_t majority_end(const struct replica *r)
 static void open_epoch(struct replica *r, struct replica_effects *out)
 {
     r->open = true;
+    r->has_caught_up = true;
     replica_emit(out, REPLICA_DO_LEAD)->epoch = r->epoch;
     if (r->uncertain) {
         uncertain_clear(r, out); /* elected because every voter had replied */

@@ -114,6 +114,7 @@ struct replica_answer {
 struct replica_report {
     bool ok; /* false: promised is higher than the fence's epoch; `promised` says by how much */
     bool certain;
+    bool restarted; /* and has not caught up since: its disk may be a recent copy */
     uint32_t promised, last_epoch;
     uint64_t boot, end, log_start, commit_hint;
     struct replica_holes holes; /* the promise and `end` stand all the same */

@@ -205,6 +205,8 @@ void handle_fence_report(struct controller *c, struct client *client, Weir__Fenc
                                          .epoch = shard->epoch,
                                          .ok = shard->ok,
                                          .certain = shard->certain,
+                                         .restarted = shard->restarted,
+                                         .commit_hint = shard->commit_hint,
                                          .promised = shard->promised,
                                          .last_epoch = shard->last_epoch,
                                          .boot = report->boot,

@@ -270,6 +270,8 @@ void controller_on_message(struct world *w, uint32_t index, const struct message
                                              .epoch = m->as.report.epoch,
                                              .ok = r->ok,
                                              .certain = r->certain,
+                                             .restarted = r->restarted,
+                                             .commit_hint = r->commit_hint,
                                              .promised = r->promised,
                                              .last_epoch = r->last_epoch,
                                              .boot = r->boot,

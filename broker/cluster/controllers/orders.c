@@ -57,6 +57,7 @@ void orders_report(struct orders *o, const struct shard *shard, uint32_t epoch,
     row.message.epoch = epoch;
     row.message.ok = report->ok;
     row.message.certain = report->certain;
+    row.message.restarted = report->restarted;
     row.message.promised = report->promised;
     row.message.last_epoch = report->last_epoch;
     row.message.end = report->end;

@@ -56,6 +56,7 @@ void slots_reset(struct shard *s)
     uint32_t old_count = MUTANT(REPORT_WITHOUT_FENCE) ? s->slot_count : 0;
     memcpy(old, s->slot, old_count * sizeof *old);
     s->slot_count = 0;
+    s->await_all_ms = 0;
     add_voters(s, &s->row.cfg);
     add_voters(s, &s->row.prev_cfg);
     for (uint32_t i = 0; i < old_count; i++) { /* only a mutant keeps them */
@@ -182,7 +183,7 @@ const struct slot *choose_whole(const struct election *e, const struct shard *s,
         return best;
     }
     const struct slot *other = choose_leader(e, s, best->id.broker);
-    return other != NULL && other->holes == 0 ? other : best;
+    return other != NULL && other->holes == 0 && !lacks_commits(s, other) ? other : best;
 }
 
 /* Then nobody who replied can fill it, and nobody can say that it was never committed. */
@@ -195,6 +196,41 @@ bool lacks_copies(const struct shard *s, const struct slot *best)
         above = above && (slot == best || !slot->replied || slot->end < best->holes_end);
     }
     return above && silent;
+}
+
+bool lacks_commits(const struct shard *s, const struct slot *log)
+{
+    for (uint32_t i = 0; i < s->slot_count; i++) {
+        const struct slot *slot = &s->slot[i];
+        if (slot->replied && slot->certain && slot->commit_hint > log->end &&
+            slot->end > log->end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_still_reply(const struct election *e, struct replica_id id)
+{
+    const struct broker *b = table_broker(e, id.broker);
+    return b == NULL || (!b->up && !b->down) || reachable(e, id) != NULL;
+}
+
+bool awaits_all_voters(const struct election *e, struct shard *s, uint64_t now_ms)
+{
+    bool has_restarted = false, has_silent = false;
+    for (uint32_t i = 0; i < s->slot_count; i++) {
+        const struct slot *slot = &s->slot[i];
+        has_restarted |= slot->replied && slot->restarted;
+        has_silent |= !slot->replied && may_still_reply(e, slot->id);
+    }
+    if (!has_restarted || !has_silent || s->row.epoch == 1) { /* a new shard has nothing to lose */
+        return false;
+    }
+    if (s->await_all_ms == 0) {
+        s->await_all_ms = now_ms + ELECTION_RESTART_MS;
+    }
+    return now_ms < s->await_all_ms;
 }
 
 const struct broker *reachable(const struct election *e, struct replica_id id)

@@ -133,6 +133,9 @@ static enum status fence_voters(struct election *e, struct shard *s, uint64_t no
 {
     bool again = s->waiting != WAITING_REPORTS || now_ms >= s->due_ms;
     wait_and_resend(e, s, WAITING_REPORTS, now_ms);
+    if (now_ms < s->await_all_ms && s->await_all_ms < s->due_ms) {
+        wait_for(e, s, WAITING_REPORTS, s->await_all_ms);
+    }
     enum status status = STATUS_OK;
     for (uint32_t i = 0; i < s->slot_count && status == STATUS_OK; i++) {
         struct slot *slot = &s->slot[i];
@@ -224,12 +227,12 @@ static enum status pursue_electing(struct election *e, struct shard *s, uint64_t
         return propose_electing(e, s, now_ms, out);
     }
     const struct slot *best = quorum_replied(s, s->avoid) ? choose_leader(e, s, s->avoid) : NULL;
-    bool needs_resigned = best == NULL && s->avoid != 0;
+    bool needs_resigned = s->avoid != 0 && (best == NULL || lacks_commits(s, best));
     if (needs_resigned && quorum_replied(s, 0)) {
         best = choose_leader(e, s, 0);
     }
     best = best == NULL ? NULL : choose_whole(e, s, best);
-    if (best != NULL && !lacks_copies(s, best)) {
+    if (best != NULL && !lacks_copies(s, best) && !awaits_all_voters(e, s, now_ms)) {
         return waits_for_more(e, s, now_ms, needs_resigned)
                    ? STATUS_OK
                    : propose_active(e, s, best, now_ms, out);
@@ -434,6 +437,8 @@ static enum status on_report(struct election *e, uint64_t now_ms, const struct e
     *slot = (struct slot){.id = slot->id,
                           .replied = true,
                           .certain = r->certain,
+                          .restarted = r->restarted,
+                          .commit_hint = r->commit_hint,
                           .last_epoch = r->last_epoch,
                           .end = r->end,
                           .boot = r->boot,

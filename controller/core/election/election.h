@@ -27,6 +27,10 @@
  * its replica is set aside as long as the others alone are a quorum, and when it is needed and a
  * hole lies above every other log, all voters have to reply: one of them may have what is missing.
  *
+ * A replica that has restarted may run on a recent copy of its disk. With its reply, every voter that
+ * is not down gets ELECTION_RESTART_MS to reply too. No log is set aside for one that ends below a
+ * reported commit.
+ *
  * A leader that hands over names its heir, which wins among equal logs.
  *
  * Effects append, so that the items of one frame, or all rows of a committed entry, can be fed one
@@ -50,6 +54,7 @@ enum {
     ELECTION_PROPOSE_MS = 1000,    /* a proposal that has not committed is made again */
     ELECTION_PATIENCE_MS = 20,     /* with a quorum, for the preferred leader's reply too */
     ELECTION_AVOID_MS = 1000,    /* with a quorum that needs the resigned leader, for the others */
+    ELECTION_RESTART_MS = 3000,  /* with a quorum that has a restarted replica, for the others */
     ELECTION_RESIGN_MS = 5000,   /* between elections that a shard's stalled leaders ask for */
     ELECTION_HEADROOM = 1 << 20, /* above a promise that our rows do not know */
 };
@@ -79,8 +84,9 @@ struct election_report {
     struct replica_id replica;
     uint32_t epoch;   /* of the fence that it answers */
     bool ok, certain; /* !ok: refused, `promised` is higher */
+    bool restarted;   /* and has not caught up with a leader since */
     uint32_t promised, last_epoch;
-    uint64_t boot, end;
+    uint64_t boot, end, commit_hint;
     uint32_t holes;     /* known damaged pieces below `end` ... */
     uint64_t holes_end; /* ... and where the last of them ends */
 };

@@ -11,11 +11,11 @@ enum { SLOTS_MAX = 2 * REPLICA_VOTERS_MAX };
 /* A voter of cfg or prev_cfg, and what it answered to the fence of the row's epoch. */
 struct slot {
     struct replica_id id;
-    bool replied, certain;
+    bool replied, certain, restarted;
     bool stale; /* of an earlier fence: only a mutant counts those */
     bool asked; /* a fence is out to the session that its broker has now */
     uint32_t last_epoch, holes;
-    uint64_t end, boot, holes_end;
+    uint64_t end, boot, holes_end, commit_hint;
 };
 
 enum waiting {
@@ -36,6 +36,8 @@ struct shard {
     enum waiting waiting;
     uint64_t due_ms; /* when what we wait for is asked for again */
     uint64_t proposed_ms;
+    uint64_t
+        await_all_ms; /* until when this election waits for all voters; 0: it has not begun to */
     uint32_t resends;
     uint32_t leader; /* the broker that is counted as leading it, chosen or committed; 0: none */
     uint32_t avoid;  /* the broker that resigned: should not win this election; 0: none */
@@ -106,6 +108,10 @@ const struct slot *choose_whole(const struct election *e, const struct shard *s,
 /* Whether a hole of its log lies above what everybody else who replied has, and somebody is silent.
  */
 bool lacks_copies(const struct shard *s, const struct slot *best);
+/* Whether a certain reply holds committed records beyond the end of `log`. */
+bool lacks_commits(const struct shard *s, const struct slot *log);
+/* Whether to wait for a voter that may hold what a restarted one has lost. Sets await_all_ms. */
+bool awaits_all_voters(const struct election *e, struct shard *s, uint64_t now_ms);
 /* The voter's broker, when a message would reach that very replica; else NULL. */
 const struct broker *reachable(const struct election *e, struct replica_id id);
 /* Whether an election may help a leader that cannot reach a majority, which says so again and again

@@ -95,3 +95,49 @@ TEST_IN(start, stop, a_stalled_leader_stays_while_no_majority_is_up)
     EXPECT(STATUS_OK, (up(3, 31)), "");
     EXPECT(STATUS_OK, (stalled(1, 10, 4)), "electing shard 1 epoch 5\n");
 }
+
+/* ---- broker 2 runs on a copy of its disk, which lacks what it has committed with broker 1 ---- */
+
+static void copy_and_laggard_reply(void)
+{
+    struct election_input copy = report(2, 5, 4, 50);
+    copy.report.restarted = true;
+    EXPECT(STATUS_OK, (copy), "");
+    EXPECT(STATUS_OK, (report(3, 5, 4, 60)), "");
+}
+
+TEST_IN(start, stop, a_restarted_replica_does_not_outvote_one_that_registers_later)
+{
+    feed(up(2, 20));
+    feed(up(3, 30));
+    feed(ROW(new_row(1, ELECTION_ELECTING, 5)));
+    copy_and_laggard_reply();
+    EXPECT(STATUS_OK, (up(1, 10)), "fence to 1 shard 1 epoch 5\n");
+    EXPECT(STATUS_OK, (report(1, 5, 4, 100)), "active shard 1 epoch 5 leader 1.1 boot 10 v1\n");
+}
+
+TEST_IN(start, stop, a_stalled_leader_leads_again_if_the_others_lack_its_commits)
+{
+    stall();
+    copy_and_laggard_reply();
+    struct election_input leader = report(1, 5, 4, 100);
+    leader.report.commit_hint = 61;
+    EXPECT(STATUS_OK, (leader), "active shard 1 epoch 5 leader 1.1 boot 10 v1\n");
+}
+
+TEST_IN(start, stop, a_restarted_replica_waits_for_no_dead_voter)
+{
+    stall();
+    copy_and_laggard_reply();
+    EXPECT(STATUS_OK, (down(1)), "active shard 1 epoch 5 leader 3.1 boot 30 v1\n");
+}
+
+TEST_IN(start, stop, a_restarted_replica_waits_for_a_silent_voter_for_a_limited_time)
+{
+    stall();
+    copy_and_laggard_reply();
+    now_ms += ELECTION_RESTART_MS - 1;
+    EXPECT(STATUS_OK, (tick()), "fence to 1 shard 1 epoch 5\n");
+    now_ms += 1;
+    EXPECT(STATUS_OK, (tick()), "active shard 1 epoch 5 leader 3.1 boot 30 v1\n");
+}
