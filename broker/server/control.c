@@ -104,6 +104,7 @@ static void before_beat(void *context)
         Weir__BrokerBeat beat;
         PUBLISHED_READ(&s->groups[i].beat, &beat);
         disks_note_beat(s->disks, i, &beat);
+        s->disks->disk[i].synced = s->groups[i].beat_synced;
     }
 }
 

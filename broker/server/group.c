@@ -55,6 +55,7 @@ void group_publish_beat(struct group *g)
 {
     const Weir__BrokerBeat *beat = orders_update_beat(&g->orders);
     PUBLISH(&g->beat, beat);
+    g->beat_synced = store_synced(g->store);
 }
 
 static void report_counts(struct group *g)

@@ -10,6 +10,7 @@ enum {
     LEAVE_NOTICE_MS = 1000, /* between the word that connections end and their end */
     LEAVE_SETTLE_MS = 200,  /* between two calls to bring the segments up to date */
     LEAVE_SILENT_MS = 50,   /* for the last bytes on their way, before sockets are closed */
+    LEAVE_STAMP_MS = 1000,  /* for the disks' final stamps */
 };
 
 /* What all loops are to do, and what they report. */
@@ -90,7 +91,7 @@ static bool has_drained(struct leave *l, const struct step *step, uint64_t now_m
     return is_silent || now_ms >= l->drain_until_ms;
 }
 
-/* True: it may stop now. */
+/* True: leaderships and clients have left. */
 static bool advance(struct server *s, uint64_t now_ms)
 {
     struct leave *l = &s->leave;
@@ -116,11 +117,27 @@ static bool advance(struct server *s, uint64_t now_ms)
     return !has_clients;
 }
 
+static bool may_stop(struct server *s, uint64_t now_ms)
+{
+    struct leave *l = &s->leave;
+    if (l->stamp_until_ms == 0) {
+        if (!advance(s, now_ms)) {
+            return false;
+        }
+        l->stamp_until_ms = now_ms + LEAVE_STAMP_MS;
+    }
+    if (l->has_sent_stamps || now_ms >= l->stamp_until_ms) {
+        return true;
+    }
+    l->has_sent_stamps = controllers_send_final_stamps(s->controllers);
+    return false; /* that heartbeat needs a turn of the loop */
+}
+
 static void on_timer(struct net_timer *timer)
 {
     struct server *s = CONTAINER_OF(timer, struct server, leave.timer);
     struct net_loop *net = s->control->net;
-    if (advance(s, net_now_ms(net))) {
+    if (may_stop(s, net_now_ms(net))) {
         trace(s->leave.leading == 0 ? TRACE_INFO : TRACE_WARNING, "server",
               "stops, leading %u shards",
               s->leave.leading); /* those left elect somebody when we are gone */

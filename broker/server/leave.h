@@ -16,6 +16,8 @@ struct leave {
     uint64_t settle_ms;             /* when segments are brought up to date again */
     uint64_t silent_ms;             /* since when nothing is left to be sent; 0: it is */
     uint32_t leading;
+    uint64_t stamp_until_ms; /* 0: the final stamps are not being written yet */
+    bool has_sent_stamps;
 };
 
 /* Stops the server when that is done, or when `shutdown-handover` and then `shutdown-drain` have

@@ -68,6 +68,7 @@ struct group {
     struct quarantine quarantine;
     struct counts counts;
     PUBLISHED(Weir__BrokerBeat) beat; /* orders.beat, for the control thread */
+    _Atomic uint64_t beat_synced;     /* store_synced() at that time */
 
     struct net_watch *disk_watch;
     struct net_turn turn;

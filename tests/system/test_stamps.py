@@ -1,10 +1,11 @@
 """The stamps by which controllers recognize recent copies of brokers' disks."""
 import os
+import time
 
 import pytest
 
-from harness import wait_for
-from test_identity import data, wait_finding, wait_whole
+from harness import wait_for, wait_until
+from test_identity import data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
 
 pytestmark = pytest.mark.cluster(controllers=1)
 
@@ -25,3 +26,49 @@ def test_health_reports_a_write_of_the_stamps_that_hangs(c):
     with open(os.open(pipe, os.O_RDWR), "rb"):
         pipe.unlink()
         wait_whole(c)
+
+
+def wait_idle(c):
+    """Until broker-1 has not raised its stamp for 5 s."""
+    origin = data(c, "broker-1") / "origin"
+    wait_for("an idle broker leaves its stamp alone", 60, lambda: time.time() - origin.stat().st_mtime > 5)
+
+
+def expect_rejected_copy(c):
+    assert "lacks writes" in c.run(*like(c, "broker-1", "--data-dir", data(c, "broker-1", "copy")), check=False, timeout=30).stderr
+    c.local("start", "broker-1")
+    c.wait_in_sync("kept")
+
+
+def test_a_copy_from_just_before_a_clean_stop_is_rejected(c):
+    c.configure("broker-1", "shutdown-handover = 0ms")  # a change of the metadata would raise the stamp
+    wait_idle(c)
+    snapshot(c, ["broker-1"])
+    c.local("term", "broker-1")
+    expect_rejected_copy(c)
+
+
+def test_writes_raise_the_stamp(c):
+    def has_risen():
+        c.run("weir", "put", "kept", stdin="more\n")
+        return stamps(c)[1, 1] > before + 3
+
+    snapshot(c, ["broker-1"])
+    wait_idle(c)
+    before = stamps(c)[1, 1]
+    wait_until(has_risen, 25, "the stamp does not rise", every=0.5)
+    c.local("kill", "broker-1")
+    expect_rejected_copy(c)
+
+
+def test_an_unnoticed_copy_and_a_lagging_replica_lose_no_record(c):
+    c.local("term", "broker-2")
+    c.run("weir", "put", "kept", stdin="copied\n")
+    snapshot(c, ["broker-1"])
+    c.run("weir", "put", "kept", stdin="forgotten\n")
+    each(c, "kill", ["controller-1", "broker-3"])
+    (data(c, "controller-1") / "stamps").unlink(missing_ok=True)
+    swap(c, ["broker-1"], "true", "copy")
+    each(c, "start", ["broker-2", "broker-3", "controller-1"])
+    c.wait_in_sync("kept")
+    assert c.run("weir", "get", "kept").stdout.split() == ["record", "copied", "forgotten"]

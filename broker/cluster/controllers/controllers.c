@@ -86,6 +86,15 @@ void controllers_beat_now(struct controllers *c)
     }
 }
 
+bool controllers_send_final_stamps(struct controllers *c)
+{
+    if (c->active != NULL && !seen_finish(&c->seen)) {
+        return false;
+    }
+    controllers_beat_now(c);
+    return true;
+}
+
 bool controllers_ask_keys(struct controllers *c)
 {
     return !c->closing && signing_ask(&c->signing, c->active == NULL ? NULL : c->active->session);

@@ -87,3 +87,7 @@ bool controllers_ask_keys(struct controllers *c);
 
 /* Something that should not wait for the next beat: a lost peer, a disk that is out. */
 void controllers_beat_now(struct controllers *c);
+
+/* Before a stop: raises and reports the disks' stamps, so that earlier copies are rejected. Call it
+ * until it returns true, which it does at once without an active controller. */
+bool controllers_send_final_stamps(struct controllers *c);

@@ -166,14 +166,16 @@ void seen_flush(struct seen *seen)
 {
     for (uint32_t i = 0; i < seen->disks->count; i++) {
         struct seen_write *write = &seen->write[i];
+        bool is_due = write->synced != seen->disks->disk[i].synced ||
+                      net_now_ms(seen->loop) >= write->not_before_ms + STAMP_EVERY_MS;
         /* A copy's stamp must not catch up before it has registered. */
-        write->is_dirty |=
-            seen->was_registered && net_now_ms(seen->loop) >= write->not_before_ms + STAMP_EVERY_MS;
+        write->is_dirty |= seen->was_registered && is_due;
         if (!write->is_dirty || write->is_writing || disks_is_out(seen->disks, i) ||
             net_now_ms(seen->loop) < write->not_before_ms) {
             continue;
         }
         write->loop = seen->loop;
+        write->synced = seen->disks->disk[i].synced;
         write->dir = seen->disks->disk[i].path;
         write->stamp = &seen->disks->disk[i].stamp;
         /* It begins at the time, so that it stays above old copies after the loss of the file. */
@@ -188,6 +190,23 @@ void seen_flush(struct seen *seen)
         CHECK(code == 0);
         net_loop_hold(seen->loop);
     }
+}
+
+bool seen_finish(struct seen *seen)
+{
+    bool is_done = true;
+    for (uint32_t i = 0; seen->was_registered && i < seen->disks->count; i++) {
+        struct seen_write *write = &seen->write[i];
+        uint64_t stamp = seen->disks->disk[i].stamp;
+        if (write->final_stamp == 0) {
+            write->final_stamp = (write->is_writing ? write->next_stamp : stamp) + 1;
+            write->is_dirty = true;
+            write->not_before_ms = 0;
+        }
+        is_done &= stamp >= write->final_stamp || write->is_failing || disks_is_out(seen->disks, i);
+    }
+    seen_flush(seen);
+    return is_done;
 }
 
 char *seen_failure(struct seen *seen)

@@ -35,6 +35,8 @@ struct seen {
         bool is_dirty, is_writing, is_failing;
         struct error failure; /* while is_failing */
         uint64_t not_before_ms;
+        uint64_t synced;             /* of its disk, when the last write began */
+        uint64_t final_stamp;        /* that seen_finish() waits for; or 0 */
         uint64_t *stamp, next_stamp; /* of its disk, and of the file that is being written */
         /* Another thread's, while is_writing. */
         uv_work_t work;
@@ -53,5 +55,7 @@ NODISCARD enum status seen_open(struct seen *seen, struct net_loop *loop, struct
 void seen_note(struct seen *seen, const struct route *route, const Weir__MetadataUpdate *update);
 /* Writes changes in the background. Call it regularly: most of them wait for up to 2 s. */
 void seen_flush(struct seen *seen);
+/* Before a stop: raises each disk's stamp at once. Call it until it returns true. */
+bool seen_finish(struct seen *seen);
 /* Why the file cannot be written to a disk that is in service, or NULL. Borrowed for this turn. */
 char *seen_failure(struct seen *seen);

@@ -25,6 +25,7 @@ struct group_disk {
     uint32_t disk_gen;      /* before the registration that of its replicas, or 0 */
     uint64_t previous_boot; /* 0: it was empty */
     uint64_t stamp;         /* as in DiskStatus; kept by the link to the controllers */
+    uint64_t synced;        /* store_synced() at the last heartbeat; set by the caller */
 
     /* Private. */
     uint8_t id[DISK_ID_BYTES];
