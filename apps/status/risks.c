@@ -166,7 +166,7 @@ static void judge_reported(struct judge *judge, const Weir__Risks__Broker *broke
         judge_add(
             judge, ABOUT("replicas_unusable", "broker", name), WARNING,
             may_wipe
-                ? "see its log. Other brokers have all its records: to rebuild it, move its data directory aside and restart it"
+                ? "see its log. Its shards have two current replicas elsewhere: to rebuild it, move its data directory aside and restart it. If another broker may have started from a snapshot, preserve that directory: it can have records that the snapshot lacked"
                 : "see its log, and keep its data: it may have the only copies of some records",
             "%s has %u replicas that are halted or missing: shards are under-replicated", name,
             broker->unusable);
