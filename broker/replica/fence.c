@@ -36,6 +36,7 @@ static struct replica_report report_of(const struct replica *r)
         .restarted = !r->has_caught_up,
         .promised = r->promised,
         .last_epoch = r->last.epoch,
+        .commit_epoch = history_epoch_below(&r->history, r->commit),
         .boot = r->boot,
         .end = r->last.end,
         .log_start = r->log_start,

@@ -116,6 +116,7 @@ struct replica_report {
     bool certain;
     bool restarted; /* and has not caught up since: its disk may be a recent copy */
     uint32_t promised, last_epoch;
+    uint32_t commit_epoch; /* of the last batch that it knows to be committed; 0: none */
     uint64_t boot, end, log_start, commit_hint;
     struct replica_holes holes; /* the promise and `end` stand all the same */
 };

@@ -207,6 +207,7 @@ void handle_fence_report(struct controller *c, struct client *client, Weir__Fenc
                                          .certain = shard->certain,
                                          .restarted = shard->restarted,
                                          .commit_hint = shard->commit_hint,
+                                         .commit_epoch = shard->commit_epoch,
                                          .promised = shard->promised,
                                          .last_epoch = shard->last_epoch,
                                          .boot = report->boot,

@@ -272,6 +272,7 @@ void controller_on_message(struct world *w, uint32_t index, const struct message
                                              .certain = r->certain,
                                              .restarted = r->restarted,
                                              .commit_hint = r->commit_hint,
+                                             .commit_epoch = r->commit_epoch,
                                              .promised = r->promised,
                                              .last_epoch = r->last_epoch,
                                              .boot = r->boot,

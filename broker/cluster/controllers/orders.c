@@ -63,6 +63,7 @@ void orders_report(struct orders *o, const struct shard *shard, uint32_t epoch,
     row.message.end = report->end;
     row.message.log_start = report->log_start;
     row.message.commit_hint = report->commit_hint;
+    row.message.commit_epoch = report->commit_epoch;
     row.message.holes = report->holes.count;
     row.message.holes_begin = report->holes.begin;
     row.message.holes_end = report->holes.end;

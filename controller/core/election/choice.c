@@ -202,8 +202,9 @@ bool lacks_commits(const struct shard *s, const struct slot *log)
 {
     for (uint32_t i = 0; i < s->slot_count; i++) {
         const struct slot *slot = &s->slot[i];
-        if (slot->replied && slot->certain && slot->commit_hint > log->end &&
-            slot->end > log->end) {
+        bool is_ahead = slot->commit_epoch > log->last_epoch ||
+                        (slot->commit_hint > log->end && slot->end > log->end);
+        if (slot->replied && slot->certain && is_ahead) {
             return true;
         }
     }

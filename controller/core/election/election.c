@@ -232,6 +232,9 @@ static enum status pursue_electing(struct election *e, struct shard *s, uint64_t
         best = choose_leader(e, s, 0);
     }
     best = best == NULL ? NULL : choose_whole(e, s, best);
+    if (best == NULL) {
+        s->await_all_ms = 0; /* the next quorum gets the whole wait */
+    }
     if (best != NULL && !lacks_copies(s, best) && !awaits_all_voters(e, s, now_ms)) {
         return waits_for_more(e, s, now_ms, needs_resigned)
                    ? STATUS_OK
@@ -439,6 +442,7 @@ static enum status on_report(struct election *e, uint64_t now_ms, const struct e
                           .certain = r->certain,
                           .restarted = r->restarted,
                           .commit_hint = r->commit_hint,
+                          .commit_epoch = r->commit_epoch,
                           .last_epoch = r->last_epoch,
                           .end = r->end,
                           .boot = r->boot,

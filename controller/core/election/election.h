@@ -28,7 +28,7 @@
  * hole lies above every other log, all voters have to reply: one of them may have what is missing.
  *
  * A replica that has restarted may run on a recent copy of its disk. With its reply, every voter that
- * is not down gets ELECTION_RESTART_MS to reply too. No log is set aside for one that ends below a
+ * is not down gets ELECTION_RESTART_MS to reply too. No log is set aside for one that lacks a
  * reported commit.
  *
  * A leader that hands over names its heir, which wins among equal logs.
@@ -85,7 +85,7 @@ struct election_report {
     uint32_t epoch;   /* of the fence that it answers */
     bool ok, certain; /* !ok: refused, `promised` is higher */
     bool restarted;   /* and has not caught up with a leader since */
-    uint32_t promised, last_epoch;
+    uint32_t promised, last_epoch, commit_epoch;
     uint64_t boot, end, commit_hint;
     uint32_t holes;     /* known damaged pieces below `end` ... */
     uint64_t holes_end; /* ... and where the last of them ends */

@@ -14,7 +14,7 @@ struct slot {
     bool replied, certain, restarted;
     bool stale; /* of an earlier fence: only a mutant counts those */
     bool asked; /* a fence is out to the session that its broker has now */
-    uint32_t last_epoch, holes;
+    uint32_t last_epoch, commit_epoch, holes;
     uint64_t end, boot, holes_end, commit_hint;
 };
 
@@ -36,8 +36,7 @@ struct shard {
     enum waiting waiting;
     uint64_t due_ms; /* when what we wait for is asked for again */
     uint64_t proposed_ms;
-    uint64_t
-        await_all_ms; /* until when this election waits for all voters; 0: it has not begun to */
+    uint64_t await_all_ms; /* until when its quorum waits for all voters; 0: it does not */
     uint32_t resends;
     uint32_t leader; /* the broker that is counted as leading it, chosen or committed; 0: none */
     uint32_t avoid;  /* the broker that resigned: should not win this election; 0: none */
@@ -108,7 +107,7 @@ const struct slot *choose_whole(const struct election *e, const struct shard *s,
 /* Whether a hole of its log lies above what everybody else who replied has, and somebody is silent.
  */
 bool lacks_copies(const struct shard *s, const struct slot *best);
-/* Whether a certain reply holds committed records beyond the end of `log`. */
+/* Whether a certain reply holds committed records that `log` lacks. */
 bool lacks_commits(const struct shard *s, const struct slot *log);
 /* Whether to wait for a voter that may hold what a restarted one has lost. Sets await_all_ms. */
 bool awaits_all_voters(const struct election *e, struct shard *s, uint64_t now_ms);

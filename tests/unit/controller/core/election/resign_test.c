@@ -141,3 +141,24 @@ TEST_IN(start, stop, a_restarted_replica_waits_for_a_silent_voter_for_a_limited_
     now_ms += 1;
     EXPECT(STATUS_OK, (tick()), "active shard 1 epoch 5 leader 3.1 boot 30 v1\n");
 }
+
+TEST_IN(start, stop, a_longer_log_of_an_older_epoch_lacks_commits_too)
+{
+    stall();
+    struct election_input leader = report(1, 5, 4, 55);
+    leader.report.commit_hint = 55;
+    leader.report.commit_epoch = 4;
+    EXPECT(STATUS_OK, (leader), "");
+    EXPECT(STATUS_OK, (report(2, 5, 3, 50)), "");
+    EXPECT(STATUS_OK, (report(3, 5, 3, 60)), "active shard 1 epoch 5 leader 1.1 boot 10 v1\n");
+}
+
+TEST_IN(start, stop, the_wait_for_a_silent_voter_begins_again_with_a_new_quorum)
+{
+    stall();
+    copy_and_laggard_reply();
+    feed(down(3));
+    now_ms += ELECTION_RESTART_MS;
+    feed(up(3, 30));
+    EXPECT(STATUS_OK, (report(3, 5, 4, 60)), "");
+}
