@@ -89,8 +89,8 @@ static bool is_idle(const struct core_lease *lease)
  * have it. */
 static void release_if_drained(struct core *core, struct core_lease *lease)
 {
-    if (lease->phase == CORE_DRAINING && is_idle(lease) && (!lease->owed || lease->told_last) &&
-        mark_compare(lease->wanted, lease->stored) <= 0) {
+    if (lease->phase == CORE_DRAINING && is_idle(lease) && !lease->to_rewind &&
+        (!lease->owed || lease->told_last) && mark_compare(lease->wanted, lease->stored) <= 0) {
         lease->phase = CORE_RELEASED;
         core->released[core->release_count++ % CORE_RELEASES_KEPT] = lease->counter;
         core_answer(lease, mark_top(), STATUS_FENCED, "the shard's lease was released");
@@ -210,6 +210,9 @@ static void note_due(struct core *core, const struct core_lease *lease, uint64_t
 {
     bool wants = !lease->sending && mark_compare(lease->wanted, lease->stored) > 0;
     core->due_ms = wants ? sooner(core->due_ms, lease->due_ms, now) : core->due_ms;
+    if (lease->to_rewind) {
+        core->due_ms = sooner(core->due_ms, lease->rewind_due_ms, now);
+    }
     if (lease->to_store_origin) {
         core->due_ms = sooner(core->due_ms, lease->origin_due_ms, now);
     }

@@ -139,7 +139,7 @@ struct core_lease {
     struct mark origin;         /* where a run begins while nothing is checkpointed */
     uint32_t origin_gaps, gaps; /* before `origin`; before `from`, and in no batch yet */
     bool to_store_origin, sending_origin; /* the controllers lack `origin`; `sent` is that */
-    uint64_t origin_due_ms;
+    uint64_t origin_due_ms, rewind_due_ms;
     struct mark rewind;             /* after core_rewind() */
     bool to_rewind, sending_rewind; /* the controllers lack it; `sent` is that */
     bool reopen;                    /* the reader is of no use any more */
@@ -267,7 +267,8 @@ void core_opened(struct core *core, struct core_lease *lease, uint64_t offset, u
  * later owner notices what expires before the first checkpoint. */
 void core_store_origin(struct core_lease *lease);
 /* The shard was rolled back to `offset`. Stores a checkpoint that is not above it, which drops a
- * prepared one, and then loses the lease. The controllers assign it again. */
+ * prepared one, and then loses the lease. The controllers assign it again. Until they accept that
+ * checkpoint, the lease is neither read nor released, and other checkpoints fail. */
 void core_rewind(struct core *core, struct core_lease *lease, uint64_t offset);
 void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now);
 /* Records are missing before what is read next. Before core_opened(), core_fetched(), core_ended(). */

@@ -70,7 +70,8 @@ bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t 
         out->kind = EFFECT_CLOSE;
         return true;
     }
-    if (wanted && lease->reader == READER_NONE && now >= lease->opened_due_ms) {
+    if (wanted && !lease->to_rewind && lease->reader == READER_NONE &&
+        now >= lease->opened_due_ms) {
         lease->reader = READER_OPENING;
         out->kind = EFFECT_OPEN;
         return true;

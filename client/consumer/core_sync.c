@@ -410,7 +410,8 @@ void core_rewind(struct core *core, struct core_lease *lease, uint64_t offset)
 
 bool core_next_checkpoint(struct core_lease *lease, uint64_t now)
 {
-    if (lease->sending || lease->phase > CORE_DRAINING) {
+    if (lease->sending || lease->phase > CORE_DRAINING ||
+        (lease->to_rewind && now < lease->rewind_due_ms)) {
         return false;
     }
     if (lease->to_rewind) {
@@ -486,9 +487,17 @@ void core_checkpointed(struct core *core, struct core_lease *lease, enum status 
     if (lease->phase > CORE_DRAINING) {
         return; /* everybody who waited was told */
     }
-    if (status == STATUS_FENCED || status == STATUS_EXPIRED || lease->sending_rewind) {
+    if (status == STATUS_FENCED || status == STATUS_EXPIRED ||
+        (lease->sending_rewind && status == STATUS_OK)) {
         core_lose(core, lease);
         core->sync_again = true;
+        return;
+    }
+    if (lease->sending_rewind) { /* the next owner may not be able to notice the rollback */
+        lease->rewind_due_ms = now + CHECKPOINT_RETRY_MS;
+        lease->to_prepare = false;
+        core_answer(lease, mark_top(), STATUS_UNAVAILABLE,
+                    "the shard was rolled back, and its checkpoint has not been moved back yet");
         return;
     }
     if (lease->sending_origin) { /* controllers of 1.0 answer INVALID */

@@ -250,6 +250,17 @@ static void count_checkpoint(struct weir_consumer *consumer, enum status status)
     (void)pthread_mutex_unlock(&consumer->lock);
 }
 
+static void report_failed_rewind(struct weir_lease *lease, enum status status)
+{
+    char text[WEIR_ERROR_TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+                   "the shard was rolled back, and waits until its checkpoint is moved back: %s",
+                   status == STATUS_INVALID
+                       ? "upgrade all controllers, or run weirctl app reset or delivery rewind"
+                       : status_text(status));
+    consumer_trouble(lease->consumer, lease, STATUS_UNAVAILABLE, text);
+}
+
 static void answer_items(struct weir_consumer *consumer, enum status status,
                          const Weir__LeaseCheckpointReply *reply)
 {
@@ -264,7 +275,11 @@ static void answer_items(struct weir_consumer *consumer, enum status status,
         if (!consumer->item_leases[i]->core.sending_origin) {
             count_checkpoint(consumer, result);
         }
-        core_checkpointed(&consumer->core, &consumer->item_leases[i]->core, result, now);
+        struct weir_lease *lease = consumer->item_leases[i];
+        core_checkpointed(&consumer->core, &lease->core, result, now);
+        if (lease->core.sending_rewind && lease->core.phase <= CORE_DRAINING) {
+            report_failed_rewind(lease, result);
+        }
     }
 }
 

@@ -69,6 +69,15 @@ static void keep_origin(struct db *db, struct db_lease *lease, uint64_t offset)
     }
 }
 
+/* The reply to a rewind may have been lost. */
+static bool is_rewound_to(const struct db_lease *lease, const Weir__LeasePosition *to)
+{
+    const struct db_position *at = &lease->checkpoint;
+    return at->type == DB_AT_OFFSET && at->offset == to->offset &&
+           at->sub_sequence == to->sub_sequence && at->timestamp_ms == to->timestamp_ms &&
+           to->timestamp_ms != 0 && !lease->has_pending;
+}
+
 /* AT_TIMESTAMP with an offset: the shard was rolled back. The time is above that of the checkpoint
  * which it corrects, and not above any later one's, so a delayed copy has no effect. */
 static bool is_rewind(struct db *db, const struct db_lease *lease,
@@ -77,7 +86,8 @@ static bool is_rewind(struct db *db, const struct db_lease *lease,
     const Weir__LeasePosition *to = item->checkpoint;
     return to != NULL && item->pending == NULL &&
            to->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP && to->offset <= INT64_MAX &&
-           to->timestamp_ms <= INT64_MAX && to->timestamp_ms > lease->checkpoint.timestamp_ms &&
+           to->timestamp_ms <= INT64_MAX &&
+           (to->timestamp_ms > lease->checkpoint.timestamp_ms || is_rewound_to(lease, to)) &&
            command_has_reached(db, COMMAND_VERSION_6);
 }
 

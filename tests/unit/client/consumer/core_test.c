@@ -103,6 +103,31 @@ TEST(the_origin_is_sent_until_it_is_answered_and_is_no_checkpoint)
     }
 }
 
+TEST(a_rewind_keeps_the_lease_until_it_is_stored)
+{
+    static const enum status answers[] = {STATUS_UNCERTAIN, STATUS_INVALID /* of 1.0 */};
+    struct scene s;
+    begin(&s, false);
+    struct core_lease *lease = assign(&s, 0, 7, mark_at(20, 0));
+    core_rewind(&s.core, lease, 10);
+    core_open_failed(&s.core, lease, s.now);
+    settle(&s);
+    for (size_t i = 0; i < 2; i++) {
+        core_checkpointed(&s.core, lease, answers[i], s.now);
+        settle(&s);
+        assert_int_equal(lease->phase, CORE_RUNNING);
+        assert_false(lease->sending);
+        s.now = lease->rewind_due_ms;
+        core_tick(&s.core, s.now);
+        settle(&s);
+        assert_true(lease->sending && lease->sending_rewind);
+        assert_int_equal(lease->sent.offset, 10);
+        assert_int_equal(lease->reader, READER_NONE);
+    }
+    core_checkpointed(&s.core, lease, STATUS_OK, s.now);
+    assert_int_equal(lease->phase, CORE_LOST);
+}
+
 TEST(user_records_below_the_checkpoint_are_left_out)
 {
     struct scene s;
