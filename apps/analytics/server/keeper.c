@@ -112,6 +112,7 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                  .app = app->id,
                                  .lease = app->tasks[index].lease,
                                  .index = index,
+                                 .rollbacks = k->server->log.rollbacks,
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
                                  .view = view_of(k, app, index),
                                  .news.status = {.checkpoint = last->checkpoint,
@@ -174,7 +175,9 @@ static void update_tasks(struct keeper *k)
     for (size_t i = 0; i < k->count; i++) {
         struct task_thread *task = k->tasks[i];
         const struct scheduled_app *app = schedule_app(&k->server->log.schedule, task->app);
-        bool has_lease = app && task->index < layout_tasks(&app->layout) &&
+        /* A rollback has undone rows of this thread, so a new one starts at the stored checkpoint. */
+        bool has_lease = app && task->rollbacks == k->server->log.rollbacks &&
+                         task->index < layout_tasks(&app->layout) &&
                          app->tasks[task->index].lease == task->lease &&
                          app->tasks[task->index].worker == k->server->self.id &&
                          app->layout.number == task->view.app.layout.number;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum { CALL_MS = 5000, RETENTION_HOURS = 8760, RECORD_OVERHEAD_BYTES = 256 };
 
@@ -54,6 +55,11 @@ static enum status apply_record(struct schedule_log *log, const struct weir_read
 {
     struct bytes data = bytes_of(record->data, record->data_size);
     log->next_offset = record->position.offset + 1;
+    log->newest_ms = max_u64(log->newest_ms, record->position.arrival_ms);
+    if (log->next_offset <= log->known_end && log->newest_ms > log->known_ms) {
+        log->known_end = 0;
+        log->rollbacks++;
+    }
     if (log->bytes > 0) {
         log->bytes += data.size + RECORD_OVERHEAD_BYTES;
         return schedule_apply(&log->schedule, data, (int64_t)record->position.arrival_ms);
@@ -190,6 +196,9 @@ static enum weir_status open_log(struct schedule_log *log, struct weir_error *er
     if (status == WEIR_OK && newest[0] == 0) {
         status = log_create(log->client, ++newest[0], error);
     }
+    fresh.rollbacks = log->rollbacks + (newest[0] < log->generation);
+    fresh.known_end = newest[0] == log->generation ? log->next_offset : 0;
+    fresh.known_ms = log->newest_ms;
     status =
         status == WEIR_OK ? read_generation(&fresh, newest[0], bytes_of("", 0), error) : status;
     if (status == WEIR_OK && fresh.bytes == 0) {

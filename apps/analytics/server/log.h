@@ -23,10 +23,12 @@ struct schedule_log {
     struct schedule schedule;
     uint32_t generation; /* of `schedule`; 0: none was read */
     uint64_t bytes;      /* of that generation's entries, with some overhead for each record */
+    uint32_t rollbacks;  /* how often the log has been found rolled back */
     /* Private: */
     struct weir_reader *reader;
     struct weir_producer *producer;
-    uint64_t next_offset;
+    uint64_t next_offset, newest_ms;
+    uint64_t known_end, known_ms; /* those two of an earlier reading of this generation */
 };
 
 /* Applies what has arrived, waiting up to `wait_ms` for it. Opens the log, and creates it, if need

@@ -62,7 +62,8 @@ struct task_thread {
     struct server *server;
     uint64_t app, lease;
     uint32_t index;
-    char name[132]; /* of the application */
+    uint32_t rollbacks; /* of the log, when the thread started */
+    char name[132];     /* of the application */
     pthread_t thread;
     atomic_bool stop, has_ended;
     atomic_bool is_urgent; /* its news cannot wait for the next heartbeat */
