@@ -201,6 +201,10 @@ void subscriptions_check_permissions(void *kinesis);
 
 /* ---- position.c ---- */
 
+/* The `record_s` of a ContinuationSequenceNumber. No record arrives that late, so the number lies
+ * between the record at its offset and the next, and reading at it or after it is the same. */
+#define CONTINUATION_S ((UINT64_C(1) << 36) - 1)
+
 /* Where a shard is to be read from, as GetShardIterator and SubscribeToShard say it. */
 struct position {
     uint64_t shard;

@@ -35,7 +35,8 @@ static void from_sequence(struct gateway_request *r, struct position *p,
                        PRINT_BYTES(bytes_of_string(p->stream)), gateway_account(r->gateway));
         return;
     }
-    uint64_t at = seqnum.offset + (is_type(p, "AFTER_SEQUENCE_NUMBER") ? 1 : 0);
+    bool is_after = is_type(p, "AFTER_SEQUENCE_NUMBER") || seqnum.record_s == CONTINUATION_S;
+    uint64_t at = seqnum.offset + (is_after ? 1 : 0);
     if (shard->final_offset != 0 && at > shard->final_offset) {
         at = shard->final_offset; /* the number with which a closed shard ends */
     }

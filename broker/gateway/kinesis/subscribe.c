@@ -283,7 +283,7 @@ static void add_continuation(struct subscription *s, struct value *event)
                                   .shard_number = (uint32_t)s->shard,
                                   .generation = s->generation,
                                   .offset = s->offset == 0 ? 0 : s->offset - 1,
-                                  .record_s = gateway_wall_ms(s->r->gateway) / 1000};
+                                  .record_s = s->offset == 0 ? s->created_s : CONTINUATION_S};
     char text[SEQNUM_DECIMAL_BYTES];
     seqnum_to_decimal(&seqnum, text);
     value_add_text(&s->arena, event, "ContinuationSequenceNumber", text);
