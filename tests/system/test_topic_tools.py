@@ -62,6 +62,26 @@ def test_a_topic_from_its_creation_to_its_deletion_and_its_metrics(cluster, admi
     assert "does not exist" in failure(cluster, "delete", topic)
 
 
+def test_a_fifo_dead_letter_queue_keeps_all_messages_with_one_deduplication_id(admin):
+    url = admin.sqs.create_queue(QueueName=unique("dead") + ".fifo", Attributes={"FifoQueue": "true"})["QueueUrl"]
+    dead = admin.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    attributes = {"RawMessageDelivery": "true", "RedrivePolicy": json.dumps({"deadLetterTargetArn": dead})}
+    for event in "paid", "shipped":
+        topic = admin.sns.create_topic(Name=unique(event) + ".fifo", Attributes={"FifoTopic": "true"})["TopicArn"]
+        for missing in "-a.fifo", "-b.fifo":
+            admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=dead.replace(".fifo", missing), Attributes=attributes)
+        admin.sns.publish(TopicArn=topic, Message=event, MessageGroupId="ann", MessageDeduplicationId="order-7")
+    bodies = []
+
+    def has_all():
+        for message in admin.sqs.receive_message(QueueUrl=url, WaitTimeSeconds=1).get("Messages", []):
+            bodies.append(message["Body"])
+            admin.sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+        return len(bodies) >= 4
+    wait_until(has_all, 60, lambda: f"only {bodies} arrived")
+    assert sorted(bodies) == ["paid", "paid", "shipped", "shipped"]
+
+
 def test_errors_name_their_cause(cluster):
     topic = unique("small")
     cluster.run("weir", "topic", "create", topic, "--attribute", "MaximumMessageSize=1024")

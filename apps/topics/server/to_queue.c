@@ -5,7 +5,9 @@
 #include "apps/topics/server/internal.h"
 #include "base/arena.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/minmax.h"
+#include "base/sha256.h"
 
 enum {
     QUEUE_ATTRIBUTES_MAX = 10,
@@ -100,6 +102,25 @@ static void add_replayed(struct queue_attempt *attempt, struct enqueue_message *
     to->attribute_count = count;
 }
 
+/* A FIFO queue deduplicates dead letters, since they have no marks. The publisher's ID may also come
+ * from another topic, group or subscription, so this one names the delivery. It is a hash because a
+ * subscription's ID is a secret. NULL: the arena has failed. */
+static const char *dead_letter_id(struct queue_attempt *attempt, const struct message *message)
+{
+    const struct source *source = attempt->send->source;
+    uint8_t name[SUBSCRIPTION_ID_BYTES + 24], digest[SHA256_BYTES];
+    memcpy(name, source->subscription->id, SUBSCRIPTION_ID_BYTES);
+    put_u64(name + SUBSCRIPTION_ID_BYTES, source->log->shard);
+    put_u64(name + SUBSCRIPTION_ID_BYTES + 8, message->node.key);
+    put_u64(name + SUBSCRIPTION_ID_BYTES + 16, source->replay);
+    sha256_of(bytes_of(name, sizeof(name)), digest);
+    char *text = arena_take(&attempt->arena, UUID_TEXT_BYTES);
+    if (text != NULL) {
+        uuid_write_random(digest, text);
+    }
+    return text;
+}
+
 static bool add_message(struct queue_attempt *attempt, struct message *message, struct buf *scratch)
 {
     const struct source *source = attempt->send->source;
@@ -109,6 +130,9 @@ static bool add_message(struct queue_attempt *attempt, struct message *message, 
                                    .group = record->group,
                                    .deduplication_id = record->deduplication_id,
                                    .trace_header = record->trace_header};
+    if (attempt->has_dead_letters && message->topic->is_fifo) {
+        to->deduplication_id = dead_letter_id(attempt, message);
+    }
     attempt->batch.revision =
         max_u64(attempt->batch.revision, min_u64(record->revision, topics_of(source)->revision));
     if (message_body(message, source, &attempt->arns, scratch, &to->body) != STATUS_OK) {
