@@ -289,6 +289,21 @@ RIG_TEST(a_raised_retention_brings_nothing_back_while_removals_take_several_turn
     raise_retention_after_expiry(false);
 }
 
+RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
+{
+    rig_queue(JOBS)->settings.retention_s = 60;
+    SEND(JOBS, "a");
+    rig_pass(20 * SECOND);
+    SEND(JOBS, "b");
+    rig_pass(20 * SECOND);
+    SEND(JOBS, "c d");
+    rig_pass(30 * SECOND);
+    rig_pass(20 * SECOND); /* a second sweep of the same page */
+    rig_queue(JOBS)->settings.retention_s = 24 * 3600;
+    rig_fail_over(rig.end);
+    assert_receives("c d", JOBS);
+}
+
 RIG_TEST(a_part_without_a_row_stays_until_it_expires_or_is_dropped)
 {
     SEND(JOBS, "a b c d");
