@@ -39,6 +39,7 @@ uint32_t invocation_count_declines(uint32_t declines, enum invocation_result res
     if (!invocation_is_declined(result)) {
         return (uint32_t)min_u64(declines, INVOCATION_DECLINES_SUSPECT);
     }
-    return (uint32_t)min_u64(declines + 1,
-                             is_up ? INVOCATION_DECLINES_PROVEN : INVOCATION_DECLINES_SUSPECT);
+    bool is_evidence = is_up && result == INVOCATION_DECLINED;
+    return (uint32_t)min_u64(declines + 1, is_evidence ? INVOCATION_DECLINES_PROVEN
+                                                       : INVOCATION_DECLINES_SUSPECT);
 }

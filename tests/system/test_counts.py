@@ -178,7 +178,7 @@ def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name
 
 def test_503_with_retry_after_uses_no_attempt(cluster, admin, name, subscriber):
     def respond(request):
-        if request.body and request.json()["Records"] and len(declined) < 7:  # a plain 503 would be given up by then
+        if request.body and request.json()["Records"] and len(declined) < 7:
             declined.append(request)
             return 503, {}, {"Retry-After": "1"}
         return 200, {}

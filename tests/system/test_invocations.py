@@ -144,19 +144,42 @@ def test_a_declined_record_is_told_from_a_long_outage(new_flow):
     is_over = threading.Event()
     down = [new_flow("stream", lambda texts, _, status=status: 200 if is_over.is_set() or (status == 429 and not texts) else status).start().send("waits")
             for status in (404, 503, 429)]
-    no_database = new_flow("stream", lambda texts, _: 503 if texts and not is_over.is_set() else 200).start().send("blamed", "waits")
     declining = [new_flow("stream", lambda texts, _, status=status: status if "bad" in texts else 200).send("bad", "good").start(**settings)
-                 for status, settings in ((404, {}), (503, {}), (403, {"BatchSize": 2, "BisectBatchOnFunctionError": True}))]
+                 for status, settings in ((404, {}), (403, {"BatchSize": 2, "BisectBatchOnFunctionError": True}))]
     for flow in declining:
         wait_for("the dead letter", 150, flow.given_up)
         wait_for("the next record", 30, lambda flow=flow: flow.seen[-1] == "good")
-    for flow in *down, no_database:
+    for flow in down:
         wait_for("further tries", 150, lambda flow=flow: flow.seen.count("waits") >= 15)
-    assert no_database.given_up() == 1
     is_over.set()
     for flow in down:
         flow.send("next").wait("next")
-    assert [flow.given_up() for flow in down + declining] == [0, 0, 0, 1, 1, 1]
+    assert [flow.given_up() for flow in down + declining] == [0, 0, 0, 1, 1]
+
+
+def test_503_discards_nothing_and_holds_only_what_follows(cluster, admin, new_flow):
+    def handler(texts, _):
+        if "waits" in texts and not is_over.is_set():
+            return 503
+        done.extend(texts)
+        return 200
+
+    def health():
+        admin.sqs.send_message(QueueUrl=url, MessageBody="other", MessageGroupId="other", MessageDeduplicationId=str(uuid.uuid4()))
+        return cluster.run("weirctl", "health", "--json", check=False).stdout
+
+    is_over, done = threading.Event(), []
+    stream = new_flow("stream", handler).send("before", "waits", "after").start(BatchSize=3, MaximumRetryAttempts=0, MaximumBatchingWindowInSeconds=1)
+    queue = new_flow("queue", lambda texts, _: 503 if "waits" in texts and not is_over.is_set() else 200)
+    url = admin.sqs.create_queue(QueueName=queue.name + ".fifo", Attributes={"FifoQueue": "true"})["QueueUrl"]
+    queue.start(EventSourceArn=queue.source + ".fifo")
+    held = admin.sqs.send_message(QueueUrl=url, MessageBody="waits", MessageGroupId="g", MessageDeduplicationId="1")["MessageId"]
+    wait_until(lambda: f"503 to {held}, so its message group waits" in health(), 300, health, every=1)
+    wait_for("further tries", 150, lambda: stream.seen.count("waits") >= 26 or stream.given_up())
+    assert done == ["before"] and "other" in queue.seen and "so its shard waits" in health()
+    is_over.set()
+    wait_for("the held records", 90, lambda: done == ["before", "waits", "after"])
+    assert not stream.given_up()
 
 
 def test_a_declined_message_does_not_block_its_fifo_group(admin, new_flow):

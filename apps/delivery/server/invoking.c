@@ -192,17 +192,17 @@ bool attempt_end(struct attempt *attempt, enum invocation_result result)
     } else if (result == INVOCATION_UNCERTAIN && attempt->uncertain_since_ms == 0) {
         attempt->uncertain_since_ms = attempt->started_ms;
     }
-    /* A function whose database is down still accepts the empty event. That must not drain a backlog. */
-    if (result == INVOCATION_UNAVAILABLE && delivery->has_blamed_records &&
-        attempt->declines < INVOCATION_DECLINES_PROVEN) {
-        attempt->is_up = false;
-    }
     attempt->declines = invocation_count_declines(attempt->declines, result, attempt->is_up);
-    bool is_proven = attempt->declines == INVOCATION_DECLINES_PROVEN;
-    if (is_proven || result == INVOCATION_SUCCEEDED) {
-        delivery->has_blamed_records = is_proven;
-    }
-    return counts || is_proven;
+    return counts || attempt->declines == INVOCATION_DECLINES_PROVEN;
+}
+
+void attempt_explain_hold(const char *id, const char *line, struct error *error)
+{
+    (void)error_set(
+        error, STATUS_UNAVAILABLE,
+        "the function responds with 503 to %.90s, so its %s waits and no attempt is used; "
+        "for a bad record, respond with 400 or 500",
+        id, line);
 }
 
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing)

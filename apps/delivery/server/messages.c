@@ -93,6 +93,10 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     batch->retry_after_ms = min_u64(sink_retry_after_ms(sink), RETRY_AFTER_MAX_MS);
     bool counts = attempt_end(&attempt, call->result);
     note_suspects(batch->suspects, call, &attempt);
+    batch->holds_group = invocation_is_held(attempt.declines, call->result);
+    if (batch->holds_group) {
+        attempt_explain_hold(call->ids[0], "message group", &batch->error);
+    }
     return counts;
 }
 

@@ -40,6 +40,7 @@ struct message_batch {
     size_t failure_count;
     uint32_t last_count;     /* its part of `last_receives` */
     bool is_outage;          /* an invocation has failed without using an attempt */
+    bool holds_group;        /* and its FIFO group has long been waiting for that reason */
     uint64_t retry_after_ms; /* as its response has asked */
     struct error error;      /* of the last invocation or call that has failed as a whole */
 };

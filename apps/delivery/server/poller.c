@@ -17,10 +17,11 @@ enum {
     TICK_MS = 2000,
     STEP_MS = 50,
     GATHER_STEP_MS = 250,
-    PAUSE_MS = 100,      /* between batches during an outage */
-    QUICK_RECEIVES = 10, /* of a message that fails, before its slot pauses too */
-    SCALE_MIN = 5,       /* Lambda's first concurrency, and its increase per second */
-    DRAIN_MS = 20000,    /* for invocations that run when the worker stops */
+    PAUSE_MS = 100,        /* between batches during an outage */
+    QUICK_RECEIVES = 10,   /* of a message that fails, before its slot pauses too */
+    SCALE_MIN = 5,         /* Lambda's first concurrency, and its increase per second */
+    HOLD_SHOWN_MS = 45000, /* longer than the pause between two tries of a held message */
+    DRAIN_MS = 20000,      /* for invocations that run when the worker stops */
 };
 
 struct slot {
@@ -38,6 +39,7 @@ struct poller {
     atomic_uint running, busy; /* slots; those with a batch */
     atomic_uint scale;         /* the concurrency of a plan that scales */
     atomic_bool has_trouble, is_outage;
+    atomic_ullong held_until_ms; /* steady; until then, successes of other groups end no trouble */
     pthread_mutex_t room_lock;
     pthread_cond_t room;  /* `busy` has fallen */
     pthread_mutex_t turn; /* to receive */
@@ -94,9 +96,12 @@ static void note_batch(struct poller *poller, const struct message_batch *batch)
         (batch->is_outage || (has_failed && batch->plan->spec.whole_batches))) {
         poller->scale = scale - 1;
     }
+    if (batch->holds_group) {
+        poller->held_until_ms = clock_steady_ms() + HOLD_SHOWN_MS + batch->plan->spec.interval_ms;
+    }
     if (has_failed) {
         note_failure(poller, batch->error.text);
-    } else {
+    } else if (clock_steady_ms() >= poller->held_until_ms) {
         note_success(poller);
     }
 }

@@ -184,6 +184,17 @@ static enum status send_pending(const struct sending *s, const struct place *pla
     return status;
 }
 
+/* The batch is halved, so that only the first record that gets a 503 and those after it wait. */
+static void hold_records(const struct sending *s, struct progress *p, struct error *error)
+{
+    const struct parcel parcel = progress_parcel(s, p);
+    struct parcel_reader reader = parcel_reader_of(&parcel);
+    struct event_record first;
+    parcel_event_record(&parcel, &reader, &first);
+    attempt_explain_hold(first.id, "shard", error);
+    p->most = (p->receipt.tried + 1) / 2;
+}
+
 /* A redrive does not have a mapping's limits: its records are past them. */
 static enum status advance(const struct sending *s, const struct place *place, struct progress *p,
                            struct error *error)
@@ -212,6 +223,9 @@ static enum status advance(const struct sending *s, const struct place *place, s
     p->uncertain_since_ms = is_cleared ? 0 : attempt.uncertain_since_ms;
     p->declines = is_cleared ? 0 : attempt.declines;
     p->failures = p->receipt.settled > 0 ? 0 : p->failures;
+    if (invocation_is_held(p->declines, p->receipt.invocation)) {
+        hold_records(s, p, error);
+    }
     return status != STATUS_OK && counts && mapping_note_failure(s, p, status) ? STATUS_OK : status;
 }
 

@@ -132,14 +132,13 @@ struct delivery {
     uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
     struct report told;            /* and when, to the controllers */
     uint64_t told_ms;
-    atomic_uint_least64_t rounded;  /* values, by a table's columns */
-    struct unmatched unmatched;     /* members without a column; worker.lock */
-    atomic_uint released_version;   /* windows of earlier versions may move on: release_order */
-    atomic_uint last_result;        /* enum report_result */
-    atomic_uint invocations;        /* of its function that are running */
-    atomic_ullong responded_ms;     /* steady: the start of the last one that has reached it */
-    atomic_bool has_blamed_records; /* for a decline, and no records have succeeded since */
-    atomic_bool is_pausing;         /* its lanes begin no further window, and retry nothing */
+    atomic_uint_least64_t rounded; /* values, by a table's columns */
+    struct unmatched unmatched;    /* members without a column; worker.lock */
+    atomic_uint released_version;  /* windows of earlier versions may move on: release_order */
+    atomic_uint last_result;       /* enum report_result */
+    atomic_uint invocations;       /* of its function that are running */
+    atomic_ullong responded_ms;    /* steady: the start of the last one that has reached it */
+    atomic_bool is_pausing;        /* its lanes begin no further window, and retry nothing */
 
     pthread_mutex_t lock;
     uint32_t run;
@@ -204,6 +203,8 @@ void attempt_begin(struct attempt *attempt, struct sink *sink, const struct targ
                    const struct spec *spec);
 /* Returns whether it counts for the records that have failed, and updates what the caller has set. */
 bool attempt_end(struct attempt *attempt, enum invocation_result result);
+/* For invocation_is_held(). `id` is that of the first record, and `line` says what waits behind it. */
+void attempt_explain_hold(const char *id, const char *line, struct error *error);
 /* Lets a stream's function finish its batches before a pause. True: some are still running. */
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing);
 /* Whether it is a mapping whose stream consumer is deregistered, and so must not read. That becomes its
