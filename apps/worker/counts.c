@@ -14,6 +14,7 @@ struct waiting_count {
     struct idmap_node node;
     struct list in_order;
     uint64_t ticket;
+    enum count_priority priority;
     Weir__FlowIncrement increment; /* owns its reason, which may be NULL */
     uint8_t subscription[UUID_BYTES];
 };
@@ -66,7 +67,7 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
         waiting->increment.subscription = (ProtobufCBinaryData){UUID_BYTES, waiting->subscription};
     }
     idmap_insert(&box->waiting, &waiting->node);
-    list_push(&box->others, &waiting->in_order);
+    list_push(&box->background, &waiting->in_order);
     return waiting;
 }
 
@@ -74,16 +75,17 @@ static void make_urgent(struct count_outbox *box, struct waiting_count *waiting)
 {
     if (waiting->ticket == 0) {
         waiting->ticket = ++box->tickets;
+        waiting->priority = COUNT_URGENT;
         list_remove(&waiting->in_order);
         list_push(&box->urgent, &waiting->in_order);
         (void)pthread_cond_signal(&box->has_work);
     }
 }
 
-static void make_others_urgent(struct count_outbox *box)
+static void make_first_urgent(struct count_outbox *box, struct list *from, size_t most)
 {
-    for (size_t i = 0; i < FLOW_INCREMENTS_MAX && !list_empty(&box->others); i++) {
-        make_urgent(box, CONTAINER_OF(box->others.next, struct waiting_count, in_order));
+    for (size_t i = 0; i < most && !list_empty(from); i++) {
+        make_urgent(box, CONTAINER_OF(from->next, struct waiting_count, in_order));
     }
 }
 
@@ -113,6 +115,12 @@ static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *
 
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment)
 {
+    return worker_count_as(process, increment, COUNT_NORMAL);
+}
+
+uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncrement *increment,
+                         enum count_priority priority)
+{
     struct count_outbox *box = &runtime_of(process)->counts;
     if (flow_increment_is_empty(increment) && increment->run != FLOW_RUN_LAST_RECEIVES) {
         return 0;
@@ -120,8 +128,13 @@ uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement 
     (void)pthread_mutex_lock(&box->lock);
     bool wakes = box->waiting.count == 0;
     struct waiting_count *waiting = find_waiting(box, increment);
-    if ((increment->lane | increment->rejected | increment->given_up) != 0) {
+    if (priority == COUNT_URGENT ||
+        (increment->lane | increment->rejected | increment->given_up) != 0) {
         make_urgent(box, waiting);
+    } else if (priority > waiting->priority) {
+        waiting->priority = priority;
+        list_remove(&waiting->in_order);
+        list_push(&box->others, &waiting->in_order);
     }
     uint64_t ticket = waiting->ticket;
     merge_increment(&waiting->increment, increment);
@@ -136,9 +149,7 @@ uint64_t worker_counts_flush(struct worker_process *process)
 {
     struct count_outbox *box = &runtime_of(process)->counts;
     (void)pthread_mutex_lock(&box->lock);
-    if (box->waiting.count <= FLOW_INCREMENTS_MAX) {
-        make_others_urgent(box);
-    }
+    make_first_urgent(box, &box->others, SIZE_MAX);
     uint64_t ticket = box->tickets;
     (void)pthread_mutex_unlock(&box->lock);
     return ticket;
@@ -236,8 +247,9 @@ static void *run_outbox(void *context)
     (void)pthread_mutex_lock(&box->lock);
     for (uint64_t others_at_ms = 0; box->close_at_ms == 0 || box->waiting.count > 0;) {
         uint64_t now_ms = clock_steady_ms();
-        if (!list_empty(&box->others) && (now_ms >= others_at_ms || box->close_at_ms != 0)) {
-            make_others_urgent(box);
+        if (box->waiting.count > 0 && (now_ms >= others_at_ms || box->close_at_ms != 0)) {
+            make_first_urgent(box, &box->others, FLOW_INCREMENTS_MAX);
+            make_first_urgent(box, &box->background, FLOW_INCREMENTS_MAX);
             others_at_ms = now_ms + COUNTS_PAUSE_MS;
         }
         take_urgent(box, &call);
@@ -261,6 +273,7 @@ enum status worker_counts_open(struct worker_runtime *runtime, struct error *err
     (void)pthread_cond_init(&box->has_stored, NULL);
     list_init(&box->urgent);
     list_init(&box->others);
+    list_init(&box->background);
     return pthread_create(&box->thread, NULL, run_outbox, runtime) == 0
                ? STATUS_OK
                : error_set(error, STATUS_NO_MEMORY, "cannot start a thread");

@@ -17,8 +17,9 @@ struct count_outbox {
     pthread_mutex_t lock; /* of the rest; no other lock is taken inside it */
     pthread_cond_t has_work, has_stored;
     struct idmap waiting;
-    struct list urgent, others; /* the same increments: with a ticket, and without */
-    uint64_t tickets, stored;   /* the last one that was given, and that is stored */
+    /* The same increments: with a ticket, without one, and those that no flush waits for. */
+    struct list urgent, others, background;
+    uint64_t tickets, stored; /* the last one that was given, and that is stored */
     bool is_refused;
     uint64_t close_at_ms; /* steady; 0: the worker runs */
 };

@@ -5,7 +5,11 @@
 #include "client/admin/admin.h"
 #include "lib/flow/totals.h"
 
-enum { LAST_RECEIVES_CALL_MS = 2000, LAST_RECEIVES_TICK_MS = FLOW_ABANDONED_MS / 4 };
+enum {
+    LAST_RECEIVES_CALL_MS = 2000,
+    LAST_RECEIVES_BEGIN_MS = 10000,
+    LAST_RECEIVES_TICK_MS = FLOW_ABANDONED_MS / 4
+};
 
 /* With the lock. Returns the ticket. */
 static uint64_t send_last_receives(struct last_receives *all, uint32_t rejected, const char *reason)
@@ -24,18 +28,13 @@ static uint64_t send_last_receives(struct last_receives *all, uint32_t rejected,
     return worker_count(process, &increment);
 }
 
-void last_receives_begin(struct last_receives *all, uint32_t count)
+bool last_receives_begin(struct last_receives *all, uint32_t count)
 {
-    if (count == 0) {
-        return;
-    }
     (void)pthread_mutex_lock(&all->lock);
     all->open += count;
     uint64_t ticket = send_last_receives(all, 0, NULL);
     (void)pthread_mutex_unlock(&all->lock);
-    if (!all->is_cut_off && !worker_count_wait(all->process, ticket, LAST_RECEIVES_CALL_MS)) {
-        all->is_cut_off = true;
-    }
+    return worker_count_wait(all->process, ticket, LAST_RECEIVES_BEGIN_MS);
 }
 
 void last_receives_end(struct last_receives *all, uint32_t count, uint32_t rejected,
@@ -63,7 +62,6 @@ static uint64_t read_last_receives(struct last_receives *all)
     struct weir_error error;
     enum weir_status status =
         admin_read(all->process->client, &read, LAST_RECEIVES_CALL_MS, &error);
-    all->is_cut_off = status != WEIR_OK;
     return status == WEIR_OK ? ((const Weir__FlowPosition *)read.reply)->offset : 0;
 }
 

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <pthread.h>
-#include <stdatomic.h>
 
 #include "apps/worker/counts.h"
 
@@ -15,12 +14,12 @@ struct last_receives {
     pthread_mutex_t lock; /* of the next three */
     uint64_t lane, sequence;
     uint32_t open;
-    atomic_bool is_cut_off;        /* the controllers have not responded */
     uint64_t tick_at_ms, quiet_ms; /* steady; when none were open anywhere, or that was unknown */
 };
 
-/* Before their invocation. Blocks until the number is stored, for at most 2 s. */
-void last_receives_begin(struct last_receives *all, uint32_t count);
+/* Before their invocation. Blocks until the number is stored, for at most 10 s, and returns whether it
+ * is. last_receives_end() follows in either case. */
+bool last_receives_begin(struct last_receives *all, uint32_t count);
 /* `rejected` of them have failed. Does not block. */
 void last_receives_end(struct last_receives *all, uint32_t count, uint32_t rejected,
                        const char *reason);

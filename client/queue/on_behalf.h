@@ -3,6 +3,11 @@
 
 #include <weir/queue.h>
 
+/* As weir_queue_receive(), but a message's last receive counts only once its visibility is changed. */
+WEIR_NODISCARD enum weir_status queue_receive_on_behalf(
+    struct weir_client *client, const char *queue, const struct weir_queue_receive_options *options,
+    uint32_t timeout_ms, struct weir_queue_messages **out, struct weir_error *error);
+
 struct queue_hiding {
     uint32_t held_ms; /* the visibility timeout of the caller's receive and renewals; not 0 */
     uint32_t visibility_ms;

@@ -1,5 +1,6 @@
 /* Receiving messages. A retry names the same attempt, so it gets the messages of a lost reply. */
 #include "client/queue/call.h"
+#include "client/queue/on_behalf.h"
 #include "proto/schema/in_arena.h"
 
 void weir_queue_messages_free(struct weir_queue_messages *messages)
@@ -123,6 +124,18 @@ enum weir_status weir_queue_receive(struct weir_client *client, const char *queu
                                     struct weir_error *error)
 {
     return queue_call_wait(queue_receive_new(client, queue, options), timeout_ms, out, error);
+}
+
+enum weir_status queue_receive_on_behalf(struct weir_client *client, const char *queue,
+                                         const struct weir_queue_receive_options *options,
+                                         uint32_t timeout_ms, struct weir_queue_messages **out,
+                                         struct weir_error *error)
+{
+    struct queue_call *call = queue_receive_new(client, queue, options);
+    if (call != NULL) {
+        call->request.receive.is_tentative = true;
+    }
+    return queue_call_wait(call, timeout_ms, out, error);
 }
 
 enum weir_status weir_queue_receive_async(struct weir_client *client, const char *queue,

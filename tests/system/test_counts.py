@@ -138,8 +138,49 @@ def test_a_message_that_cannot_be_deleted_hides_no_other_of_its_batch(cluster, a
     url = admin.sqs.create_queue(QueueName=name + ".fifo", Attributes={"FifoQueue": "true", "ContentBasedDeduplication": "true"})["QueueUrl"]
     admin.sqs.send_message_batch(QueueUrl=url, Entries=[{"Id": body, "MessageBody": body, "MessageGroupId": "g"} for body in "abc"])
     cluster.run("weirctl", "delivery", "create", name, "--queue", name + ".fifo", "--invoke", name + "-f")
-    expect_counts(cluster, f"delivery/{name}", delivered=3)
+    expect_counts(cluster, f"delivery/{name}", delivered=4)  # the function has got the last one twice
     assert released
+
+
+def test_no_message_is_deleted_before_its_count_is_stored(cluster, admin, name, subscriber):
+    def respond(request):
+        if request.body and not is_invoked.is_set():
+            cluster.local("kill", "controller-1")
+            is_invoked.set()
+        return 200, {}
+
+    subscriber.respond, is_invoked = respond, threading.Event()
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    url = admin.sqs.create_queue(QueueName=name)["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f")
+    admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+    assert is_invoked.wait(60)
+    time.sleep(1)  # time for a delete that does not wait
+    cluster.local("kill", "delivery-1")
+    cluster.local("start", "controller-1")
+    cluster.local("start", "delivery-1")
+    wait_for("the count", 90, lambda: (counts_of(cluster, f"delivery/{name}") or {}).get("delivered"))
+    expect_counts(cluster, f"delivery/{name}", delivered=1)
+
+
+def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admin, name):
+    def least():
+        return min(row["counts"]["delivered"] for topic in topics for row in cluster.json("weirctl", "topic", "describe", topic)["subscriptions"])
+
+    topics = {f"{name}-{n}": admin.sns.create_topic(Name=f"{name}-{n}")["TopicArn"] for n in range(60)}
+    for n in range(80):
+        url = admin.sqs.create_queue(QueueName=f"{name}-{n}")["QueueUrl"]
+        for topic in topics.values():
+            admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-{n}")
+    for topic in topics.values():
+        admin.sns.publish(TopicArn=topic, Message="m")
+    wait_for("the messages", 60, lambda: admin.sqs.get_queue_attributes(
+        QueueUrl=url, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"] == str(len(topics)))
+    time.sleep(1.2)  # likely past a checkpoint
+    crash(cluster, "delivery-1")
+    wait_for("every count", 90, least)
+    for topic in topics.values():
+        admin.sns.delete_topic(TopicArn=topic)
 
 
 def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name, subscriber):

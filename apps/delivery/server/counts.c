@@ -13,14 +13,6 @@
 
 enum { COUNT_WAIT_MS = 100 }; /* how soon it notices that the shard is lost */
 
-void delivery_count(const struct delivery *delivery, enum flow_outcome outcome, uint64_t count,
-                    const char *reason)
-{
-    Weir__FlowIncrement increment = increment_of(delivery->id);
-    increment_add(&increment, outcome, count, reason);
-    (void)worker_count(delivery->worker->process, &increment);
-}
-
 void transfer_count_undelivered(struct transfer *t, enum flow_outcome outcome, uint64_t count,
                                 const char *reason)
 {

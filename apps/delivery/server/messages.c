@@ -12,6 +12,7 @@
 enum {
     SETTLE_CALL_MS = 10000,
     RENEW_CALL_MS = 2000,
+    STORED_WAIT_MS = 1000,
     LIMIT_KEPT_MS = 10000,
     OUTAGE_MIN_MS = 1000,
     OUTAGE_MAX_MS = 30000,
@@ -162,24 +163,56 @@ static uint32_t max_receives_of(const struct message_batch *batch)
                              NULL) == WEIR_OK) {
             batch->limit->max_receives = found->queues[0].settings.max_receives;
             weir_queues_free(found);
+            batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
         }
-        batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
     }
     return batch->limit->max_receives;
 }
 
-void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
+void messages_begin(struct message_batch *batch)
 {
-    /* Invocations do not wait for controllers that are known not to respond. */
-    uint32_t last =
-        batch->last_receives->is_cut_off ? batch->limit->max_receives : max_receives_of(batch);
+    uint32_t last = max_receives_of(batch);
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
         batch->last_count += batch->received->messages[i].receive_count == last;
     }
-    last_receives_begin(batch->last_receives, batch->last_count);
+    if (batch->last_count == 0) {
+        return;
+    }
+    if (last_receives_begin(batch->last_receives, batch->last_count)) {
+        (void)messages_renew(batch); /* confirms the receives, as any later renewal does */
+    } else {
+        batch->is_outage = true;
+        (void)error_set(&batch->error, STATUS_UNAVAILABLE, "no controller stores its counts");
+    }
+}
+
+/* A message is deleted only when its count is stored. Otherwise it comes again. */
+static void count_done(struct message_batch *batch, const atomic_bool *is_aborted)
+{
+    struct worker_process *process = batch->delivery->worker->process;
+    Weir__FlowIncrement increment = increment_of(batch->delivery->id);
+    for (size_t i = 0; i < batch->received->count; i++) {
+        increment.delivered += batch->fates[i] == FATE_PROCESSED;
+        increment.filtered += batch->fates[i] == FATE_FILTERED;
+    }
+    uint64_t ticket = worker_count_as(process, &increment, COUNT_URGENT);
+    bool is_stored;
+    do {
+        is_stored = worker_count_wait(process, ticket, STORED_WAIT_MS);
+    } while (!is_stored && !*is_aborted);
+    for (size_t i = 0; !is_stored && i < batch->received->count; i++) {
+        if (batch->fates[i] != FATE_FAILED) {
+            batch->fates[i] = FATE_UNTRIED;
+        }
+    }
+}
+
+void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
+{
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {
         next = invoke_from(batch, sink, next, is_aborted);
     }
+    count_done(batch, is_aborted);
 }
 
 /* ---- calls to the queue ---- */
@@ -208,22 +241,23 @@ static struct queue_hiding hiding_for(const struct message_batch *batch, enum me
     return hiding;
 }
 
-/* Entries fail singly. Returns the first failure. */
-static enum weir_status delete_and_count(const struct delivery *delivery,
-                                         const struct weir_queue_receipts *receipts,
-                                         enum message_fate fate, struct weir_error *error)
+/* Entries fail singly. Returns the first failure. `indices` are their places in the batch. */
+static enum weir_status delete_messages(struct message_batch *batch,
+                                        const struct weir_queue_receipts *receipts,
+                                        const size_t *indices, struct weir_error *error)
 {
     struct weir_queue_results *all = NULL;
     enum weir_status status =
-        weir_queue_delete(delivery->worker->client, receipts, SETTLE_CALL_MS, &all, error);
+        weir_queue_delete(batch->delivery->worker->client, receipts, SETTLE_CALL_MS, &all, error);
     if (status != WEIR_OK) {
         return status;
     }
-    delivery_count(delivery, fate == FATE_FILTERED ? OUTCOME_FILTERED : OUTCOME_DELIVERED,
-                   all->count - all->failed, NULL);
-    for (size_t i = 0; all->failed > 0 && i < all->count && status == WEIR_OK; i++) {
-        status = all->results[i].status;
-        (void)snprintf(error->text, sizeof(error->text), "%s", all->results[i].error);
+    for (size_t i = 0; i < all->count; i++) {
+        batch->is_cleared[indices[i]] = all->results[i].status == WEIR_OK;
+        if (status == WEIR_OK && all->results[i].status != WEIR_OK) {
+            status = all->results[i].status;
+            (void)snprintf(error->text, sizeof(error->text), "%s", all->results[i].error);
+        }
     }
     weir_queue_results_free(all);
     return status;
@@ -255,11 +289,13 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     struct delivery *delivery = batch->delivery;
     struct worker *worker = delivery->worker;
     const char *handles[WEIR_QUEUE_BATCH_MAX];
+    size_t indices[WEIR_QUEUE_BATCH_MAX];
     struct weir_queue_receipts receipts = {.queue = batch->plan->spec.source, .handles = handles};
     struct weir_error error;
     uint64_t bytes = 0;
     for (size_t i = 0; i < batch->received->count; i++) {
         if (batch->fates[i] == fate) {
+            indices[receipts.count] = i;
             handles[receipts.count++] = batch->received->handles[i];
             bytes += batch->received->messages[i].body_size;
         }
@@ -268,8 +304,11 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
         return;
     }
     bool deletes = fate == FATE_PROCESSED || fate == FATE_FILTERED;
-    enum weir_status status = deletes ? delete_and_count(delivery, &receipts, fate, &error)
+    enum weir_status status = deletes ? delete_messages(batch, &receipts, indices, &error)
                                       : hide_messages(batch, receipts, fate, &error);
+    for (size_t i = 0; fate == FATE_UNTRIED && i < receipts.count; i++) {
+        batch->is_cleared[indices[i]] = is_settled(status);
+    }
     if (status == WEIR_OK && deletes) {
         delivery->records += receipts.count;
         delivery->bytes += bytes;
@@ -280,14 +319,13 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     }
 }
 
-/* The queue moves them by itself, so they are counted at their last failure. */
+/* The queue moves them by itself, so they are counted when their last receive has ended. */
 static void count_dead_letters(const struct message_batch *batch)
 {
-    uint32_t last = batch->failure_count > 0 ? max_receives_of(batch) : 0;
+    uint32_t last = batch->failure_count > 0 ? max_receives_of(batch) : batch->limit->max_receives;
     uint32_t count = 0;
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        count +=
-            batch->fates[i] == FATE_FAILED && batch->received->messages[i].receive_count == last;
+        count += !batch->is_cleared[i] && batch->received->messages[i].receive_count == last;
     }
     last_receives_end(batch->last_receives, batch->last_count, count,
                       batch->error.text[0] != '\0'

@@ -36,7 +36,8 @@ struct message_batch {
     const struct weir_queue_messages *received;
     uint64_t received_ms; /* steady */
 
-    uint8_t fates[WEIR_QUEUE_BATCH_MAX]; /* enum message_fate */
+    uint8_t fates[WEIR_QUEUE_BATCH_MAX];   /* enum message_fate */
+    bool is_cleared[WEIR_QUEUE_BATCH_MAX]; /* it is deleted, or its receive is undone */
     size_t failure_count;
     uint32_t last_count;     /* its part of `last_receives` */
     bool is_outage;          /* an invocation has failed without using an attempt */
@@ -45,7 +46,9 @@ struct message_batch {
     struct error error;      /* of the last invocation or call that has failed as a whole */
 };
 
-/* Invokes the function, several times if the messages do not fit into one event. */
+/* Before any renewal: stores how many are in their last receive. If it cannot, that is an outage. */
+void messages_begin(struct message_batch *batch);
+/* Invokes the function, several times if the messages do not fit into one event, and stores the counts. */
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted);
 /* Deletes those that are done, and hides the others until their retry. */
 void messages_settle(struct message_batch *batch);

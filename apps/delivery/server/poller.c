@@ -9,6 +9,7 @@
 #include "apps/delivery/server/messages.h"
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "client/queue/on_behalf.h"
 
 enum {
     RENEW_MS = MESSAGES_HELD_MS / 3,
@@ -119,6 +120,7 @@ static void process_batch(struct slot *slot, struct sink *sink,
                                   .received = received,
                                   .received_ms = clock_steady_ms()};
     if (!poller->stopping) {
+        messages_begin(&batch);
         set_batch(slot, &batch);
         messages_invoke(&batch, sink, &poller->aborting);
         set_batch(slot, NULL);
@@ -194,8 +196,8 @@ static struct weir_queue_messages *receive(struct poller *poller, const struct p
     if (poller->is_outage) {
         clock_sleep_ms(PAUSE_MS);
     }
-    if (weir_queue_receive(poller->delivery->worker->client, poller->queue, &options, CALL_MS,
-                           &batch, &error) != WEIR_OK) {
+    if (queue_receive_on_behalf(poller->delivery->worker->client, poller->queue, &options, CALL_MS,
+                                &batch, &error) != WEIR_OK) {
         note_failure(poller, error.text);
         clock_sleep_ms(WAIT_MS);
     }

@@ -218,12 +218,6 @@ struct poller *poller_start(struct delivery *delivery);
 /* Blocks while invocations finish. If the worker stops, they are aborted after 20 s. NULL is fine. */
 void poller_close(struct poller *poller);
 
-/* counts.c */
-
-/* Of messages from a queue. `reason` may be NULL. Any thread; does not block. */
-void delivery_count(const struct delivery *delivery, enum flow_outcome outcome, uint64_t count,
-                    const char *reason);
-
 /* memory.c: what windows hold, in bytes. Any thread. */
 
 void memory_begin(void); /* once, before there are threads */

@@ -29,7 +29,10 @@ static void count_for(struct subscription *subscription, enum flow_outcome outco
     Weir__FlowIncrement increment = increment_of(subscription->topic->node.key);
     increment.subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, subscription->id};
     increment_add(&increment, outcome, count, reason);
-    (void)worker_count(subscription->topic->slice->topics->options.process, &increment);
+    bool may_lag = outcome == OUTCOME_FILTERED &&
+                   subscription->topic->subscriptions.count > SMALL_TOPIC_SUBSCRIPTIONS;
+    (void)worker_count_as(subscription->topic->slice->topics->options.process, &increment,
+                          may_lag ? COUNT_BACKGROUND : COUNT_NORMAL);
 }
 
 void counts_add(const struct send *send, uint32_t index, enum flow_outcome outcome,

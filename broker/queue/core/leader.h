@@ -210,6 +210,8 @@ void scan_end(struct scan *scan);
 
 /* ---- receive.c ---- */
 
+/* Whether its newest receive was tentative, and is neither confirmed nor undone. */
+bool receive_is_tentative(const struct message *message);
 /* Makes built-in dead letters of all visible messages that have used up their receives. */
 void bury_spent(struct part *part, const Weir__QueueRow *row);
 

@@ -9,6 +9,9 @@ enum {
     BYTES_AHEAD = 512 * 1024, /* or about so many bytes if that is nearer */
 };
 
+/* The low bits of an attempt, which the log and snapshots keep with each of its messages. */
+enum { ATTEMPT_PLAIN = 1, ATTEMPT_OF_DEAD = 2, ATTEMPT_TENTATIVE = 3, ATTEMPT_KIND_MASK = 3 };
+
 struct receive {
     struct run *run;
     uint64_t attempt, until_ms;
@@ -20,6 +23,18 @@ struct receive {
 static bool is_spent(const Weir__QueueRow *row, const struct ref *ref)
 {
     return row->settings->max_receives != 0 && ref->receives >= row->settings->max_receives;
+}
+
+bool receive_is_tentative(const struct message *message)
+{
+    return message->receipt != 0 &&
+           (message_attempt(message) & ATTEMPT_KIND_MASK) == ATTEMPT_TENTATIVE;
+}
+
+static bool repeats_last_receive(const struct run *run, const struct source *source)
+{
+    return source->place == PLACE_OPEN && is_spent(run->row, &source->ref) &&
+           receive_is_tentative(message_find(run->part, source->ref.id));
 }
 
 static int by_id(const void *a, const void *b)
@@ -41,7 +56,7 @@ void bury_spent(struct part *part, const Weir__QueueRow *row)
     size_t count = 0;
     for (uint32_t i = 1; i <= visible->count; i++) {
         spent[count] = CONTAINER_OF(visible->items[i], struct message, item);
-        count += is_spent(row, &spent[count]->ref);
+        count += is_spent(row, &spent[count]->ref) && !receive_is_tentative(spent[count]);
     }
     array_sort(spent, count, sizeof(*spent), by_id);
     for (size_t i = 0; i < count; i++) {
@@ -132,7 +147,8 @@ static void take_messages(struct receive *r)
     struct source source;
     struct content content;
     while (r->harvest.count < r->harvest.max && scan_next(scan, &source)) {
-        if (make_dead_letter(r, &source)) {
+        bool repeats = repeats_last_receive(r->run, &source);
+        if (!repeats && make_dead_letter(r, &source)) {
             continue;
         }
         if (scan->last != NULL && scan->last->state == MESSAGE_LEAVING) {
@@ -144,6 +160,9 @@ static void take_messages(struct receive *r)
         }
         if (!keys_allow(&r->keys, &content) || !harvest_has_room(&r->harvest, &content)) {
             return;
+        }
+        if (repeats) {
+            emit_visible(part, source.ref.id, 0, true);
         }
         emit_source(part, KIND_RECEIVE, &head, &source);
         const struct message *message = message_find(part, source.ref.id);
@@ -224,7 +243,10 @@ static uint64_t attempt_of(const Weir__QueueReceive *request)
     }
     const uint8_t *bytes = request->attempt.data;
     uint64_t hash = idmap_mix(idmap_mix(get_u64(bytes)) + get_u64(bytes + U64));
-    return (hash & ~(uint64_t)3) | (request->dead ? 2U : 1U);
+    uint64_t kind = request->dead           ? ATTEMPT_OF_DEAD
+                    : request->is_tentative ? ATTEMPT_TENTATIVE
+                                            : ATTEMPT_PLAIN;
+    return (hash & ~(uint64_t)ATTEMPT_KIND_MASK) | kind;
 }
 
 enum status handle_queue_receive(struct run *run)

@@ -49,6 +49,9 @@ static enum status change_visibility(struct part *part, struct message *message,
         return STATUS_LIMIT;
     }
     message->has_own_timeout = held_ms == 0;
+    if (until_ms != 0 && receive_is_tentative(message)) {
+        emit_visible(part, message->ref.id, 0, false); /* leaving its attempt confirms it */
+    }
     emit_visible(part, message->ref.id, until_ms, false);
     return STATUS_OK;
 }

@@ -326,6 +326,7 @@ void receive_start(struct front *front, struct front_call *call, const Weir__Que
     r->request.visibility_ms = in->visibility_ms;
     r->has_visibility = in->has_visibility;
     r->request.dead = in->dead;
+    r->request.is_tentative = in->is_tentative;
     r->request.keys = permission_init(&r->permission, &r->job);
     r->wait_until_ms = net_now_ms(front->loop) + wait_ms;
     if (check(in, row, &r->failure) != STATUS_OK ||

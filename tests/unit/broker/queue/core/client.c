@@ -60,6 +60,7 @@ struct rig_call *rig_receive(struct with with)
 {
     Weir__QueueReceive *receive = rig_request(&weir__queue_receive__descriptor, with.part);
     receive->max_messages = with.max != 0 ? with.max : 10;
+    receive->is_tentative = with.is_tentative;
     receive->may_yield = with.may_yield;
     receive->max_bytes = with.max_bytes;
     receive->visibility_ms = visibility_of(with);

@@ -18,6 +18,27 @@ static void redrive(uint64_t part, struct ledger_redrive order)
     rig_run();
 }
 
+static void confirm_one_of_two(uint64_t part, uint64_t dead)
+{
+    rig_queue(part)->settings.max_receives = 1;
+    SEND(part, "a b");
+    struct rig_call *first = RECEIVE(part, .is_tentative = true);
+    assert_settles(OK, CHANGE_VISIBILITY, first, 0, part);
+    assert_counts(part, "0 2 0 0");
+    rig_fail_over(rig.end);
+    rig_pass(MINUTE);
+    const struct rig_call *second = RECEIVE(part);
+    assert_string_equal(rig_bodies(second), "b");
+    assert_int_equal(second->receive->messages[0]->receive_count, 1);
+    assert_string_equal(rig_drain(dead), "a");
+}
+
+RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
+{
+    confirm_one_of_two(JOBS, DEAD_JOBS);
+    confirm_one_of_two(ORDERS, DEAD_ORDERS);
+}
+
 RIG_TEST(a_spent_message_leaves_when_a_receive_meets_it_and_keeps_its_history)
 {
     struct rig_call *first = spend(JOBS, "a b");
