@@ -121,6 +121,8 @@ NODISCARD enum status ring_unwrap(struct controller *c, const Weir__RingKey *key
 
 /* Fills in the seed and what the configuration says. */
 void queues_prepare(const struct controller *c, Weir__CmdQueue *command);
+/* For CmdQueue.notes_expiry. */
+bool queues_may_note_expiry(const struct controller *c);
 /* Has a change replied to when all live brokers have it, or after a second. `body` is its result. */
 typedef void queues_change_reply(struct controller *c, struct session_call *call,
                                  const Weir__QueueResult *result);

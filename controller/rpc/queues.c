@@ -196,6 +196,8 @@ static void change(struct controller *c, struct session_call *call, Weir__QueueC
         return;
     }
     queues_prepare(c, &queue);
+    queue.notes_expiry =
+        in->action == WEIR__QUEUE_CONTROL__ACTION__SET && queues_may_note_expiry(c);
     Weir__QueueControl control = *in;
     Weir__QueueTask task = WEIR__QUEUE_TASK__INIT;
     /* A broker has decided on its own copy of the row. */

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import struct
+import time
 
 import pytest
 from harness import ACCOUNT, attempt, wait_for, wait_until
@@ -678,3 +679,18 @@ def test_nothing_needs_a_former_key_without_messages(site, monkeypatch):
     for name in names:
         site.send(name, "destroyed")
         assert "destroyed" in site.queue("receive", name, "--count", "1", "--wait", "20s").stdout
+
+
+# ---- retention ----
+
+def test_a_raised_retention_brings_nothing_back_after_a_failover(site):
+    site.admin.sqs.create_queue(QueueName="jobs", Attributes={"MessageRetentionPeriod": "60"})
+    site.send("jobs", *range(100))
+    time.sleep(45)
+    site.send("jobs", *["young"] * 3000)  # they share a page, which no sweep removes
+    time.sleep(16)
+    leader, = {ledger["leader"] for ledger in site.ledgers() if ledger["parts"]}
+    site.each("kill", leader)
+    site.queue("set", "jobs", "--retention", "1h")
+    site.each("start", leader)
+    site.expect("jobs", *["young"] * 3000)

@@ -53,6 +53,8 @@ static bool follow(struct part *part, const Weir__QueueRow *row)
     if (!is_listed) {
         return false;
     }
+    part->expired.final_ms =
+        row->raised_ms <= part->ledger->now_ms + CLOCK_TOLERANCE_MS ? row->expired_ms : 0;
     uint32_t former_retention_s = part->retention_s;
     describe(part, row, row->layouts[layout]->number);
     upkeep_follow_retention(part, part->retention_s > former_retention_s);
@@ -97,10 +99,21 @@ struct part *part_obtain(struct ledger *ledger, uint64_t queue, uint64_t id,
     return follow(part, *row) ? part : NULL;
 }
 
-uint64_t part_horizon_ms(const struct part *part)
+static uint64_t retention_horizon_ms(const struct part *part)
 {
     bool expires = part->ledger->conditions.clock_confirmed && part->retention_s != 0;
     return expires ? time_ago(part->ledger, (uint64_t)part->retention_s * 1000) : 0;
+}
+
+uint64_t part_horizon_ms(const struct part *part)
+{
+    return max_u64(retention_horizon_ms(part), part->expired.final_ms);
+}
+
+uint64_t part_dead_letter_born_ms(const struct part *part, uint64_t sent_ms)
+{
+    return sent_ms < retention_horizon_ms(part) ? sent_ms
+                                                : max_u64(sent_ms, part->expired.final_ms);
 }
 
 bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms)

@@ -108,52 +108,29 @@ static void expire(struct part *part, uint64_t horizon_ms)
     }
 }
 
-/* An EXPIRE leaves a page of which only a part has expired. This removes the messages at its front
- * that were born before a time, with ids below `end`. Returns the time up to which nothing more can
- * be removed, which is below `before_ms` if it has to come again. */
-static uint64_t expire_front(struct line *line, uint64_t before_ms, uint64_t end)
+/* An EXPIRE leaves a page of which only a part has expired. Returns whether to come again. */
+static bool expire_front(struct line *line)
 {
     struct part *part = line->part;
     struct source source = {.place = line->place, .run = line->node.key};
     /* The line is freed with its last message. */
     for (uint64_t left = line->count; left > 0 && !has_failed(part->ledger); left--) {
-        uint64_t low_ms = line->page_ring.count == 0 ? NEVER : line_page(line, 0)->born_ms.low;
-        if (low_ms >= before_ms) {
-            return low_ms;
+        if (line->page_ring.count == 0 ||
+            line_page(line, 0)->born_ms.low >= part->expired.before_ms) {
+            return false;
         }
         enum status status = fetch_ref(line, 0, &source.ref);
-        if (status != STATUS_OK || source.ref.id >= end) {
-            return status == STATUS_MORE ? low_ms : NEVER;
+        if (status != STATUS_OK || source.ref.id >= part->expired.end ||
+            ref_born_ms(&source.ref) >= part->expired.before_ms) {
+            return status == STATUS_MORE;
         }
-        if (ref_born_ms(&source.ref) >= before_ms || part->ledger->aside_budget == 0) {
-            return ref_born_ms(&source.ref);
+        if (part->ledger->aside_budget == 0) {
+            return true;
         }
         part->ledger->aside_budget--;
         emit_gone(part, &source, GONE_EXPIRED);
     }
-    return NEVER;
-}
-
-static uint64_t expire_fronts(struct part *part, uint64_t before_ms, uint64_t end)
-{
-    uint64_t first_ms = NEVER;
-    for (struct line *line = line_after(part, NULL), *next; line != NULL; line = next) {
-        next = line_after(part, line);
-        first_ms = min_u64(first_ms, expire_front(line, before_ms, end));
-    }
-    return first_ms;
-}
-
-/* Only the log tells a later leader what had expired before the retention was raised. */
-static void sweep(struct part *part)
-{
-    uint64_t horizon_ms = part_horizon_ms(part);
-    if (part->oldest_ms >= horizon_ms) {
-        return;
-    }
-    expire(part, horizon_ms);
-    uint64_t front_ms = is_over_stream(part) ? NEVER : expire_fronts(part, horizon_ms, NEVER);
-    part->oldest_ms = min_u64(part->oldest_ms, front_ms);
+    return false;
 }
 
 /* A raised retention must not bring back what receives and counts have passed over. Nothing else is
@@ -165,9 +142,11 @@ void upkeep_follow_retention(struct part *part, bool is_raised)
         part->expired.is_pending = true;
     }
     if (part->expired.is_pending) {
-        uint64_t front_ms = expire_fronts(part, part->expired.before_ms, part->expired.end);
-        part->oldest_ms = min_u64(part->oldest_ms, front_ms);
-        part->expired.is_pending = front_ms < part->expired.before_ms;
+        part->expired.is_pending = false;
+        for (struct line *line = line_after(part, NULL), *next; line != NULL; line = next) {
+            next = line_after(part, line);
+            part->expired.is_pending |= expire_front(line);
+        }
     }
     if (!part->expired.is_pending) {
         part->expired.before_ms = part_horizon_ms(part);
@@ -215,7 +194,7 @@ static uint64_t next_sweep_ms(const struct part *part)
     uint64_t due_ms =
         min_u64(outlived_ms(dedup_oldest_ms(&part->extras->dedup), options->deduplication_ms),
                 outlived_ms(oldest_mark_ms(part), MARK_MS));
-    if (has_only_stale_ids(part)) {
+    if (has_only_stale_ids(part) || part->oldest_ms < part->expired.final_ms) {
         due_ms = 0;
     } else if (part->retention_s != 0) {
         due_ms = min_u64(due_ms, outlived_ms(part->oldest_ms, (uint64_t)part->retention_s * 1000));
@@ -243,7 +222,7 @@ uint64_t upkeep_attend(struct part *part)
     }
     if (next_sweep_ms(part) <= ledger->now_ms) {
         part->swept_ms = ledger->now_ms;
-        sweep(part);
+        expire(part, part_horizon_ms(part));
         forget(part);
     }
     release_if_empty(&part->timeouts);

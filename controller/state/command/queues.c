@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
@@ -268,10 +269,20 @@ void queue_keep_key_name(struct queue_change *c, char **key_name, const char *fo
     }
 }
 
+static void note_expiry(const struct queue_change *c, Weir__QueueRow *row, uint32_t former_s)
+{
+    if (c->command->notes_expiry && row->settings->retention_s > former_s) {
+        uint64_t expired_ms = c->now_ms - min_u64(c->now_ms, former_s * UINT64_C(1000));
+        row->expired_ms = max_u64(expired_ms, row->raised_ms <= c->now_ms ? row->expired_ms : 0);
+        row->raised_ms = c->now_ms;
+    }
+}
+
 static bool set(struct queue_change *c, Weir__QueueRow *row)
 {
     size_t bytes = weir__queue_row__get_packed_size(row);
     const char *key = row->settings->key;
+    uint32_t retention_s = row->settings->retention_s;
     if (!queue_settings_set(c, row) || !has_room(c, row, bytes)) {
         return false;
     }
@@ -282,6 +293,7 @@ static bool set(struct queue_change *c, Weir__QueueRow *row)
     if (!queue_layout_fit(c, row, has_new_key)) {
         return false;
     }
+    note_expiry(c, row, retention_s);
     row->changed_ms = c->now_ms;
     queue_settings_event(c, row);
     return true;

@@ -82,6 +82,7 @@ static const struct since {
     {&weir__cmd_stream_control__descriptor, 2 /* warm_shards */, 6},
     {&weir__table_request__descriptor, 6 /* token */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_SKIP_DAMAGE, 6},
+    {&weir__cmd_queue__descriptor, 119 /* notes_expiry */, 6},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

@@ -297,11 +297,20 @@ RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
     SEND(JOBS, "b");
     rig_pass(20 * SECOND);
     SEND(JOBS, "c d");
-    rig_pass(30 * SECOND);
-    rig_pass(20 * SECOND); /* a second sweep of the same page */
+    rig_pass(50 * SECOND);
+    rig_queue(JOBS)->row.raised_ms = rig.now_ms;
+    rig_queue(JOBS)->row.expired_ms = rig.now_ms - MINUTE;
     rig_queue(JOBS)->settings.retention_s = 24 * 3600;
     rig_fail_over(rig.end);
     assert_receives("c d", JOBS);
+}
+
+RIG_TEST(a_raise_by_a_clock_that_was_ahead_expires_nothing)
+{
+    rig_queue(JOBS)->row.raised_ms = rig.now_ms + HOUR;
+    rig_queue(JOBS)->row.expired_ms = rig.now_ms + HOUR - MINUTE;
+    SEND(JOBS, "a");
+    assert_receives("a", JOBS);
 }
 
 RIG_TEST(a_part_without_a_row_stays_until_it_expires_or_is_dropped)

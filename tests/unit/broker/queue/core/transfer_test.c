@@ -39,6 +39,22 @@ RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
     confirm_one_of_two(ORDERS, DEAD_ORDERS);
 }
 
+RIG_TEST(an_old_dead_letter_that_arrives_after_a_raise_gets_the_new_retention)
+{
+    SEND(DEAD_JOBS, "expired");
+    uint64_t sent_ms = spend(JOBS, "a")->receive->messages[0]->sent_ms;
+    rig_pass(HOUR);
+    rig_queue(DEAD_JOBS)->row.raised_ms = rig.now_ms;
+    rig_queue(DEAD_JOBS)->row.expired_ms = rig.now_ms - MINUTE;
+    RECEIVE(JOBS);
+    rig_pass(MINUTE);
+    rig_fail_over(rig.end);
+    assert_counts(DEAD_JOBS, "1 0 0 0");
+    const struct rig_call *got = RECEIVE(DEAD_JOBS);
+    assert_string_equal(rig_bodies(got), "a");
+    assert_int_equal(got->receive->messages[0]->sent_ms, sent_ms);
+}
+
 RIG_TEST(a_spent_message_leaves_when_a_receive_meets_it_and_keeps_its_history)
 {
     struct rig_call *first = spend(JOBS, "a b");

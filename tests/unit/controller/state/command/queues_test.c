@@ -91,6 +91,27 @@ TEST_IN(set_up, tear_down, the_name_gives_the_kind)
     assert_int_equal(row("orders/a.fifo")->start_ms, rows.clock_ms);
 }
 
+static uint64_t expired_ms_after(uint32_t retention_s, bool notes_expiry)
+{
+    assert_int_equal(
+        UPKEEP(.notes_expiry = notes_expiry,
+               .control = CONTROL(SET, .name = TEXT("a"), .given = QUEUE_GIVEN(RETENTION),
+                                  SETTINGS(.retention_s = retention_s))),
+        STATUS_OK);
+    return row("a")->expired_ms;
+}
+
+TEST_IN(set_up, tear_down, a_raised_retention_notes_what_has_expired)
+{
+    EXPECT(OK, CREATE, "a");
+    rows.clock_ms += DAY_MS;
+    assert_int_equal(expired_ms_after(60, true), 0);
+    assert_int_equal(expired_ms_after(120, false), 0);
+    uint64_t expired_ms = expired_ms_after(3600, true);
+    assert_int_equal(expired_ms, rows.clock_ms - 120000);
+    assert_int_equal(expired_ms_after(7200, true), expired_ms);
+}
+
 TEST_IN(set_up, tear_down, only_the_given_settings_are_changed_or_compared)
 {
     EXPECT(OK, CREATE, "a", .given = QUEUE_GIVEN(VISIBILITY),
