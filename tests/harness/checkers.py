@@ -3,7 +3,6 @@ import collections
 import enum
 import json
 import re
-import time
 import zlib
 
 KEYS = 4  # item n has the partition key or message group n % KEYS
@@ -35,7 +34,6 @@ class Flow:
     def __init__(self, name, source, guarantee, health=(), carries=lambda n: True):
         self.name, self.source, self.guarantee, self.health, self.carries = name, source, guarantee, tuple(health), carries
         self.arrived = []
-        self.added_at = {}  # by item: when add() last had it
         self.wrong = set()  # descriptions of what has arrived and was never sent like that
         self.may_lose, self.may_repeat, self.may_be_late = set(), set(), set()  # the exceptions that the manual states
 
@@ -50,7 +48,6 @@ class Flow:
 
     def add(self, bodies):
         numbers = list(self.numbers(bodies))
-        self.added_at.update(dict.fromkeys(numbers, time.monotonic()))
         self.arrived.extend(numbers)
 
     def replace(self, bodies):

@@ -1,9 +1,8 @@
 """Compares the cluster's counts of flows with what the checkers have received (docs/reference/counts.md)."""
 import collections
-import contextlib
 import time
 
-from .base import Failed, patient, wait_until
+from .base import Failed, wait_until
 from .checkers import KEYS
 
 # By the checker's name: what `weirctl ... describe` takes, and the protocol of a subscription.
@@ -14,7 +13,6 @@ APPROXIMATE = {"queue-function": ("delivery", "queue-function", None), "subscrib
 COUNTED = EXACT | APPROXIMATE
 OPTIONAL = {name: ("delivery", name, None) for name in ("postgres", "iceberg")}  # exact, where they run
 STEADY_S = 6  # longer than the pause between two rounds of the controller
-UNSENT_S = 2.5  # that a count may wait in its worker: a pause, a call that times out, and another pause
 
 # Totals of a flow: counted as delivered, distinct items received, and all arrivals. `leases`: those of its topic, if it ends in a queue.
 Sample = collections.namedtuple("Sample", "counted received arrivals leases")
@@ -25,17 +23,6 @@ class Counts:
         self.system = system
         self.before = None  # {flow: Sample} at the last comparison
         self.exceptions = 0
-        self.unsent = collections.defaultdict(set)  # by flow: items whose count may have ended with a worker since then
-        system.site.ending = self.ending
-
-    @contextlib.contextmanager
-    def ending(self, names):
-        since = time.monotonic() - patient(UNSENT_S)
-        yield
-        if any(name.startswith("delivery") for name in names):
-            for name in APPROXIMATE.keys() & self.system.flows.keys():
-                flow = self.system.flows[name]
-                self.unsent[name].update(n for n in range(flow.source.sent) if flow.added_at.get(n, since) >= since)
 
     @property
     def counted(self):
@@ -67,8 +54,6 @@ class Counts:
         received = now.received - before.received
         least = most = received
         if name in APPROXIMATE:
-            least -= len(self.unsent[name] & set(self.system.flows[name].arrived[before.arrivals:]))
-            least -= KEYS if name == "queue-function" else 0  # a delete that has timed out may have taken effect
             # A queue drops the messages that a lease's next owner repeats, so no checker sees how many they are.
             most = now.arrivals - before.arrivals if now.leases == before.leases else 2 * received + KEYS
         return before.counted + least, before.counted + most
@@ -102,6 +87,5 @@ class Counts:
         wait_until(is_settled, seconds, lambda: f"the counts differ from the checkers': they are {now}, and were {self.before}", every=1)
         s.paused -= sources
         inexact = [f"{name} {now[name].counted} in {bounds}" for name in self.counted if len(set(bounds := self.bounds(name, now[name]))) > 1]
-        self.unsent.clear()
         s.watched, self.before, self.exceptions = set(), now, exceptions
         s.note("counts have a new baseline" if is_baseline else "; ".join(["counts agree", *inexact]))

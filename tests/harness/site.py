@@ -1,5 +1,4 @@
 """A World as an operator runs it: brokers with several loops and disks, two workers of each kind, and machines that come and go."""
-import contextlib
 import ctypes
 import os
 import pathlib
@@ -24,7 +23,6 @@ def enter_namespaces():
 
 
 class Site(World):
-    ending = contextlib.nullcontext  # ending(names) is entered while these processes end
 
     def __init__(self, bin_dir, directory, older=None, workers=2):
         super().__init__(bin_dir, directory, 7400, older=older, workers=[f"{kind}-{i}" for kind in WORKER_KINDS for i in range(1, workers + 1)],
@@ -43,14 +41,9 @@ class Site(World):
     def ctl(self, *words, **options):
         return self.run("weirctl", *words, **options)
 
-    def kill(self, *names):
-        with self.ending(names):
-            super().kill(*names)
-
     def end(self, *names):
         pids = [pid for pid in map(self.pid, names) if pid]
-        with self.ending(names):
-            super().end(*names)
+        super().end(*names)
         wait_for(f"{names} release their files", 20, lambda: not any(map(is_there, pids)))
 
     def start(self, *names):
