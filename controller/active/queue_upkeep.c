@@ -56,16 +56,9 @@ void queues_prepare(const struct controller *c, Weir__CmdQueue *command)
     command->seed = random_u64();
 }
 
-/* A restored backup's retention has expired nothing. A broker of 1.0 would store later dead letters
- * with times that count as expired. */
+/* A restored backup's retention has expired nothing. */
 bool queues_may_note_expiry(const struct controller *c)
 {
-    LIST_FOR_EACH (node, &c->clients) {
-        const struct client *client = CONTAINER_OF(node, struct client, node);
-        if (client->broker != 0 && session_commands(client->session) < COMMAND_VERSION_6) {
-            return false;
-        }
-    }
     return !controller_awaits_escrow(c) && command_version_is_known(c, COMMAND_VERSION_6) &&
            expiry_clock_is_confirmed(c, controller_clock_ms(c));
 }

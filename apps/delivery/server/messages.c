@@ -289,7 +289,7 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     struct delivery *delivery = batch->delivery;
     struct worker *worker = delivery->worker;
     const char *handles[WEIR_QUEUE_BATCH_MAX];
-    size_t indices[WEIR_QUEUE_BATCH_MAX];
+    size_t indices[WEIR_QUEUE_BATCH_MAX] = {0};
     struct weir_queue_receipts receipts = {.queue = batch->plan->spec.source, .handles = handles};
     struct weir_error error;
     uint64_t bytes = 0;

@@ -234,8 +234,7 @@ Weir__QueueMessage *harvest_add(struct run *run, struct harvest *harvest, const 
     copy_content(arena, content, message);
     message->id = is_over_stream(run->part) ? ref->location : ref->id;
     message->shard = is_over_stream(run->part) ? (uint32_t)ref->group : 0;
-    bool has_origin_time = message->origin != NULL && message->origin->sent_ms != 0;
-    message->sent_ms = has_origin_time ? message->origin->sent_ms : ref->sent_ms;
+    message->sent_ms = ref->sent_ms;
     message->receive_count = ref->receives;
     if (open != NULL && message->first_receive_ms == 0) {
         message->first_receive_ms = open->first_ms;

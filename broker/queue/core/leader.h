@@ -46,9 +46,6 @@ struct part *part_obtain(struct ledger *ledger, uint64_t queue, uint64_t id,
                          const Weir__QueueRow **row);
 /* Messages that were born before this time have expired. */
 uint64_t part_horizon_ms(const struct part *part);
-/* When the retention of a dead letter that arrives now begins. An earlier, shorter retention must not
- * expire it. */
-uint64_t part_dead_letter_born_ms(const struct part *part, uint64_t sent_ms);
 /* By that horizon, or by the one before a raise of the retention whose removals are still under way. */
 bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms);
 

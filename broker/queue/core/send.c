@@ -115,9 +115,7 @@ static void send_one(struct run *run, const Weir__QueueSend *send,
         }
         if (entry->origin != NULL) {
             head.ref.receives = (uint16_t)min_u64(entry->origin->receive_count, UINT16_MAX);
-        }
-        if (entry->origin != NULL && entry->origin->sent_ms != 0) {
-            head.ref.sent_ms = part_dead_letter_born_ms(part, entry->origin->sent_ms);
+            head.ref.sent_ms = entry->origin->sent_ms ? entry->origin->sent_ms : head.ref.sent_ms;
         }
     } else if (is_fifo(part) && entry->deduplication_id[0] != '\0') {
         sha256_of(bytes_of_string(entry->deduplication_id), hash);

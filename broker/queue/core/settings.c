@@ -42,6 +42,17 @@ static void describe(struct part *part, const Weir__QueueRow *row, uint32_t layo
     }
 }
 
+/* The row says what had expired under earlier leaders. It applies only when the log gets the raise, so
+ * never to a message that was stored under the new retention, whatever its time. */
+static void inherit_expiry(struct part *part, const Weir__QueueRow *row)
+{
+    if (!part->expired.is_pending && row->expired_ms > part->expired.before_ms &&
+        row->raised_ms <= part->ledger->now_ms + CLOCK_TOLERANCE_MS) {
+        part->expired.before_ms = row->expired_ms;
+        part->expired.end = part->ledger->end;
+    }
+}
+
 static bool follow(struct part *part, const Weir__QueueRow *row)
 {
     size_t layout = 0, index = 0;
@@ -53,11 +64,13 @@ static bool follow(struct part *part, const Weir__QueueRow *row)
     if (!is_listed) {
         return false;
     }
-    part->expired.final_ms =
-        row->raised_ms <= part->ledger->now_ms + CLOCK_TOLERANCE_MS ? row->expired_ms : 0;
     uint32_t former_retention_s = part->retention_s;
     describe(part, row, row->layouts[layout]->number);
-    upkeep_follow_retention(part, part->retention_s > former_retention_s);
+    bool is_raised = part->retention_s > former_retention_s;
+    if (is_raised && row->raised_ms - row->expired_ms == former_retention_s * UINT64_C(1000)) {
+        inherit_expiry(part, row);
+    }
+    upkeep_follow_retention(part, is_raised);
     if (layout + 1 < row->n_layouts && part->closed_ms == 0) {
         struct fields close = {0};
         add(&close, max_u64(part->ledger->now_ms, 1), U48);
@@ -99,21 +112,10 @@ struct part *part_obtain(struct ledger *ledger, uint64_t queue, uint64_t id,
     return follow(part, *row) ? part : NULL;
 }
 
-static uint64_t retention_horizon_ms(const struct part *part)
+uint64_t part_horizon_ms(const struct part *part)
 {
     bool expires = part->ledger->conditions.clock_confirmed && part->retention_s != 0;
     return expires ? time_ago(part->ledger, (uint64_t)part->retention_s * 1000) : 0;
-}
-
-uint64_t part_horizon_ms(const struct part *part)
-{
-    return max_u64(retention_horizon_ms(part), part->expired.final_ms);
-}
-
-uint64_t part_dead_letter_born_ms(const struct part *part, uint64_t sent_ms)
-{
-    return sent_ms < retention_horizon_ms(part) ? sent_ms
-                                                : max_u64(sent_ms, part->expired.final_ms);
 }
 
 bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms)

@@ -203,7 +203,6 @@ struct part {
     struct {
         uint64_t before_ms, end; /* messages born before that time, with ids below that offset */
         bool is_pending;         /* the retention was raised, and some may still be in pages */
-        uint64_t final_ms; /* QueueRow.expired_ms; 0 while that is from a clock that was ahead */
     } expired;
     struct usage *usage;   /* NULL: no message with a group was received from a standard queue */
     const char *rejection; /* why a send was last throttled; or NULL */

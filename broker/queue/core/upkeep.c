@@ -194,7 +194,7 @@ static uint64_t next_sweep_ms(const struct part *part)
     uint64_t due_ms =
         min_u64(outlived_ms(dedup_oldest_ms(&part->extras->dedup), options->deduplication_ms),
                 outlived_ms(oldest_mark_ms(part), MARK_MS));
-    if (has_only_stale_ids(part) || part->oldest_ms < part->expired.final_ms) {
+    if (has_only_stale_ids(part)) {
         due_ms = 0;
     } else if (part->retention_s != 0) {
         due_ms = min_u64(due_ms, outlived_ms(part->oldest_ms, (uint64_t)part->retention_s * 1000));

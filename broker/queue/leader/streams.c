@@ -269,17 +269,10 @@ NODISCARD static enum status fetch(struct leadership *l, struct source *source, 
 /* Records that arrived earlier are not the queue's, or not any more. */
 static uint64_t horizon_ms(struct leadership *l, const struct source *source)
 {
-    const uint64_t hour_ms = UINT64_C(3600) * 1000, now_ms = ledgers_cluster_ms(l->set);
-    const struct route_stream *row =
-        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
-    if (row == NULL || row->retention_hours == 0 || !l->replicas.clock_confirmed) {
-        return source->start_ms;
-    }
-    /* As in the Kinesis API, a raised retention brings nothing back. */
-    uint64_t former_ms = now_ms - min_u64(now_ms, row->attributes->expired_hours * hour_ms);
-    uint64_t present_ms = now_ms - min_u64(now_ms, row->retention_hours * hour_ms);
-    return max_u64(source->start_ms,
-                   max_u64(present_ms, min_u64(row->attributes->expired_ms, former_ms)));
+    uint64_t retention_ms = streams_retention_ms(l, (uint32_t)(source->shard >> 32));
+    uint64_t now_ms = ledgers_cluster_ms(l->set);
+    bool expires = l->replicas.clock_confirmed && retention_ms != 0 && now_ms > retention_ms;
+    return max_u64(source->start_ms, expires ? now_ms - retention_ms : 0);
 }
 
 enum status streams_read(void *context, const struct ledger_position *position,

@@ -271,10 +271,9 @@ void queue_keep_key_name(struct queue_change *c, char **key_name, const char *fo
 
 static void note_expiry(const struct queue_change *c, Weir__QueueRow *row, uint32_t former_s)
 {
-    if (c->command->notes_expiry && row->settings->retention_s > former_s) {
-        uint64_t expired_ms = c->now_ms - min_u64(c->now_ms, former_s * UINT64_C(1000));
-        row->expired_ms = max_u64(expired_ms, row->raised_ms <= c->now_ms ? row->expired_ms : 0);
-        row->raised_ms = c->now_ms;
+    if (row->settings->retention_s > former_s) {
+        row->raised_ms = c->command->notes_expiry ? c->now_ms : 0;
+        row->expired_ms = row->raised_ms - min_u64(row->raised_ms, former_s * UINT64_C(1000));
     }
 }
 

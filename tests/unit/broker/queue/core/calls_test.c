@@ -307,10 +307,15 @@ RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
 
 RIG_TEST(a_raise_by_a_clock_that_was_ahead_expires_nothing)
 {
+    rig_queue(JOBS)->settings.retention_s = 60;
+    SEND(JOBS, "a");
     rig_queue(JOBS)->row.raised_ms = rig.now_ms + HOUR;
     rig_queue(JOBS)->row.expired_ms = rig.now_ms + HOUR - MINUTE;
-    SEND(JOBS, "a");
-    assert_receives("a", JOBS);
+    rig_queue(JOBS)->settings.retention_s = 24 * 3600;
+    SEND(JOBS, "b");
+    rig_pass(2 * HOUR);
+    rig_fail_over(rig.end);
+    assert_receives("a b", JOBS);
 }
 
 RIG_TEST(a_part_without_a_row_stays_until_it_expires_or_is_dropped)

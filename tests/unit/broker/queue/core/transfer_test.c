@@ -41,11 +41,13 @@ RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
 
 RIG_TEST(an_old_dead_letter_that_arrives_after_a_raise_gets_the_new_retention)
 {
+    rig_queue(DEAD_JOBS)->settings.retention_s = 60;
     SEND(DEAD_JOBS, "expired");
     uint64_t sent_ms = spend(JOBS, "a")->receive->messages[0]->sent_ms;
     rig_pass(HOUR);
     rig_queue(DEAD_JOBS)->row.raised_ms = rig.now_ms;
     rig_queue(DEAD_JOBS)->row.expired_ms = rig.now_ms - MINUTE;
+    rig_queue(DEAD_JOBS)->settings.retention_s = 24 * 3600;
     RECEIVE(JOBS);
     rig_pass(MINUTE);
     rig_fail_over(rig.end);

@@ -109,7 +109,9 @@ TEST_IN(set_up, tear_down, a_raised_retention_notes_what_has_expired)
     assert_int_equal(expired_ms_after(120, false), 0);
     uint64_t expired_ms = expired_ms_after(3600, true);
     assert_int_equal(expired_ms, rows.clock_ms - 120000);
-    assert_int_equal(expired_ms_after(7200, true), expired_ms);
+    expired_ms = expired_ms_after(7200, true);
+    assert_int_equal(expired_ms, rows.clock_ms - 3600000);
+    assert_int_equal(expired_ms_after(9000, false), 0);
 }
 
 TEST_IN(set_up, tear_down, only_the_given_settings_are_changed_or_compared)
