@@ -128,7 +128,7 @@ LAYERS = {
 PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
-    "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/analytics lib/aws lib/http lib/process client/reader",
+    "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "lib/function lib/record client/handle client/queue client/reader",

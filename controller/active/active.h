@@ -159,6 +159,9 @@ void rights_wait(struct controller *c, struct rights_wait *wait,
 
 /* ---- the archive ---- */
 
+/* The age of the oldest change that no state in the store has. *out_bytes: of the newest one. */
+uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes);
+
 /* Checks a RECOVER_SHARD or an UNDO, and changes nothing. Errors are those of the command. */
 NODISCARD enum status archive_recovery_check(struct controller *c, const Weir__ArchiveControl *in,
                                              Weir__ArchiveRecovered *out, struct error *error);

@@ -47,8 +47,6 @@ static inline bool archive_worker_is_here(const struct controller *c,
 {
     return controller_now(c) < worker->gone_ms;
 }
-/* The age of the oldest change that no state in the store has. *out_bytes: of the newest one. */
-uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes);
 /* Why the last RESUME was rejected, or "". */
 const char *archive_restore_error(const struct controller *c);
 

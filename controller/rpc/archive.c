@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "controller/active/archive.h"
 #include "controller/rpc/internal.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"

@@ -3,12 +3,12 @@ add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(record
     SOURCES scan.c csv.c path.c names.c numeral.c times.c iso_time.c moment.c scalar.c
             time_pattern.c time_pattern_read.c time_pattern_write.c
-            columns.c cells.c duplicates.c unmatched.c infer.c change.c
+            columns.c cells.c duplicates.c unmatched.c infer.c change.c debezium.c
     LINK base m)
 
 weir_library(record_file
     SOURCES file/file.c file/text.c file/json_rows.c file/csv_header.c file/csv_rows.c file/csv_values.c
-            file/objects.c debezium.c
+            file/objects.c
     LINK record gzip)
 
 weir_require(PCRE2 libpcre2-8>=10.36)

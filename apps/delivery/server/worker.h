@@ -14,7 +14,7 @@
 
 #include <weir/weir.h>
 
-#include "apps/delivery/catalog/expire.h"
+#include "apps/delivery/catalog/commit.h"
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/record/bundle.h"
 #include "apps/delivery/sink/sink.h"
