@@ -43,7 +43,7 @@ struct client {
     const char *rejection;   /* of its last registration, as in weir_controller_rejected; or NULL */
     uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */
     uint64_t stalled_ms;     /* of a controller: as in its last StateHash */
-    uint64_t heard_ms;       /* of a controller: when its last message came, by controller_now() */
+    uint64_t heard_ms;       /* controller_now() at its last call, or a controller's last message */
 };
 
 struct controller {

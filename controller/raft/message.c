@@ -112,6 +112,7 @@ void raft_frame_fill(struct raft_frame *frame, const struct raft_packet *packet)
         break;
     case RAFT_READ_PROBE:
     case RAFT_READ_ANSWER:
+    case RAFT_REACH:
         body->round = packet->round;
         break;
     case RAFT_SNAPSHOT_NEXT:
@@ -353,6 +354,7 @@ static enum status parse_body(const Weir__RaftMessage *body, struct bytes attach
         return STATUS_OK;
     case RAFT_READ_PROBE:
     case RAFT_READ_ANSWER:
+    case RAFT_REACH:
         packet->round = body->round;
         return STATUS_OK;
     case RAFT_SNAPSHOT_NEXT:

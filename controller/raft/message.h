@@ -12,9 +12,10 @@
 
 /* Ours, beside enum raft_message_type. */
 enum {
-    RAFT_READ_PROBE = 65,   /* leader: is your term still at most mine? */
-    RAFT_READ_ANSWER = 66,  /* my term */
-    RAFT_SNAPSHOT_NEXT = 67 /* receiver of a snapshot: send me the chunk at this offset */
+    RAFT_READ_PROBE = 65,    /* leader: is your term still at most mine? */
+    RAFT_READ_ANSWER = 66,   /* my term */
+    RAFT_SNAPSHOT_NEXT = 67, /* receiver of a snapshot: send me the chunk at this offset */
+    RAFT_REACH = 68,         /* follower: so many brokers reach me. Release 1.0 rejects it */
 };
 
 enum {
@@ -30,7 +31,7 @@ struct raft_packet {
     uint32_t type;
     uint64_t term;
     struct raft_message message; /* libraft's types; server_id and address are the shell's */
-    uint64_t round;              /* READ_PROBE, READ_ANSWER */
+    uint64_t round;              /* READ_PROBE, READ_ANSWER; the number of REACH */
     /* INSTALL_SNAPSHOT (message.install_snapshot.data stays empty) and SNAPSHOT_NEXT */
     uint64_t snapshot_index, snapshot_bytes, chunk_offset;
     uint8_t snapshot_hash[RAFT_HASH_BYTES];

@@ -259,7 +259,8 @@ void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_pack
     if (session == NULL && node->options.handlers->session != NULL) {
         session = node->options.handlers->session(node->options.data, to);
     }
-    if (session == NULL || session_queued(session) > RAFT_PEER_QUEUE_MAX) {
+    if (session == NULL || session_queued(session) > RAFT_PEER_QUEUE_MAX ||
+        (packet->type == RAFT_REACH && session_standing(session) == NULL)) {
         return;
     }
     raft_frame_fill(&node->frame, packet);
@@ -276,6 +277,27 @@ void raft_node_tell(struct raft_node *node, enum rpc_method method, const Protob
         if (session != NULL && session_queued(session) <= RAFT_PEER_QUEUE_MAX) {
             status_ignore(session_send(session, method, (struct session_payload){.body = body}),
                           "the caller says it again");
+        }
+    }
+}
+
+void raft_node_report_reach(struct raft_node *node, uint32_t brokers)
+{
+    const struct raft_packet packet = {
+        .type = RAFT_REACH, .term = raft_current_term(&node->core.raft), .round = brokers};
+    uint32_t leader = raft_core_leader(&node->core);
+    if (leader != 0 && leader != node->options.id) {
+        raft_peers_send(node, leader, &packet);
+    }
+}
+
+void raft_peers_note_reach(struct raft_node *node, uint32_t from, uint32_t brokers)
+{
+    enum { VALID_MS = 2000 };
+    for (uint32_t i = 0; i < RAFT_PEERS_MAX; i++) {
+        if (node->peers[i].used && node->peers[i].server.id == from) {
+            node->peers[i].reach = brokers;
+            node->peers[i].reach_until_ms = net_now_ms(node->options.loop) + VALID_MS;
         }
     }
 }

@@ -101,8 +101,9 @@ static void answer(struct controller *c, const struct call_entry *entry, struct 
 
 void dispatch_call(struct session *session, struct session_call *call)
 {
-    const struct client *client = session_data(session);
+    struct client *client = session_data(session);
     struct controller *c = client->controller;
+    client->heard_ms = controller_now(c);
     if (c->engine->closing) {
         session_reply_error(call, STATUS_CLOSING, NULL, "the controller is closing");
         return;

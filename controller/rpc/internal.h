@@ -20,6 +20,10 @@ struct node {
     struct trust trust;
     struct net_timer members_timer;
     bool was_stalled; /* at its last tick */
+    struct reach_rounds {
+        uint64_t round;
+        uint32_t rounds_behind; /* in a row in which far more brokers reached another voter */
+    } reach;
     struct net_listener *listener;
     struct process process;         /* its pages and what operators ask of it */
     struct rights_journal *journal; /* what of all decisions its audit log has */
@@ -86,6 +90,8 @@ void members_refuse(struct controller *c, struct session *session);
 NODISCARD enum status members_start(struct controller *c);
 /* rejoin.c: the active controller's next step for each member that it does not trust. */
 void rejoin_advance(struct controller *c, const struct raft_node_status *raft);
+/* reach.c: hands over if brokers cannot reach us. Call it several times a second. */
+void reach_check(struct controller *c, const struct raft_node_status *raft);
 
 /* CORRUPT: this directory was found to differ. */
 NODISCARD enum status hashes_open(struct controller *c, struct error *error);

@@ -308,6 +308,7 @@ static void on_timer(struct net_timer *timer)
     if (c->active && !raft_node_record_address(c->engine->raft)) {
         rejoin_advance(c, &raft);
     }
+    reach_check(c, &raft);
     status_ignore(members_start(c), "a timer that has just fired has its room");
 }
 

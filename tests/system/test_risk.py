@@ -404,6 +404,19 @@ def test_a_lack_of_space_or_inodes_is_named(namespaces, c):
         c.run("umount", "--lazy", str(small), str(few))
 
 
+@pytest.mark.cluster(controllers=3, settings=SMALL)
+def test_a_controller_behind_a_firewall_hands_over(namespaces, c):
+    wait_green(c)
+    name = c.active_controller()
+    rule = "INPUT", "-p", "tcp", "--dport", setting(c, name, "listen-port"), "-j", "REJECT", "--reject-with", "tcp-reset"
+    c.run("iptables", "-w", "-A", *rule)
+    c.create("during", 3)
+    c.run("weir", "put", "during", stdin="record\n")
+    assert name in str(health(c)["findings"])
+    c.run("iptables", "-w", "-D", *rule)
+    wait_green(c)
+
+
 def test_blocked_aws_ports_are_named(namespaces, c):
     def block(name, how):
         c.run("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", setting(c, name, "kinesis-listen-port"), "-j", how)

@@ -102,6 +102,14 @@ def partition_workers_from_controllers(s):
         s.site.network.heal()
 
 
+def partition_controller_from_brokers(s):
+    name = s.site.active_controller()
+    s.site.network.split([name], s.site.names_of("broker"))
+    wait_for("another controller takes over", 60, lambda: s.site.active_controller() != name)
+    s.goes_on()
+    s.site.network.heal()
+
+
 def partition_broker_from_brokers(s):
     name = s.pick("broker")
     s.site.network.split([name], [other for other in s.site.names_of("broker") if other != name])
