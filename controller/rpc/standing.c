@@ -3,8 +3,19 @@
 #include "controller/state/db/db.h"
 #include "proto/schema/origin.h"
 
+/* Raft takes a loaded backup for committed, so `a` would acknowledge b's entries and drop them. */
+static bool has_newer_backup(const Weir__Standing *a, const Weir__Standing *b)
+{
+    return origin_from_message(a->origin).restore == ORIGIN_RESTORING &&
+           origin_from_message(b->origin).restore != ORIGIN_RESTORING && b->applied != 0 &&
+           a->applied > b->applied;
+}
+
 bool standing_is_foreign(const Weir__Standing *a, const Weir__Standing *b)
 {
+    if (has_newer_backup(a, b) || has_newer_backup(b, a)) {
+        return true;
+    }
     if (a->is_recorded && b->is_recorded) {
         return !origin_equal(origin_from_message(a->origin), origin_from_message(b->origin));
     }

@@ -221,8 +221,10 @@ static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID, "moves-at-once: must be between 1 and 1000");
     }
     if (c->join && c->restore_file[0] != '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "restore-file: a controller that joins gets its state from the others");
+        return error_set(
+            error, STATUS_INVALID,
+            "restore-file: a controller that joins gets its state from the others. To restore, "
+            "remove join, and list all controllers in the key controllers of each one");
     }
     if (c->restore_from_archive && c->restore_file[0] == '\0') {
         return error_set(error, STATUS_INVALID,

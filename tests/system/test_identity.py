@@ -523,6 +523,23 @@ def test_a_controller_from_before_a_restore_joins_the_restored_ones(c):
     assert rejoins(c, "controller-2") == 1
 
 
+def test_a_controller_with_a_newer_backup_joins_the_restored_ones(c):
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/older")
+    for i in range(100):  # more entries than the restore writes
+        c.run("weirctl", "stream", "retention", "kept", f"{25 + i}h")
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/newer")
+    for name, file in zip(CONTROLLERS, ("older", "older", "newer"), strict=True):
+        with data(c, name, "config").open("a") as config:
+            config.write(f"restore-file = {c.dir}/{file}\n")
+    c.local("kill", "controller-3")
+    swap(c, CONTROLLERS[:2], "unrestored")
+    c.wait_in_sync("kept")
+    shutil.rmtree(data(c, "controller-3"))
+    c.local("start", "controller-3")
+    wait_whole(c)
+    assert rejoins(c, "controller-3") == 1
+
+
 @pytest.mark.cluster(controllers=1)
 def test_a_failed_mount_soon_after_a_restore_is_no_retry(c):
     one = CONTROLLERS[:1]

@@ -34,6 +34,8 @@ TEST(logs_of_different_beginnings_are_foreign)
     assert_false(standing_is_foreign(STANDING(7, 5, restored), STANDING(0, 0, 0)));
     assert_false(
         standing_is_foreign(STANDING(7, 5, restored), STANDING(7, ORIGIN_RESTORING, restored)));
+    assert_true(
+        standing_is_foreign(STANDING(7, 5, restored), STANDING(7, ORIGIN_RESTORING, restored + 1)));
     assert_true(standing_is_foreign(STANDING(7, 0, 50), STANDING(9, 0, 50)));
     assert_true(standing_is_foreign(STANDING(7, 5, restored), STANDING(7, 6, restored)));
     assert_true(standing_is_foreign(STANDING(0, 0, 90), STANDING(0, 5, restored)));
