@@ -5,7 +5,7 @@ import time
 import pytest
 
 from harness import wait_for, wait_until
-from test_identity import data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
+from test_identity import ask, data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
 
 pytestmark = pytest.mark.cluster(controllers=1)
 
@@ -25,6 +25,16 @@ def test_health_reports_a_write_of_the_stamps_that_hangs(c):
     wait_finding(c, "stamps_not_stored")
     with open(os.open(pipe, os.O_RDWR), "rb"):
         pipe.unlink()
+        wait_whole(c)
+
+
+def test_health_reports_a_write_of_the_origin_that_hangs(c):
+    pipe = data(c, "broker-1") / "origin.tmp"
+    wait_for("no write is under way", 30, lambda: c.run("mkfifo", pipe, check=False).returncode == 0)
+    c.create("change", 1)
+    wait_for("health names the file", 60, lambda: "origin: the write hangs" in str(ask(c, "health")))
+    with open(os.open(pipe, os.O_RDWR), "rb"):
+        pipe.unlink(missing_ok=True)
         wait_whole(c)
 
 

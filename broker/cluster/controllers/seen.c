@@ -15,6 +15,7 @@
 enum {
     CRC_BYTES = 4,
     PATH_BYTES = DISK_PATH_BYTES + 8,
+    HUNG_AFTER_MS = 10000,
     STAMP_EVERY_MS = 28000,
     WRITE_EVERY_MS = 2000
 };
@@ -184,6 +185,7 @@ void seen_flush(struct seen *seen)
         write->size = pack(seen, write->next_stamp, write->file);
         write->is_dirty = false;
         write->is_writing = true;
+        write->begun_ms = net_now_ms(seen->loop);
         write->not_before_ms = net_now_ms(seen->loop) + WRITE_EVERY_MS;
         int code =
             uv_queue_work(net_loop_uv(seen->loop), &write->work, write_file, on_file_written);
@@ -212,8 +214,14 @@ bool seen_finish(struct seen *seen)
 char *seen_failure(struct seen *seen)
 {
     for (uint32_t i = 0; i < seen->disks->count; i++) {
-        if (seen->write[i].is_failing && !disks_is_out(seen->disks, i)) {
-            return seen->write[i].failure.text;
+        struct seen_write *write = &seen->write[i];
+        bool hangs = write->is_writing && net_now_ms(seen->loop) >= write->begun_ms + HUNG_AFTER_MS;
+        if (hangs && !write->is_failing) {
+            (void)error_set(&write->failure, STATUS_IO, "%.140s/origin: the write hangs",
+                            write->dir);
+        }
+        if ((hangs || write->is_failing) && !disks_is_out(seen->disks, i)) {
+            return write->failure.text;
         }
     }
     return NULL;

@@ -33,8 +33,8 @@ struct seen {
     struct seen_write { /* one for each disk, so that a hanging one holds up no other */
         struct net_loop *loop;
         bool is_dirty, is_writing, is_failing;
-        struct error failure; /* while is_failing */
-        uint64_t not_before_ms;
+        struct error failure; /* while is_failing, or the write hangs */
+        uint64_t begun_ms, not_before_ms;
         uint64_t synced;             /* of its disk, when the last write began */
         uint64_t final_stamp;        /* that seen_finish() waits for; or 0 */
         uint64_t *stamp, next_stamp; /* of its disk, and of the file that is being written */
