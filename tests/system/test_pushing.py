@@ -80,6 +80,16 @@ def test_health_counts_the_messages_that_are_retried(cluster, admin, topic, subs
     assert cluster.json("weirctl", "topic", "describe", topic)["subscriptions"][0]["behind_messages"] == 150
 
 
+def test_a_rejected_confirmation_is_no_lost_message(cluster, admin, topic, subscriber):
+    def described():
+        return cluster.run("weirctl", "topic", "describe", topic, "--json").stdout
+
+    subscriber.respond = lambda request: 404
+    admin.sns.subscribe(TopicArn=topic, Protocol="http", Endpoint=subscriber.url)
+    wait_until(lambda: "status 404" in described(), 60, described)
+    assert "dropped a message" not in described()
+
+
 @pytest.mark.cluster(controllers=1, deliveries=1)
 def test_a_user_with_many_topics_leaves_connections_to_others(own_cluster, own_admin, subscribers):
     own_cluster.configure("delivery-1", "topic-connections = 16")

@@ -75,6 +75,9 @@ void send_finish(struct send *send)
 
 void send_give_up(struct send *send, uint32_t index, const char *reason)
 {
+    if (message_type(send->entries[index].message) != ENVELOPE_NOTIFICATION) {
+        return; /* nothing published is lost, and the subscription shows its last error */
+    }
     struct topics *topics = topics_of(send->source);
     bool is_expired = send->entries[index].outcome == SEND_EXPIRED;
     topics->stats.expired += is_expired;
