@@ -206,6 +206,7 @@ static struct request *receive_new(struct sim *sim, const struct consumers *c)
                                                   : (uint32_t)draw(sim->w, 1, 400);
     receive->attempt = unique_bytes(sim);
     receive->dead = c->dead;
+    receive->is_tentative = receive->visibility_ms % 3 == 0;
     request->on_reply = on_receive_reply;
     return request;
 }

@@ -184,11 +184,18 @@ static void on_receive(struct entry *e)
     cover(COVERED_RECEIVED, true);
 }
 
+/* The two low bits of its attempt say so. */
+static bool is_tentative(const struct copy *c)
+{
+    return c->receipt != 0 && c->attempt % 4 == 3;
+}
+
 static void on_visible(struct entry *e)
 {
     struct copy *c = existing(e, take(&e->from, U64));
     uint64_t until_ms = take(&e->from, U48), receipt = given_receipt(e, c);
-    RULE(e, receipt != 0 ? receipt == c->receipt : until_ms > c->until_ms,
+    bool repeats = is_tentative(c) && is_spent(e, c) && c->until_ms <= e->record->clock_ms;
+    RULE(e, receipt != 0 ? receipt == c->receipt : until_ms > c->until_ms || repeats,
          "M5: a visibility changes without the newest receipt");
     c->until_ms = until_ms;
     c->attempt = until_ms != 0 ? c->attempt : 0;
@@ -210,7 +217,7 @@ static void on_aside(struct entry *e)
         return;
     }
     if (to == PLACE_DEAD) {
-        RULE(e, is_spent(e, c) && c->until_ms <= e->record->clock_ms,
+        RULE(e, is_spent(e, c) && !is_tentative(c) && c->until_ms <= e->record->clock_ms,
              "dead-letters: a record becomes one too early");
     } else {
         RULE(e, c->is_dead && given_receipt(e, c) != 0, "dead-letters: nobody restored it");
@@ -229,6 +236,7 @@ static void on_leave(struct entry *e)
     aim_decode(&e->head, &aim);
     RULE(e, (aim.redrive || is_spent(e, c)) && c->until_ms <= e->record->clock_ms,
          "dead-letters: a message leaves too early");
+    RULE(e, aim.redrive || !is_tentative(c), "dead-letters: a tentative receive makes one");
     RULE(e, c->transfer == 0 || (!c->has_arrived && e->sim->parts[c->transfer_to].is_closed),
          "M10: a message gets a new target while the old one may store it");
     cover(COVERED_REDIRECTED, c->transfer != 0);
