@@ -163,6 +163,30 @@ def test_no_message_is_deleted_before_its_count_is_stored(cluster, admin, name, 
     expect_counts(cluster, f"delivery/{name}", delivered=1)
 
 
+def test_a_worker_without_controllers_releases_its_messages(cluster, admin, name, subscriber):
+    def respond(request):
+        if request.body:
+            if not calls:
+                cluster.local("kill", "controller-1")
+            calls.append(request)
+        return 200, {}
+
+    subscriber.respond, calls = respond, []
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    url = admin.sqs.create_queue(QueueName=name)["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f")
+    admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+    wait_for("the invocation", 60, lambda: calls)
+    try:
+        message, = wait_for("the release", 60, lambda: admin.sqs.receive_message(
+            QueueUrl=url, WaitTimeSeconds=5, VisibilityTimeout=0, AttributeNames=["All"]).get("Messages"))
+        assert (message["Attributes"]["ApproximateReceiveCount"], len(calls)) == ("1", 1)
+    finally:
+        cluster.local("start", "controller-1")
+    wait_for("the repetition", 60, lambda: len(calls) == 2)
+    expect_counts(cluster, f"delivery/{name}", delivered=2)
+
+
 def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admin, name):
     def least():
         return min(row["counts"]["delivered"] for topic in topics for row in cluster.json("weirctl", "topic", "describe", topic)["subscriptions"])

@@ -181,12 +181,13 @@ void messages_begin(struct message_batch *batch)
     if (last_receives_begin(batch->last_receives, batch->last_count)) {
         (void)messages_renew(batch); /* confirms the receives, as any later renewal does */
     } else {
-        batch->is_outage = true;
+        batch->is_outage = batch->is_cut_off = true;
         (void)error_set(&batch->error, STATUS_UNAVAILABLE, "no controller stores its counts");
     }
 }
 
-/* A message is deleted only when its count is stored. Otherwise it comes again. */
+/* A message is deleted only when its count is stored. Otherwise it is released, because
+ * another worker may have taken over, and a FIFO group waits for it. */
 static void count_done(struct message_batch *batch, const atomic_bool *is_aborted)
 {
     struct worker_process *process = batch->delivery->worker->process;
@@ -196,10 +197,12 @@ static void count_done(struct message_batch *batch, const atomic_bool *is_aborte
         increment.filtered += batch->fates[i] == FATE_FILTERED;
     }
     uint64_t ticket = worker_count_as(process, &increment, COUNT_URGENT);
+    uint64_t until_ms = clock_steady_ms() + MESSAGES_HELD_MS;
     bool is_stored;
     do {
         is_stored = worker_count_wait(process, ticket, STORED_WAIT_MS);
-    } while (!is_stored && !*is_aborted);
+    } while (!is_stored && !*is_aborted && clock_steady_ms() < until_ms);
+    batch->is_cut_off |= !is_stored;
     for (size_t i = 0; !is_stored && i < batch->received->count; i++) {
         if (batch->fates[i] != FATE_FAILED) {
             batch->fates[i] = FATE_UNTRIED;

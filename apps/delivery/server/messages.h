@@ -42,7 +42,8 @@ struct message_batch {
     uint32_t last_count;     /* its part of `last_receives` */
     bool is_outage;          /* an invocation has failed without using an attempt */
     bool holds_group;        /* and its FIFO group has long been waiting for that reason */
-    uint64_t retry_after_ms; /* as its response has asked */
+    bool is_cut_off;         /* no controller has stored its counts in time */
+    uint64_t retry_after_ms; /* as the function has asked */
     struct error error;      /* of the last invocation or call that has failed as a whole */
 };
 

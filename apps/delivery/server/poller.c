@@ -40,7 +40,8 @@ struct poller {
     atomic_uint running, busy; /* slots; those with a batch */
     atomic_uint scale;         /* the concurrency of a plan that scales */
     atomic_bool has_trouble, is_outage;
-    atomic_ullong held_until_ms; /* steady; until then, successes of other groups end no trouble */
+    atomic_ullong held_until_ms;  /* steady; until then, successes of other groups end no trouble */
+    atomic_ullong awaited_ticket; /* nothing is invoked until these counts are stored */
     pthread_mutex_t room_lock;
     pthread_cond_t room;  /* `busy` has fallen */
     pthread_mutex_t turn; /* to receive */
@@ -75,6 +76,11 @@ static struct plan *newest_plan(struct poller *poller)
     struct plan *plan = plan_keep(poller->delivery->plan);
     (void)pthread_mutex_unlock(&poller->delivery->lock);
     return plan;
+}
+
+static bool is_cut_off(struct poller *poller, uint32_t wait_ms)
+{
+    return !worker_count_wait(poller->delivery->worker->process, poller->awaited_ticket, wait_ms);
 }
 
 /* ---- a batch ---- */
@@ -119,11 +125,14 @@ static void process_batch(struct slot *slot, struct sink *sink,
                                   .last_receives = &poller->last_receives,
                                   .received = received,
                                   .received_ms = clock_steady_ms()};
-    if (!poller->stopping) {
+    if (!poller->stopping && !is_cut_off(poller, 0)) {
         messages_begin(&batch);
         set_batch(slot, &batch);
         messages_invoke(&batch, sink, &poller->aborting);
         set_batch(slot, NULL);
+    }
+    if (batch.is_cut_off) {
+        poller->awaited_ticket = worker_counts_flush(poller->delivery->worker->process);
     }
     messages_settle(&batch);
     note_batch(poller, &batch);
@@ -186,7 +195,7 @@ static struct weir_queue_messages *receive(struct poller *poller, const struct p
                                                        .wait_ms = WAIT_MS};
     struct weir_queue_messages *batch = NULL;
     struct weir_error error;
-    if (!wait_for_room(poller, plan)) {
+    if (is_cut_off(poller, WAIT_MS) || !wait_for_room(poller, plan)) {
         return NULL;
     }
     if (is_gathering(poller, &plan->spec)) {
