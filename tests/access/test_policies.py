@@ -2,6 +2,7 @@
 import json
 
 import pytest
+from bad_input import certificate
 
 from harness import ACCOUNT, Caller, error_of, policy, unique, wait_for
 from harness.clients import assume_role, create_role
@@ -292,3 +293,65 @@ def test_health_says_what_it_could_not_see(scene):
     assert not json.loads(monitor.run(*health, "--json", check=False).stdout)["deliveries_checked"]
     scene.run(f"weirctl iam attach {monitor.name} WeirViewer")
     assert "not checked" not in monitor.run(*health, check=False).stdout
+
+
+# ---- deletions and imports lift no restriction ----
+
+def narrow_certificate(site, directory):
+    """The name of a user whose certificate cannot create streams, and a function that tries it."""
+    cluster, name = site.cluster, site.admin.user(policy("kinesis:ListShards")).name
+    cert, key = certificate(str(directory), f"{cluster.dir}/certs", name, f"spiffe://{site.id}/user/{name}")
+
+    def creates():
+        code = cluster.run("weirctl", "stream", "create", unique("made"), "--shards", "1", check=False,
+                           env=cluster.env | {"WEIR_CERT": cert, "WEIR_KEY": key}).returncode
+        assert code in (0, 6)
+        return code == 0
+
+    assert creates()
+    cluster.run("weirctl", "iam", "certificates", name, "on")
+    assert not creates()
+    return name, creates
+
+
+def export_user(admin, name, directory):
+    rows = [row for row in admin.json("weirctl", "iam", "export")["UserDetailList"] if row["UserName"] == name]
+    (directory / "iam.json").write_text(json.dumps({"UserDetailList": rows}))
+    return str(directory / "iam.json")
+
+
+@pytest.mark.main
+def test_a_certificate_gains_nothing_by_the_deletion_of_its_user(site, tmp_path):
+    admin, (name, creates) = site.admin, narrow_certificate(site, tmp_path)
+    said = admin.run("weirctl", "iam", "delete", name, "--force", check=False)
+    assert not creates()
+    assert said.returncode != 0 and f"weirctl iam certificates {name} off" in said.stderr
+    assert error_of(admin.iam.delete_user, UserName=name) == "DeleteConflict"
+    admin.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess")
+    try:
+        admin.iam.delete_user(UserName=name)
+        assert not creates()
+    finally:
+        admin.run("weirctl", "iam", "attach", "certificates", "WeirFullAccess")
+
+
+def test_an_imported_user_keeps_its_certificates(site, tmp_path):
+    admin, (name, creates) = site.admin, narrow_certificate(site, tmp_path)
+    file = export_user(admin, name, tmp_path)
+    admin.run("weirctl", "iam", "certificates", name, "off")
+    admin.run("weirctl", "iam", "delete", name, "--force")
+    admin.run("weirctl", "iam", "import", file)
+    assert not creates()
+    again = admin.run("weirctl", "iam", "import", file)
+    assert (again.stdout, again.stderr) == ("0 changes\n", "")
+
+
+def test_an_import_keeps_a_boundary_and_names_what_differs(site, tmp_path):
+    admin, user = site.admin, site.admin.user(policy("sqs:ListQueues"))
+    file = export_user(admin, user.name, tmp_path)
+    admin.iam.put_user_permissions_boundary(UserName=user.name, PermissionsBoundary="arn:aws:iam::aws:policy/AmazonKinesisFullAccess")
+    admin.iam.update_user(UserName=user.name, NewPath="/team/")
+    admin.run("weirctl", "iam", "attach", user.name, "WeirFullAccess")
+    said = admin.run("weirctl", "iam", "import", file).stderr
+    assert "AccessDenied" in error_of(user.sqs.list_queues)
+    assert all(f"keeps the {what}" in said for what in ("permissions boundary", "policy WeirFullAccess", "path /team/")), said

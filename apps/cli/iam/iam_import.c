@@ -106,6 +106,44 @@ static bool is_changed(struct import *import, const struct node *row, const stru
     return text[0] != '\0' && strcmp(text, iam_member(import->arena, there, name)) != 0;
 }
 
+static void warn_of_kept(const struct import *import, const struct who *who, const char *what,
+                         const char *value)
+{
+    (void)fprintf(stderr, "%s: warning: %s %s keeps the %s %s, unlike in the file\n",
+                  import->program->name, who->kind, who->name, what, value);
+}
+
+/* Such as WeirFullAccess, which a new cluster attaches by itself. */
+static void warn_of_differences(struct import *import, const struct who *who,
+                                const struct node *row, const struct node *there)
+{
+    static const char list[] = "AttachedManagedPolicies";
+    NODE_FOR_EACH(one, node_get(there, list))
+    {
+        const char *policy = iam_member(import->arena, one, "PolicyName");
+        if (one_with(node_get(row, list), "PolicyName", policy) == NULL) {
+            warn_of_kept(import, who, "policy", policy);
+        }
+    }
+    if (there != NULL && is_changed(import, row, there, "Path")) {
+        warn_of_kept(import, who, "path", iam_member(import->arena, there, "Path"));
+    }
+}
+
+static int bind_certificates(struct import *import, const struct who *who, const struct node *row,
+                             const struct node *there)
+{
+    static const char member[] = "Certificates";
+    struct form_text form = {0};
+    if (strcmp(iam_member(import->arena, row, member), "true") != 0 ||
+        !is_changed(import, row, there, member)) {
+        return EXIT_CODE_OK;
+    }
+    form_begin(&form, "Update", who, "");
+    form_add(&form, member, "true");
+    return ask(import, &form);
+}
+
 static int put_documents(struct import *import, const struct kind *kind, const char *name,
                          const struct node *row, const struct node *there)
 {
@@ -166,16 +204,16 @@ static int put_boundary(struct import *import, const struct kind *kind, const ch
         return program_fail(import->program, WEIR_INVALID,
                             "the permissions boundary %s is not known here", arn);
     }
-    if (strcmp(iam_member(import->arena, node_get(there, "PermissionsBoundary"), member), own) ==
-        0) {
+    const char *present = iam_member(import->arena, node_get(there, "PermissionsBoundary"), member);
+    if (strcmp(present, own) == 0) {
         return EXIT_CODE_OK;
     }
     if (own[0] == '\0') {
-        form_begin(&form, "Delete", &who, "PermissionsBoundary");
-    } else {
-        form_begin(&form, "Put", &who, "PermissionsBoundary");
-        form_add(&form, "PermissionsBoundary", own);
+        warn_of_kept(import, &who, "permissions boundary", present);
+        return EXIT_CODE_OK;
     }
+    form_begin(&form, "Put", &who, "PermissionsBoundary");
+    form_add(&form, "PermissionsBoundary", own);
     return ask(import, &form);
 }
 
@@ -262,6 +300,8 @@ static int import_row(struct import *import, const struct kind *kind, const stru
     code = code == EXIT_CODE_OK ? put_documents(import, kind, name, row, there) : code;
     code = code == EXIT_CODE_OK ? attach_policies(import, kind, name, row, there) : code;
     code = code == EXIT_CODE_OK ? join_groups(import, name, row, there) : code;
+    code = code == EXIT_CODE_OK ? bind_certificates(import, &who, row, there) : code;
+    warn_of_differences(import, &who, row, there);
     if (code != EXIT_CODE_OK) {
         (void)fprintf(
             stderr,

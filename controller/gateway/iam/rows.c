@@ -133,6 +133,9 @@ void tell_row_members(struct iam_call *call, const Weir__RightsRow *row)
         answer_text(answer, "PermissionsBoundaryArn", row->boundary);
         answer_end(answer);
     }
+    if (row->certificates && answer->is_json) {
+        answer_bool(answer, "Certificates", true);
+    }
     if (row->n_tags > 0) {
         tell_tags(call, row);
     }
@@ -418,6 +421,13 @@ static bool is_free_of_keys(struct iam_call *call, const char *user)
     return true;
 }
 
+/* A certificate outlives its user, and then has the policies of the group. */
+static bool would_widen_certificates(const struct iam_call *call, const Weir__RightsRow *user)
+{
+    const Weir__RightsRow *group = rights_find(call->rights, GROUP, RIGHTS_CERTIFICATES);
+    return user->certificates && group != NULL && group->n_attached + group->n_documents > 0;
+}
+
 void remove_row(struct iam_call *call, const Weir__RightsRow *old)
 {
     Weir__RightsRow gone = WEIR__RIGHTS_ROW__INIT;
@@ -447,6 +457,11 @@ void delete_row(struct iam_call *call, Weir__RightsRow__Kind of)
     } else if (of == GROUP && strcmp(row->name, RIGHTS_CERTIFICATES) == 0) {
         (void)refuse(call, 409, "DeleteConflict",
                      "Certificates belong to this group: detach its policies instead.");
+    } else if (would_widen_certificates(call, row)) {
+        (void)refuse(
+            call, 409, "DeleteConflict",
+            "The user %s has no policies now. It is not deleted, because certificates of its name would get the policies of the group certificates. If none is valid any more, first run: weirctl iam certificates %s off",
+            row->name, row->name);
     } else {
         remove_row(call, row);
     }
