@@ -355,3 +355,19 @@ def test_an_import_keeps_a_boundary_and_names_what_differs(site, tmp_path):
     said = admin.run("weirctl", "iam", "import", file).stderr
     assert "AccessDenied" in error_of(user.sqs.list_queues)
     assert all(f"keeps the {what}" in said for what in ("permissions boundary", "policy WeirFullAccess", "path /team/")), said
+
+
+# ---- what commands say ----
+
+def test_a_mistyped_policy_leaves_no_user(site):
+    create = "weirctl", "key", "create", unique("viewer"), "--policy"
+    assert "there is no policy" in site.admin.run(*create, "WeirVeiwer", check=False).stderr
+    site.admin.run(*create, "WeirViewer")
+
+
+def test_explain_and_the_audit_log_know_who_assumes_a_role(site):
+    admin, role, stranger = site.admin, unique("role"), site.admin.user(policy("sts:AssumeRole"))
+    create_role(admin.iam, role, policy("s3:GetObject"))
+    assert [admin.run("weirctl", "iam", "explain", who.name, "sts:AssumeRole", role).stdout.split()[0] for who in (admin, stranger)] == ["allowed", "denied"]
+    admin.sts.assume_role(RoleArn=f"arn:aws:iam::{ACCOUNT}:role/{role}", RoleSessionName="night-shift")
+    wait_for("the session is in the audit log", 10, lambda: "night-shift" in admin.run("weirctl", "audit", "--json").stdout)

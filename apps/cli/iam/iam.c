@@ -231,7 +231,8 @@ int run_iam_revoke_sessions(struct program *program, const char *const *words)
 
 int iam_make_user(struct program *program, const char *name)
 {
-    const char *words[] = {name, program->policy};
+    char arn[704] = "";
+    const char *words[] = {name, arn};
     struct arena arena = {0};
     struct form_text form = {0};
     const struct node *root;
@@ -239,10 +240,16 @@ int iam_make_user(struct program *program, const char *name)
     if (program->policy == NULL && !program->no_policy) {
         return EXIT_CODE_OK;
     }
-    form_add(&form, "Action", "CreateUser");
-    form_add(&form, "UserName", name);
     program->json = false;
-    int code = iam_ask(program, &form, &arena, &root);
+    int code =
+        program->policy == NULL ? EXIT_CODE_OK : find_policy(program, &arena, program->policy, arn);
+    if (code == EXIT_CODE_OK && program->policy != NULL && arn[0] == '\0') {
+        code = program_fail(program, WEIR_NOT_FOUND, "there is no policy %s", program->policy);
+    } else if (code == EXIT_CODE_OK) {
+        form_add(&form, "Action", "CreateUser");
+        form_add(&form, "UserName", name);
+        code = iam_ask(program, &form, &arena, &root);
+    }
     if (code == EXIT_CODE_OK && program->policy != NULL) {
         code = run_iam_attach(program, words);
     }

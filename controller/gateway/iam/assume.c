@@ -155,7 +155,7 @@ static bool may(struct iam_call *call, enum access_rule rule, const Weir__Rights
                  external = form_get(call->form, "ExternalId");
     call->by.action = access_action(rule);
     call->by.resource = parameter(call, "RoleArn");
-    call->by.parameters = (struct bytes){0};
+    call->by.parameters = arena_format(call->arena, "{\"RoleSessionName\":\"%s\"}", session->name);
     call->by.trust = role == NULL ? NULL : role->trust;
     call->by.resource_tags = role == NULL ? NULL : role->tags;
     call->by.resource_tag_count = role == NULL ? 0 : role->n_tags;

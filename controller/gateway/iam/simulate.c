@@ -315,13 +315,15 @@ static bool lacks_key(struct simulation *s, const char *name)
     return true;
 }
 
-/* A role that is given by its name has its path and tags. To pass it, the name alone counts too. */
+/* A role that is given by its name has its path, tags and trust policy. To pass it, the name alone
+ * counts too. */
 static void add_named_role(struct iam_call *call, const char *name, struct rights_request *request)
 {
     bool passes = strcmp(request->action, "iam:PassRole") == 0;
     const Weir__RightsRow *role = name == NULL ? NULL : rights_find(call->rights, ROLE, name);
     if (role != NULL && (passes || strncmp(request->action, "sts:", strlen("sts:")) == 0)) {
         add_resource(request, role->tags, role->n_tags, NULL);
+        request->trust = passes ? NULL : role->trust;
         request->other_arn = passes ? request->resource : NULL;
         request->resource = row_arn(call, role);
     }
