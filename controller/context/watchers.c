@@ -1,5 +1,6 @@
 /* WATCH: the image of the metadata and its changes, to whoever asks. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "controller/context/calls.h"
@@ -16,6 +17,15 @@ struct packed_update {
     size_t count, capacity;
 };
 
+/* The streams that a user's image lacks. A change of tags or of a policy can show or hide one, which
+ * an update does not convey: it has only the rows that changed. */
+struct withheld_streams {
+    uint32_t *ids; /* ascending */
+    size_t count, capacity;
+    uint32_t newest; /* of all streams so far, withheld or not */
+    bool is_outdated;
+};
+
 /* A WATCH call that stays. */
 struct watcher {
     struct list node;
@@ -27,6 +37,9 @@ struct watcher {
     uint64_t rights;            /* by which it was decided what it sees */
     bool begun;                 /* it has got something from us */
     struct packed_update *next; /* what it is sent next; may be NULL */
+
+    struct withheld_streams withheld;
+    const Weir__MetadataUpdate *unfiltered; /* of the part that is being packed */
 };
 
 static void drop_next(struct watcher *watcher)
@@ -46,6 +59,7 @@ static void watcher_free(struct watcher *watcher)
 {
     drop_next(watcher);
     list_remove(&watcher->node);
+    free(watcher->withheld.ids);
     free(watcher);
 }
 
@@ -104,12 +118,55 @@ static bool is_due(struct controller *c, const struct watcher *watcher)
             watcher->active != active_id(c));
 }
 
+/* NULL: it is not withheld. */
+static uint32_t *find_withheld(const struct withheld_streams *withheld, uint32_t id)
+{
+    ARRAY_SEARCH(size_t, at, withheld->count, withheld->ids[at] < id);
+    return at < withheld->count && withheld->ids[at] == id ? &withheld->ids[at] : NULL;
+}
+
+/* False: out of memory. */
+static bool track_withheld(struct withheld_streams *withheld, const Weir__MetadataUpdate *all,
+                           const Weir__MetadataUpdate *shown)
+{
+    if (all->full) {
+        *withheld = (struct withheld_streams){.ids = withheld->ids, .capacity = withheld->capacity};
+    }
+    for (size_t i = 0, k = 0; i < all->n_streams; i++) {
+        uint32_t id = all->streams[i]->id;
+        bool is_shown = k < shown->n_streams && shown->streams[k]->id == id;
+        k += is_shown;
+        if (id <= withheld->newest) {
+            withheld->is_outdated |= is_shown != (find_withheld(withheld, id) == NULL);
+            continue;
+        }
+        withheld->newest = id;
+        if (!is_shown) {
+            if (!ARRAY_ROOM(withheld->ids, withheld->count, withheld->capacity)) {
+                return false;
+            }
+            withheld->ids[withheld->count++] = id;
+        }
+    }
+    for (size_t i = 0; i < all->n_deleted_streams; i++) {
+        uint32_t *gone = find_withheld(withheld, all->deleted_streams[i]);
+        if (gone != NULL) {
+            withheld->count--;
+            memmove(gone, gone + 1,
+                    (size_t)(withheld->ids + withheld->count - gone) * sizeof(*gone));
+        }
+    }
+    return true;
+}
+
 static enum status pack_part(void *context, const Weir__MetadataUpdate *message)
 {
     const struct session_call *call = context;
-    const struct watcher *watcher = call->data;
+    struct watcher *watcher = call->data;
     struct packed_update *update = watcher->next;
-    if (!ARRAY_ROOM(update->parts, update->count, update->capacity)) {
+    if (!ARRAY_ROOM(update->parts, update->count, update->capacity) ||
+        (call->caller.role == RPC_ROLE_USER &&
+         !track_withheld(&watcher->withheld, watcher->unfiltered, message))) {
         return STATUS_NO_MEMORY;
     }
     update->parts[update->count] = (struct buf){0};
@@ -119,6 +176,7 @@ static enum status pack_part(void *context, const Weir__MetadataUpdate *message)
 static enum status filter_part(void *context, const Weir__MetadataUpdate *message)
 {
     struct watcher *watcher = context;
+    watcher->unfiltered = message;
     return rights_emit(watcher->controller, watcher->call, false, message, pack_part);
 }
 
@@ -151,12 +209,17 @@ static enum status pack_next(struct controller *c, struct watcher *watcher)
 static enum status watcher_update(struct controller *c, struct watcher *watcher)
 {
     uint64_t rights = watch_settings(c->watch)->rights_version;
-    if (watcher->begun && watcher->rights != rights &&
+    if ((watcher->begun ? watcher->rights != rights : !must_wait(c, watcher)) &&
         watcher->call->caller.role == RPC_ROLE_USER) {
         watcher->version = 0; /* it may see other streams now */
     }
     enum status status =
         watcher->next == NULL && is_due(c, watcher) ? pack_next(c, watcher) : STATUS_OK;
+    if (status == STATUS_OK && watcher->withheld.is_outdated) {
+        drop_next(watcher);
+        watcher->version = 0;
+        status = pack_next(c, watcher);
+    }
     const struct packed_update *update = watcher->next;
     if (update == NULL) {
         return status;

@@ -357,6 +357,33 @@ def test_an_import_keeps_a_boundary_and_names_what_differs(site, tmp_path):
     assert all(f"keeps the {what}" in said for what in ("permissions boundary", "policy WeirFullAccess", "path /team/")), said
 
 
+# ---- clients that are already connected ----
+
+@pytest.mark.parametrize("way", [pytest.param("tag", marks=pytest.mark.main), "policy"])
+def test_an_open_session_gains_and_loses_a_stream(site, scene, way):
+    stream, kinesis = scene.stream, site.admin.kinesis
+    site.grant([{"Effect": "Allow", "Action": "kinesis:*", "Resource": stream.arn, "Condition": {"StringEquals": {"aws:ResourceTag/team": "user"}}},
+                {"Effect": "Allow", "Action": "kms:GenerateDataKey", "Resource": "*"}])
+
+    def give_to(who):
+        if way == "tag":
+            kinesis.add_tags_to_stream(StreamName=stream.name, Tags={"team": who.name})
+        else:
+            stream.set_policy(document([grant(who.arn, "kinesis:PutRecords", stream.arn)]))
+
+    with site.browser() as browser:
+        def is_listed():
+            return stream.name in [row["name"] for row in browser("GET /streams")["streams"]]
+
+        assert not is_listed()
+        for turn in "first", "second":
+            give_to(site.user)
+            wait_for("the stream is listed", 5, is_listed)
+            browser("POST /streams/:stream/records", stream=stream.name, id=turn, partition_key="k", data="x")
+            give_to(site.admin)
+            wait_for("the stream is hidden", 5, lambda: not is_listed())
+
+
 # ---- what commands say ----
 
 def test_a_mistyped_policy_leaves_no_user(site):
