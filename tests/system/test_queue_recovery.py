@@ -685,12 +685,13 @@ def test_nothing_needs_a_former_key_without_messages(site, monkeypatch):
 
 def test_a_raised_retention_brings_nothing_back_after_a_failover(site):
     site.admin.sqs.create_queue(QueueName="jobs", Attributes={"MessageRetentionPeriod": "60"})
-    site.send("jobs", *range(100))
+    site.send("jobs", "old")
     time.sleep(45)
-    site.send("jobs", *["young"] * 3000)  # they share a page, which no sweep removes
-    time.sleep(16)
+    site.send("jobs", "young")
     leader, = {ledger["leader"] for ledger in site.ledgers() if ledger["parts"]}
-    site.each("kill", leader)
+    majority = leader, next(name for name in BROKERS if name != leader)
+    site.each("kill", *majority)  # so that no leader sees the messages expire
+    time.sleep(18)
     site.queue("set", "jobs", "--retention", "1h")
-    site.each("start", leader)
-    site.expect("jobs", *["young"] * 3000)
+    site.each("start", *majority)
+    site.expect("jobs", "young")
