@@ -1,5 +1,7 @@
 """weir.aio."""
 import asyncio
+import contextlib
+import contextvars
 import functools
 
 import pytest
@@ -94,6 +96,58 @@ async def test_an_unfinished_handler_advances_no_checkpoint(client, stream, endi
         with pytest.raises(ending):
             await task
     assert resumes_at(client, stream) == 3
+
+
+@pytest.mark.parametrize("cancelled", ["run", "the handler first"])
+@pytest.mark.parametrize("automatic", [True, False])
+@on_a_loop
+async def test_a_handler_that_catches_its_cancellation_advances_no_checkpoint(client, stream, cancelled, automatic):
+    async def handle(batch):
+        if numbers(batch) == [3]:
+            waiting.set_result(asyncio.current_task())
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
+        elif not automatic:
+            await batch.checkpoint_async()
+
+    put(client, stream, range(6))
+    waiting = asyncio.Future()
+    async with weir.aio.Client() as own, own.consumer(stream, application=stream, max_records=1, auto_checkpoint=automatic) as consumer:
+        task = asyncio.ensure_future(consumer.run(handle, on_release=weir.Lease.checkpoint_async))
+        handler = await waiting
+        if cancelled == "the handler first":  # as at the end of asyncio.run()
+            handler.cancel()
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+    assert resumes_at(client, stream) == 3
+
+
+@on_a_loop
+async def test_on_assign_is_cancelled_too(stream):
+    async def on_assign(lease):
+        task.cancel()
+        await asyncio.Event().wait()
+
+    lost = []
+    async with weir.aio.Client() as own, own.consumer(stream, application=stream) as consumer:
+        task = asyncio.ensure_future(consumer.run(print, on_assign=on_assign, on_lost=lost.append))
+        await asyncio.wait([task])
+    assert task.cancelled() and len(lost) == 1
+
+
+@on_a_loop
+async def test_a_handler_has_the_callers_context_and_may_close_its_consumer(client, stream):
+    async def handle(batch):
+        await consumer.close()
+        seen.append((tenant.get(None), batch.lease.state))
+
+    put(client, stream, range(2))
+    seen, tenant = [], contextvars.ContextVar("tenant")
+    tenant.set("ann")
+    async with weir.aio.Client() as own, own.consumer(stream, application=stream, max_records=1) as consumer:
+        await consumer.run(handle)
+    assert seen == [("ann", weir.LeaseState.LEAVING)] and resumes_at(client, stream) == 1
 
 
 @pytest.mark.parametrize("closed", ["producer", "client", "in a task"])

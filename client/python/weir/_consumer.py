@@ -14,7 +14,7 @@ from . import _native
 from ._arguments import integer, milliseconds
 from ._errors import ClosedError, Error, FencedError, Redeliver
 from ._lease import Batch, Lease
-from ._producer import Work, current_work
+from ._producer import Work, closing_tasks, current_work
 from ._resource import Resource
 from ._threads import in_thread
 
@@ -125,6 +125,7 @@ class Consumer(Resource):
         self._handle, self._auto_checkpoint, self._pid = handle, auto_checkpoint, os.getpid()
         self._client = client  # which renews the credentials
         self._threads: list[threading.Thread] = []  # those of run()
+        self._tasks: dict[Any, bool] = {}  # of weir.aio, for which they wait. True: it is cancelled with run()
         self._has_finished = threading.Event()
         self._errors: list[BaseException] = []
         self._keep_until_closed()
@@ -214,7 +215,7 @@ class Consumer(Resource):
         self._forget()
         if not self._threads:
             in_thread(_native.close, self._handle).result()
-        elif threading.current_thread() not in self._threads:
+        elif threading.current_thread() not in self._threads and not any(task in self._tasks for task in closing_tasks.get()):
             self._has_finished.wait(timeout)
 
     def __repr__(self) -> str:

@@ -178,38 +178,45 @@ class Reader(_Wrapper[_reader.Reader]):
 class _Tasks:
     """Runs the program's functions on its event loop, for a consumer's threads, which wait for them."""
 
-    def __init__(self) -> None:
+    def __init__(self, running: dict[Any, bool]) -> None:
         self._loop = asyncio.get_running_loop()
-        self._handlers: set[asyncio.Task[Any]] = set()
-        self._is_cancelled = False
+        self._context = contextvars.copy_context()
+        self._running = running
+        # What run() awaits. If all tasks are cancelled, this shows it before any of them continues.
+        self.awaited: asyncio.Future[None] = self._loop.create_future()
 
-    def blocking(self, function: Callable[[T], object] | None) -> Callable[[T], None]:
+    def blocking(self, function: Callable[[T], object] | None, is_cancellable: bool = False) -> Callable[[T], None]:
         def call(argument: T) -> None:
             if function is not None:
+                coroutine, context = self._call(function, argument, is_cancellable), self._context.copy()
+                context.run(_producer.current_work.set, _producer.current_work.get())
                 try:
-                    asyncio.run_coroutine_threadsafe(self._call(function, argument), self._loop).result()
+                    context.run(lambda: asyncio.run_coroutine_threadsafe(coroutine, self._loop)).result()
                 except CancelledError:
                     raise Redeliver("the task was cancelled") from None
         return call
 
-    async def _call(self, function: Callable[[T], object], argument: T) -> None:
+    async def _call(self, function: Callable[[T], object], argument: T, is_cancellable: bool) -> None:
         task = asyncio.current_task()
         if work := _producer.current_work.get():
             work.task = task
-        if isinstance(argument, Batch) and task:
-            if self._is_cancelled:
-                raise asyncio.CancelledError
-            self._handlers.add(task)
-            task.add_done_callback(self._handlers.discard)
-        result = function(argument)
-        while inspect.isawaitable(result):
-            result = await result
+        if isinstance(argument, Batch) and self.awaited.cancelled():
+            raise asyncio.CancelledError
+        self._running[task] = is_cancellable
+        try:
+            result = function(argument)
+            while inspect.isawaitable(result):
+                result = await result
+        finally:
+            del self._running[task]
+        if is_cancellable and self.awaited.cancelled():  # it may have caught the cancellation, with its work half done
+            raise asyncio.CancelledError
         _consumer.reject_unfinished(function, result)
 
     def cancel_handlers(self) -> None:
-        self._is_cancelled = True
-        for task in self._handlers:
-            task.cancel()
+        for task, is_cancellable in self._running.items():
+            if is_cancellable:
+                task.cancel()
 
 
 class Consumer(_Wrapper[_consumer.Consumer]):
@@ -225,12 +232,13 @@ class Consumer(_Wrapper[_consumer.Consumer]):
         """Runs handlers as tasks, for up to `concurrency` shards at once. The on_ functions may be `async def` too.
 
         Cancelling it cancels the running handlers, whose batches then count as unprocessed, and hands the shards over."""
-        tasks = _Tasks()
+        tasks = _Tasks(self._blocking._tasks)
         running = asyncio.wrap_future(in_thread(functools.partial(
-            self._blocking.run, tasks.blocking(handler), threads=concurrency, retry_on=retry_on, on_assign=tasks.blocking(on_assign),
-            on_release=tasks.blocking(on_release), on_lost=tasks.blocking(on_lost))))
+            self._blocking.run, tasks.blocking(handler, is_cancellable=True), threads=concurrency, retry_on=retry_on,
+            on_assign=tasks.blocking(on_assign, is_cancellable=True), on_release=tasks.blocking(on_release), on_lost=tasks.blocking(on_lost))))
+        tasks.awaited = asyncio.shield(running)
         try:
-            await asyncio.shield(running)
+            await tasks.awaited
         except asyncio.CancelledError:
             self.stop()
             tasks.cancel_handlers()
