@@ -1,11 +1,13 @@
-"""A SQL worker that keeps running while all servers start from snapshots."""
+"""SQL applications, queues and subscriptions after a start from snapshots."""
 import json
+import shutil
 import time
 
 import pytest
-from test_identity import SERVERS, each, snapshot, swap
+from test_counts import crash, finding
+from test_identity import BROKERS, SERVERS, data, each, snapshot, swap
 
-from harness import wait_for
+from harness import wait_for, wait_until
 
 RESTART_S = 2  # machines take longer than this to start from snapshots
 
@@ -16,6 +18,16 @@ def put(c, stream, name, count):
     return records
 
 
+def copy_by_sql(c):
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon",
+          stdin="CREATE TABLE e (v STRING); CREATE STREAM o WITH ('stream' = 'o') AS SELECT v FROM e;")
+
+
+def wait_rows(c, records):
+    wanted = {json.loads(record)["v"] for record in records}
+    wait_for(f"the output has {wanted}", 60, lambda: wanted <= {json.loads(line)["v"] for line in c.run("weir", "get", "o").stdout.splitlines()})
+
+
 def roll_back(c):
     time.sleep(RESTART_S)
     swap(c, SERVERS, "true", "copy")
@@ -23,25 +35,98 @@ def roll_back(c):
 
 @pytest.mark.cluster(controllers=1, analysts=1)
 def test_a_running_application_skips_nothing(own_cluster):
-    def wait_rows(records):
-        wanted = {json.loads(record)["v"] for record in records}
-        wait_for(f"the output has {wanted}", 60, lambda: wanted <= {json.loads(line)["v"] for line in c.run("weir", "get", "o").stdout.splitlines()})
-
     c = own_cluster
     for name in "eo":
         c.create(name, 1)
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon",
-          stdin="CREATE TABLE e (v STRING); CREATE STREAM o WITH ('stream' = 'o') AS SELECT v FROM e;")
-    wait_rows(put(c, "e", "before", 1))
+    copy_by_sql(c)
+    wait_rows(c, put(c, "e", "before", 1))
     c.local("stop", "analyst-1")
     backlog = put(c, "e", "backlog", 5)  # the snapshots have these records, but not their rows
     snapshot(c, SERVERS)
     c.local("cont", "analyst-1")
-    wait_rows(backlog + put(c, "e", "undone", 10))
+    wait_rows(c, backlog + put(c, "e", "undone", 10))
     time.sleep(RESTART_S)  # for a checkpoint
     each(c, "stop", SERVERS)
     seen = len(c.log("analyst-1"))
     wait_for("the worker notices the outage", 60, lambda: "the log of tasks is unavailable" in c.log("analyst-1")[seen:])
     roll_back(c)
-    wait_rows(backlog)
-    wait_rows(put(c, "e", "after", 30))
+    wait_rows(c, backlog)
+    wait_rows(c, put(c, "e", "after", 30))
+
+
+def roll_back_brokers(c, brokers):
+    """The controller keeps its state. Without stamps, it accepts the copies as if they were only seconds older."""
+    each(c, "kill", ["controller-1", *brokers])
+    (data(c, "controller-1") / "stamps").unlink(missing_ok=True)
+    for name in brokers:
+        shutil.rmtree(data(c, name))
+        data(c, name, "copy").rename(data(c, name))
+    each(c, "start", ["controller-1", *brokers])
+
+
+def wait_loss(c, name):
+    return str(wait_until(lambda: finding(c, "flow_dropping", name), 30, f"health reports no loss of {name}", every=1))
+
+
+def brokers_of(c, stream):
+    return {replica["broker"] for replica in c.shards(stream)[0]["replicas"]}
+
+
+@pytest.mark.cluster(controllers=1, brokers=6, analysts=1)
+def test_a_stream_that_went_back_alone(own_cluster):
+    def receive(records):
+        assert sorted(c.run("weir", "queue", "receive", "e/q", "--count", str(len(records)), "--wait", "1m").stdout.splitlines()) == sorted(records)
+
+    c = own_cluster
+    c.create("e", 1)
+    c.run("weir", "queue", "create", "e/q", "--from", "trim-horizon")
+    c.create("o", 1)
+    copy_by_sql(c)
+    brokers = brokers_of(c, "e")
+    assert not any(brokers & brokers_of(c, ledger["name"]) for ledger in c.json("weirctl", "queue", "ledgers")["ledgers"])
+    receive(before := put(c, "e", "before", 1))
+    wait_rows(c, before)
+    crash(c, *brokers)  # which is no rollback
+    c.wait_in_sync("e")
+    snapshot(c, brokers)
+    receive(undone := put(c, "e", "undone", 20))
+    wait_rows(c, undone)
+    assert not finding(c, "flow_dropping", "e/q")
+    roll_back_brokers(c, brokers)
+    assert "create the queue again" in wait_loss(c, "e/q")
+    c.run("weirctl", "acknowledge", "queue/e/q")
+    assert not finding(c, "flow_dropping", "e/q")
+    after = put(c, "e", "after", 30)
+    wait_loss(c, "e/q")
+    c.run("weir", "queue", "delete", "e/q")
+    c.run("weir", "queue", "create", "e/q", "--from", "1h")
+    receive(before + after)
+    wait_rows(c, after)
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1)
+def test_a_subscriber_beyond_the_end(own_cluster, own_admin, subscriber):
+    def publish(*messages):
+        for message in messages:
+            own_admin.sns.publish(TopicArn=topic, Message=message)
+        wait_for("the requests", 30, lambda: set(messages) <= {request.body.decode() for request in subscriber.requests})
+
+    c, topic = own_cluster, own_admin.sns.create_topic(Name="news")["TopicArn"]
+    subscriber.subscribe(own_admin.sns, topic, RawMessageDelivery="true")
+    subscriber.respond = lambda request: 503 if request.body.startswith(b"undone") else 204
+    publish("before")
+    snapshot(c, BROKERS)
+    publish(*(f"undone-{i}" for i in range(60)))
+    c.local("term", "delivery-1")  # which stores the cursors
+    roll_back_brokers(c, BROKERS)
+    c.local("start", "delivery-1")
+    loss = wait_loss(c, "news")
+    assert "rolled back" in loss and "weirctl topic replay" in loss
+    publish(*(f"after-{i}" for i in range(10)))
+    c.local("term", "delivery-1")
+    crash(c, "controller-1")
+    wait_loss(c, "news")
+    c.run("weirctl", "acknowledge", "all")
+    c.local("start", "delivery-1")
+    publish("last")
+    assert not finding(c, "flow_dropping", "news")

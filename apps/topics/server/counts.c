@@ -43,6 +43,11 @@ void counts_add(const struct send *send, uint32_t index, enum flow_outcome outco
     }
 }
 
+void counts_add_gap(struct subscription *subscription, const char *reason)
+{
+    count_for(subscription, OUTCOME_GIVEN_UP, 1, reason);
+}
+
 /* NULL: out of memory. */
 static struct filtering *filtering_of(struct topic *topic)
 {

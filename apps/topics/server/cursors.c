@@ -143,6 +143,8 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
         (struct fanout_cursor){row->offset, row->open, row->n_open, cursor_state_read(row).detail});
     if (row->replay != 0 || log != &pass->own) {
         fanout_detach(&source->core);
+    } else {
+        rollback_note_cursor(source);
     }
     return true;
 }

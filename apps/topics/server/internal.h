@@ -6,6 +6,7 @@
  *     slice.c          an application of leases
  *     pass.c           a lease: reading, matching, checkpoints
  *     cursors.c        its cursors at the controllers
+ *     rollback.c       those that lie beyond the end of the shard
  *     catch_up.c       reading for those who are behind
  *     matcher.c        their filters; slow ones run on another thread
  *     message.c        decoded records, their envelopes and signatures
@@ -224,6 +225,12 @@ struct pass {
 
     struct cursor_call *call; /* one at a time */
     bool must_list, is_listing;
+
+    struct {
+        uint64_t start; /* the checkpoint at which the lease began */
+        uint64_t end;   /* of the shard since then, as its leader has confirmed; 0: not known */
+        bool is_due, is_asking;
+    } rollback;
 };
 
 struct message {
@@ -248,6 +255,7 @@ struct source {
     uint64_t replay, from_ms, until_ms; /* as in TopicCursor */
     uint64_t oldest_ms;                 /* arrival of what it has lacked longest, as far as known */
     uint64_t used_ms, reported_ms;
+    uint64_t restored; /* its cursor's offset, if that was ahead of the pass; else 0 */
     uint32_t charge;
     uint64_t dead_letters_ms; /* its dead-letter queue counts as blocked until then */
     struct http_link *http;
@@ -340,6 +348,10 @@ void cursors_run(struct pass *pass);
 void cursors_write(struct pass *pass);
 void cursors_cancel(struct pass *pass);
 
+/* rollback.c */
+void rollback_note_cursor(struct source *source); /* a restored one that gets offers */
+void rollback_check(struct pass *pass);           /* may replace sources */
+
 /* catch_up.c */
 void catch_up(struct source *source);
 void catch_up_tick(struct shard_log *log);
@@ -408,6 +420,7 @@ void copies_return(struct send *send); /* harmless if it has taken nothing */
 /* `reason` may be NULL. */
 void counts_add(const struct send *send, uint32_t index, enum flow_outcome outcome,
                 const char *reason);
+void counts_add_gap(struct subscription *subscription, const char *reason); /* as one given up */
 /* The pass has offered its message: all subscriptions but its matches have filtered it out. */
 void counts_add_filtered(const struct pass *pass);
 void counts_flush(struct topic *topic); /* before it is freed */

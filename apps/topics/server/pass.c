@@ -324,7 +324,7 @@ static void close_logs(struct pass *pass)
 /* Stops all sending. True: no callback is outstanding. */
 static bool abandon(struct pass *pass)
 {
-    bool is_quiet = true;
+    bool is_quiet = !pass->rollback.is_asking;
     pass->is_over = true;
     end_message(pass);
     cursors_cancel(pass);
@@ -397,6 +397,7 @@ static void on_turn(struct net_turn *turn)
     if (!pass->is_over) {
         store_checkpoint(pass);
         cursors_run(pass);
+        rollback_check(pass);
     }
     if (finish_job != NULL && work(pass)) {
         pass->finish_job = NULL;
@@ -420,6 +421,7 @@ static struct pass *new_pass(struct slice *slice, struct weir_lease *lease)
             .slice = slice, .lease = lease, .counter = lease->core.counter, .must_list = true};
         list_init(&pass->logs);
         init_log(pass, &pass->own, lease->core.shard, lease->start.fresh ? 0 : lease->start.offset);
+        pass->rollback.start = pass->own.core.next;
         net_turn_init(&pass->turn, on_turn);
         list_push(&slice->passes, &pass->node);
         weir_lease_set_data(lease, pass);

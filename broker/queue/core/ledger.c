@@ -256,6 +256,16 @@ void ledger_on_change(struct ledger *ledger, uint64_t part)
     leave_ledger(ledger);
 }
 
+void ledger_on_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part)
+{
+    enter_ledger(ledger, now_ms);
+    struct part *found = part_find(ledger, part);
+    if (found != NULL) {
+        count_dropped(found, &found->counters.lost_ranges, 1);
+    }
+    leave_ledger(ledger);
+}
+
 void ledger_set_conditions(struct ledger *ledger, const struct ledger_conditions *conditions)
 {
     check_ledger_home(ledger);

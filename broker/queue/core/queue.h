@@ -208,6 +208,8 @@ void ledger_on_reply(struct ledger *ledger, uint64_t now_ms, uint64_t from_part,
 /* A part's row has changed, or its stream has new records. Unknown parts are ignored. A part closes
  * by itself, here or at its next call, when its layout is not the newest. */
 void ledger_on_change(struct ledger *ledger, uint64_t part);
+/* A cursor of the part skips records of its stream: counts one of its `lost_ranges`. */
+void ledger_on_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part);
 
 /* All zero at first. */
 struct ledger_conditions {

@@ -11,6 +11,9 @@ enum {
     FAILURE_REPORTED_MS = 8 * 1000, /* a read that is still needed has failed again by then */
 };
 
+static const char rolled_back[] =
+    "it was rolled back, and its new records are skipped; create the queue again with an earlier --from";
+
 /* A part of a queue over a stream. */
 struct stream_part {
     uint64_t id, used_ms;
@@ -181,7 +184,8 @@ bool cursors_are_measured(struct leadership *l, const struct catalog_part *part,
     return all;
 }
 
-char *cursors_error(const struct leadership *l, uint64_t part, struct arena *arena)
+char *cursors_error(const struct leadership *l, uint64_t part, bool has_backlog,
+                    struct arena *arena)
 {
     ARRAY_SEARCH(size_t, at, l->stream_part_count, l->stream_parts[at].id < part);
     if (at == l->stream_part_count || l->stream_parts[at].id != part) {
@@ -189,13 +193,14 @@ char *cursors_error(const struct leadership *l, uint64_t part, struct arena *are
     }
     for (size_t i = 0; i < l->stream_parts[at].count; i++) {
         const struct source *source = l->stream_parts[at].sources[i];
-        if (source->reason[0] != '\0' &&
-            ledgers_now_ms(l->set) < source->failed_ms + FAILURE_REPORTED_MS) {
+        bool is_failing = has_backlog && source->reason[0] != '\0' &&
+                          ledgers_now_ms(l->set) < source->failed_ms + FAILURE_REPORTED_MS;
+        if (is_failing || source->rolled_back_end != 0) {
             size_t size = sizeof(source->reason) + sizeof("cannot read shardId-000000000000: ");
             char *text = arena_take(arena, size);
             if (text != NULL) {
                 (void)snprintf(text, size, "cannot read shardId-%012u: %s", (unsigned)source->shard,
-                               source->reason);
+                               is_failing ? source->reason : rolled_back);
             }
             return text;
         }
@@ -209,7 +214,7 @@ static void tick_sources(struct leadership *l, struct stream_part *part, bool is
     for (size_t i = 0; i < part->count; i++) {
         struct source *source = part->sources[i];
         bool is_busy = source->is_polling || source->is_resolving || source->is_measuring ||
-                       source->is_reading[0] || source->is_reading[1];
+                       source->is_checking || source->is_reading[0] || source->is_reading[1];
         if (!source->is_polling) {
             source_notify(l, source);
         }

@@ -310,8 +310,10 @@ uint64_t streams_retention_ms(void *context, uint32_t stream);
 bool cursors_ensure(struct leadership *l, const struct catalog_part *part);
 /* Whether they have been asked for their sizes since then (net_clock_us()); if not, they are. */
 bool cursors_are_measured(struct leadership *l, const struct catalog_part *part, uint64_t since_us);
-/* Why one of the part's shards cannot be read, in `arena`. NULL: none fails, or out of memory. */
-char *cursors_error(const struct leadership *l, uint64_t part, struct arena *arena);
+/* That one of the part's shards was rolled back or, with a backlog, why it cannot be read; in `arena`.
+ * NULL: none fails, or out of memory. */
+char *cursors_error(const struct leadership *l, uint64_t part, bool has_backlog,
+                    struct arena *arena);
 void cursors_tick(struct leadership *l);
 void cursors_release(struct leadership *l);
 

@@ -112,8 +112,8 @@ static void add_messages(struct lanes *all, const struct ledger_part *part,
         size_t size = strlen(part->limit) + 1;
         char *copy = arena_take(all->arena, size);
         lane.error = copy != NULL ? memcpy(copy, part->limit, size) : NULL;
-    } else if (lane.waiting > 0) { /* long polls get no error, and other shards may advance */
-        lane.error = cursors_error(all->leadership, part->id, all->arena);
+    } else { /* long polls get no error, and other shards may advance */
+        lane.error = cursors_error(all->leadership, part->id, lane.waiting > 0, all->arena);
     }
     if (lane.error != NULL || !is_resting(&lane, listed->row)) {
         add_lane(all, part, lane);

@@ -2,12 +2,15 @@
  *
  * Every cursor begins at offset 0. What arrived before the queue's start, has expired or was trimmed
  * is skipped here, by one RESOLVE. At a shard's tip a READ waits for the next record. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/gaps.h"
 #include "base/minmax.h"
+#include "base/shard_names.h"
 #include "base/text.h"
+#include "base/trace.h"
 #include "broker/queue/leader/streams.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -63,6 +66,50 @@ static struct outgoing_call *ask(struct leadership *l, struct source *source,
     return call;
 }
 
+/* ---- a cursor beyond the shard's end (docs/decisions/0124-cursors-beyond-the-end.md) ---- */
+
+static void on_end(struct outgoing_call *call, const struct leader_reply *reply)
+{
+    struct leadership *l = call->leadership;
+    struct source *source = call->owner;
+    enum status status;
+    const Weir__Position *end = requests_unpack(call, reply, &weir__position__descriptor, &status);
+    source->is_checking = false;
+    if (end == NULL) {
+        return;
+    }
+    uint64_t rolled_back_end = end->offset < call->subject ? end->offset : 0;
+    if (rolled_back_end == source->rolled_back_end) {
+        return; /* nothing, or nothing more, was skipped */
+    }
+    if (source->rolled_back_end == 0) {
+        trace(TRACE_ERROR, "ledgers",
+              "ALARM: shard %s was rolled back to offset %" PRIu64
+              ": a queue skips its records below %" PRIu64,
+              SHARD_NAME(source->shard), end->offset, call->subject);
+    }
+    source->rolled_back_end = rolled_back_end;
+    ledger_on_gap(l->core, ledgers_cluster_ms(l->set), source->part);
+}
+
+/* A replica may lag, so only the end that a leader confirms afterwards proves a rollback. */
+static void check_cursor(struct leadership *l, struct source *source, uint64_t replica_commit)
+{
+    if (source->is_checking || (source->cursor <= replica_commit && source->rolled_back_end == 0)) {
+        return;
+    }
+    Weir__Resolve message = WEIR__RESOLVE__INIT;
+    message.shard = source->shard;
+    message.type = WEIR__POSITION_TYPE__POSITION_LATEST;
+    struct outgoing_call *call = ask(l, source, RPC_RESOLVE, &message.base);
+    if (call != NULL) {
+        call->call.any_replica = false;
+        call->subject = source->cursor;
+        call->on_reply = on_end;
+        source->is_checking = true;
+    }
+}
+
 /* ---- where the queue begins in a shard, and how much follows ---- */
 
 static void on_status(struct outgoing_call *call, const struct leader_reply *reply)
@@ -77,6 +124,7 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
         return;
     }
     const Weir__ShardStatus *shard = message->shards[0];
+    check_cursor(call->leadership, source, shard->commit);
     source->commit = max_u64(source->commit, shard->commit);
     uint64_t *gaps = shard->n_gaps == 0 ? NULL : malloc(shard->n_gaps * sizeof(*gaps));
     if (gaps != NULL) {
@@ -144,6 +192,7 @@ uint64_t streams_backlog(void *context, const struct ledger_position *position)
     if (source_find(context, position->part, position->shard, &source) != STATUS_OK) {
         return 0;
     }
+    source->cursor = position->offset;
     (void)source_is_measured(context, source, net_clock_us() - SIZE_FRESH_US);
     return gaps_count_records(source->gaps, source->gap_values,
                               max_u64(position->offset, source->floor), source->commit);

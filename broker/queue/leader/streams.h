@@ -20,11 +20,14 @@ struct source {
     size_t gap_values;
     uint64_t resolved_us, measured_us; /* when the last such call that has ended began */
 
+    uint64_t cursor;          /* when the part was last counted */
+    uint64_t rolled_back_end; /* the shard's end, while that is below the cursor; else 0 */
+
     enum status failure;
     uint64_t failed_ms;
     char reason[200];   /* of the failure; empty once a read has succeeded */
     bool is_reading[2]; /* below read_to, and from there on */
-    bool is_polling, is_resolving, is_measuring;
+    bool is_polling, is_resolving, is_measuring, is_checking;
 };
 
 /* Makes it if need be. SEALED: the shard is gone, or is another part's. NOT_FOUND: it is not open
