@@ -117,9 +117,15 @@ def test_a_send_whose_reply_is_lost_is_stored_once_after_its_queue_has_moved(clu
         sender.await_lines('{"line": 1')
         run("iptables", "-w", "-t", "mangle", "-F", "OUTPUT")  # later connections work
         run("iptables", "-w", "-t", "mangle", "-A", "POSTROUTING", "-m", "connmark", "--mark", MARK,
-            "-m", "conntrack", "--ctdir", "REPLY", "-j", "DROP")
+            "-m", "conntrack", "--ctdir", "REPLY", "-p", "tcp", "--tcp-flags", "RST", "NONE", "-j", "DROP")
         sender.stdin.write("second\n")
         wait_for("it is stored", 30, lambda: visible() == 2)
         cluster.run("weirctl", "queue", "parts", name, "2")
-        sender.await_lines('{"line": 2')
+        # Otherwise, a sender that is connected to all brokers waits until TCP gives up.
+        reset = "OUTPUT", "-p", "tcp", "-m", "connmark", "--mark", MARK, "-m", "conntrack", "--ctdir", "ORIGINAL", "-j", "REJECT", "--reject-with", "tcp-reset"
+        run("iptables", "-w", "-A", *reset)
+        try:
+            sender.await_lines('{"line": 2')
+        finally:
+            run("iptables", "-w", "-D", *reset)
     assert visible() == 2
