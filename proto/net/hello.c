@@ -151,13 +151,16 @@ static void fill_hello(struct session *session, struct hello_fields *fields, Wei
     }
 }
 
-/* Raft has no pings, and its heartbeats keep TCP's keepalive from running. A link to a machine that
- * has vanished would stay open for many minutes, and its successor would count as a duplicate. */
+/* Only brokers send pings, and unacknowledged data keeps TCP's keepalive from running. A link that a
+ * firewall has forgotten, or whose peer has vanished, would stay open for many minutes: a client would
+ * retry over it, and a controller would take its successor for a duplicate. */
 static void limit_silence(struct session *session)
 {
-    static const unsigned silence_ms = 10000;
+    enum { RAFT_SILENCE_MS = 10000, CLIENT_SILENCE_MS = 20000 };
+    enum rpc_role role = net_tls_identity(session->options.tls)->role;
+    const unsigned silence_ms = role == RPC_ROLE_CONTROLLER ? RAFT_SILENCE_MS : CLIENT_SILENCE_MS;
     uv_os_fd_t fd;
-    if (uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
+    if (role != RPC_ROLE_BROKER && uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
     }
 }
@@ -174,11 +177,8 @@ void session_opened(struct session *session)
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
     }
-    if (session->link != NULL &&
-        net_tls_identity(session->options.tls)->role == RPC_ROLE_CONTROLLER) {
-        limit_silence(session);
-    }
     if (session->link != NULL) {
+        limit_silence(session);
         link_session_opened(session->link, session);
     }
     if (session->options.handlers->opened != NULL) {

@@ -106,6 +106,22 @@ def test_a_worker_without_brokers_hands_its_shards_over(cluster):
             wait_for("the hand-over", 60, lambda: leases(cluster, stream) == ["sound"] * 6)
 
 
+def test_clients_replace_connections_that_a_firewall_has_forgotten(cluster):
+    stream = stream_of(cluster, 1)
+    with new_connections(), Running(cluster.env, "weir", "put", stream) as producer, \
+            Running(cluster.env, "weir", "get", stream, "--follow") as reader:
+        producer.stdin.write("first\n")
+        reader.await_lines("first")
+        for line in run("ss", "-Htnp").stdout.splitlines():  # by port, because a connection's mark ends with the broker's reset
+            if '(("weir",' in line:
+                port = line.split()[3].rsplit(":", 1)[1]
+                run("iptables", "-w", "-t", "mangle", "-A", "INPUT", "-p", "tcp", "-m", "multiport", "--ports", port, "-j", "DROP")
+        assert "DROP" in run("iptables", "-w", "-t", "mangle", "-S").stdout
+        producer.stdin.write("second\n")
+        wait_for("the second record", 60, lambda: reader.lines("second"))
+    assert cluster.run("weir", "get", stream).stdout.split() == ["first", "second"]
+
+
 def test_a_send_whose_reply_is_lost_is_stored_once_after_its_queue_has_moved(cluster):
     def visible():
         return cluster.json("weir", "queue", "describe", name)["visible"]
