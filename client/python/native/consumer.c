@@ -1,8 +1,6 @@
 /* The consumer and its leases. Callbacks run inside poll(), on Python's own threads. */
 #include "client/python/native/native.h"
 
-#include <stdio.h>
-
 static void close_consumer(void *consumer)
 {
     weir_consumer_close(consumer);
@@ -86,23 +84,11 @@ static void on_closed(struct weir_lease *lease, void *Py_UNUSED(context))
     }
 }
 
-static void on_trouble(const struct weir_lease *lease, const struct weir_error *error,
-                       void *Py_UNUSED(context))
-{
-    char text[2 * WEIR_ERROR_TEXT_BYTES] = "";
-    if (lease != NULL) {
-        (void)snprintf(text, sizeof(text), "%s, shard %u: %s", weir_lease_stream(lease),
-                       weir_lease_shard_number(lease), error->text);
-    }
-    event_log(WEIR_LOG_WARNING, "consumer", lease != NULL ? text : error->text, NULL);
-}
-
 static const struct weir_processor processor = {.initialised = on_initialised,
                                                 .records = on_records,
                                                 .ended = on_ended,
                                                 .shutdown = on_shutdown,
-                                                .closed = on_closed,
-                                                .trouble = on_trouble};
+                                                .closed = on_closed};
 
 /* ---- the worker ---- */
 
