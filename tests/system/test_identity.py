@@ -523,6 +523,25 @@ def test_a_controller_from_before_a_restore_joins_the_restored_ones(c):
     assert rejoins(c, "controller-2") == 1
 
 
+@pytest.mark.cluster(controllers=1, settings=["loops=1"])
+def test_a_restore_keeps_a_disk_that_was_replaced_twice_since_the_backup(c):
+    c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/backup")
+    for lost in "first", "second":
+        swap(c, ["broker-1"], lost)
+        wait_whole(c)
+    with data(c, "controller-1", "config").open("a") as config:
+        config.write(f"restore-file = {c.dir}/backup\n")
+    swap(c, CONTROLLERS[:1], "unrestored")
+    wait_whole(c)
+    c.local("restart", "broker-1")
+    wait_whole(c)
+    assert re.findall(r"disk generation (\d+)", c.log("broker-1"))[-1] == "3"
+    swap(c, ["broker-1"], "third")
+    wait_whole(c)
+    c.run("weirctl", "stream", "delete", "kept")
+    wait_for("the stream is gone", 30, lambda: "kept" not in c.run("weirctl", "stream", "list").stdout)
+
+
 def test_a_controller_with_a_newer_backup_joins_the_restored_ones(c):
     c.run("weirctl", "controller", "backup", "--out", f"{c.dir}/older")
     for i in range(100):  # more entries than the restore writes

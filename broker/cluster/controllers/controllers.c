@@ -342,6 +342,16 @@ static void registration_done(struct session_request *request, const struct sess
     }
 }
 
+/* Restored controllers may have missed several disks of this broker. They keep the generation only of
+ * a disk that is listed, which a single one otherwise is not. */
+static bool must_list_disk(const struct controllers *c, const struct controller *at)
+{
+    const Weir__Standing *standing = session_standing(at->session);
+    return c->options.disks->disk[0].disk_gen > 1 && standing != NULL &&
+           (standing->is_recorded || standing->is_unconfirmed) &&
+           origin_from_message(standing->origin).restore > c->seen.origin.restore;
+}
+
 static void ask(struct controllers *c, struct controller *at)
 {
     Weir__Address address;
@@ -355,6 +365,7 @@ static void ask(struct controllers *c, struct controller *at)
     weir__register_broker__init(&message);
     message.broker = c->options.broker;
     disks_fill_registration(c->options.disks, &message);
+    message.n_disks = must_list_disk(c, at) ? c->options.disks->count : message.n_disks;
     message.process = (ProtobufCBinaryData){.len = DISK_ID_BYTES, .data = c->options.process};
     message.zone = zone;
     message.address = &address;
