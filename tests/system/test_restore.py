@@ -134,6 +134,63 @@ def test_a_queue_passes_the_gap_and_health_tells_why_it_waits(archive):
     assert sorted(received) == list(range(records.count))
 
 
+def queue_over(kinesis, stream, name, **attributes):
+    arn = kinesis.describe_stream_summary(StreamName=stream)["StreamDescriptionSummary"]["StreamARN"]
+    return kinesis.create_queue(QueueName=name, StreamConfigurationList=[{"StreamARN": arn}],
+                                QueueAttributes={"VisibilityTimeoutSeconds": 3600, **attributes})["QueueDescription"]["QueueARN"]
+
+
+def receive_all(archive, kinesis, queue, count):
+    def has_all():
+        found.extend(kinesis.receive_queue_records(QueueARN=queue, WaitTimeSeconds=1)["QueueRecords"])
+        return len(found) >= count
+    found = []
+    archive.wait(f"{count} records arrive", has_all, seconds=15)
+    return found
+
+
+def wait_counts(archive, queue, **wanted):
+    archive.wait(f"{queue} has {wanted}", lambda: wanted.items() <= archive.cluster.json("weir", "queue", "describe", queue).items(), seconds=15)
+
+
+def test_a_queue_keeps_its_records_while_a_retention_can_be_undone(archive, set_clocks):
+    records, kinesis = archive.create("orders", local="24h"), Administrator(archive.cluster).kinesis
+    queue = queue_over(kinesis, "orders", "tasks", DeadLetterConfiguration={"TargetType": "BUILT_IN", "MaxReceiveCount": 1})
+    records.put(3)
+    kinesis.update_queue_records_visibility(QueueARN=queue, Entries=[
+        {"ReceiptHandle": record["ReceiptHandle"], "VisibilityTimeoutSeconds": 0}
+        for record in receive_all(archive, kinesis, queue, 3)])
+    records.put(20)
+    set_clocks("+3h")
+    wait_hours_ahead(archive, 3)
+    ctl(archive, "stream retention orders 1")
+    wait_counts(archive, "orders/tasks", visible=0)
+    wait_states(archive, 2)
+    ctl(archive, "archive undo orders")
+    wait_counts(archive, "orders/tasks", visible=20, dead=3)
+    for options, wanted in (((), range(3, 23)), (("--dead",), range(3))):
+        text = archive.cluster.run("weir", "queue", "receive", "orders/tasks", "--count", str(len(wanted)), "--wait", "20s", *options).stdout
+        assert sorted(numbers_in(text)) == list(wanted)
+
+
+def test_health_reports_the_expired_backlog_of_a_queue(archive, set_clocks):
+    cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    queue_over(kinesis, "orders", "unread")
+    done = queue_over(kinesis, "orders", "done")
+    Records(archive, "orders").put(5)
+    queue_over(kinesis, "orders", "later")
+    kinesis.acknowledge_queue_records(QueueARN=done, Entries=[
+        {"ReceiptHandle": record["ReceiptHandle"]} for record in receive_all(archive, kinesis, done, 5)])
+    wait_counts(archive, "orders/unread", visible=5)
+    set_clocks("+2h")
+    archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=20)
+    wait_states(archive, 2)
+    health = cluster.run("weirctl", "health", check=False).stdout
+    assert "queue orders/unread has a gap" in health and "orders/done" not in health and "orders/later" not in health
+
+
 # ---- only the controllers ----
 
 
@@ -739,3 +796,12 @@ def test_a_shortened_retention_deletes_nothing_within_keep(archive, set_clocks):
     ctl(archive, "archive set --keep 1s")
     archive.wait("after keep they go", lambda: not pieces & set(records.objects()))
     assert "nothing to undo" in rejection(archive, "archive undo orders")
+
+
+def test_a_quiet_shard_gets_a_piece_within_a_short_retention(archive, set_clocks):
+    """Otherwise brokers drop what would continue the archive, which begins anew without the producers' marks."""
+    records = archive.create("orders", local="24h")
+    ctl(archive, "stream retention orders 1")
+    records.put(10)
+    set_clocks("+40m")
+    records.wait_archived()

@@ -74,7 +74,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
            log->generation > job->row.tip.generation ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||
-           age_ms >= min_u64(PIECE_MS_MAX, view->local_ms / 2);
+           age_ms >= min_u64(PIECE_MS_MAX, min_u64(view->local_ms, view->retention_ms) / 2);
 }
 
 /* Packs may have the records that the log has lost. If so, their batches replace the chain. Only

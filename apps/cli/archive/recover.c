@@ -79,7 +79,9 @@ static int print(struct program *program, const char *stream,
     text_time(result->until_ms, until);
     (void)printf("stream     %s\nretention  %s\n", stream, retention);
     if (result->shards == 0) {
-        (void)printf("lost       0 records\n");
+        (void)printf(
+            "lost       0 records, but consumers, deliveries and queues that have skipped some\n"
+            "           meanwhile do not go back: see weirctl health\n");
     } else {
         (void)printf("shards     %u %s\n", result->shards,
                      starts_empty(program) ? "empty" : "from the archive");

@@ -107,6 +107,7 @@ struct ledger_stream_record {
     struct bytes key, data; /* the key is empty if the record has none */
     uint64_t lost;          /* ranges before it that were skipped because of a forced recovery */
     uint32_t data_key;      /* the version that encrypted it; 0: none did */
+    bool skips_expired; /* records at the position have expired. Set once, and with any status */
 };
 
 /* What a hook is given is valid until it returns. What it returns must stay valid until the

@@ -84,6 +84,7 @@ enum status fetch_at_cursor(struct part *part, uint32_t stream, struct ledger_cu
 {
     struct ledger_stream_record record;
     enum status status = read_stream(part, stream, cursor, &record);
+    count_dropped(part, &part->counters.lost_ranges, record.skips_expired);
     if (status == STATUS_OK) {
         *out = (struct ref){.id = stream_message_id(cursor.shard, record.offset),
                             .location = record.offset,

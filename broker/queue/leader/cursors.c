@@ -98,6 +98,20 @@ static void source_free(struct leadership *l, struct source *source)
     free(source);
 }
 
+/* Raising an archived stream's retention brings records back (docs/internals/archive.md, A32). */
+static void follow_retention(struct source *source, const struct route_stream *stream)
+{
+    if (stream->retention_hours > source->retention_hours &&
+        stream->attributes->archive_local_s != 0 && source->retention_hours != 0) {
+        source->floor = source->reported_floor = source->resolved_us = 0;
+        source->is_floor_stale = true;
+        if (source->is_resolving) {
+            return; /* that reply is outdated too */
+        }
+    }
+    source->retention_hours = stream->retention_hours;
+}
+
 enum status source_find(struct leadership *l, uint64_t part, uint32_t shard, struct source **out)
 {
     struct catalog_part listed;
@@ -119,6 +133,7 @@ enum status source_find(struct leadership *l, uint64_t part, uint32_t shard, str
         source->is_awaited = true;
         return STATUS_NOT_FOUND;
     }
+    follow_retention(source, stream);
     *out = source;
     return STATUS_OK;
 }

@@ -28,7 +28,7 @@ static const struct family queue_families[VALUES_MAX] = {
     {"weir_queue_deduplicated_total", METRIC_COUNTER, "Duplicates that were not stored."},
     {"weir_queue_empty_receives_total", METRIC_COUNTER, "Receives at a part that found nothing."},
     {"weir_queue_lost_ranges_total", METRIC_COUNTER,
-     "Ranges of its stream that a queue skipped after a forced recovery."},
+     "Ranges of its stream that a queue skipped because they had expired or were lost."},
 };
 
 /* In the order of describe_ledger(). */

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/queue/leader/streams.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/data.pb-c.h"
 
 enum {
@@ -24,6 +25,8 @@ enum {
     POLLS_MAX = 1024, /* further shards are asked at each tick */
     SIZE_FRESH_US = 1000 * 1000,
 };
+
+static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
 
 void source_notify(struct leadership *l, struct source *source)
 {
@@ -198,11 +201,17 @@ uint64_t streams_backlog(void *context, const struct ledger_position *position)
                               max_u64(position->offset, source->floor), source->commit);
 }
 
+/* The core removes messages by this, so a shortening counts only when it cannot be undone. */
 uint64_t streams_retention_ms(void *context, uint32_t stream)
 {
     const struct leadership *l = context;
     const struct route_stream *row = route_stream(l->set->options.route, stream);
-    return row == NULL ? 0 : row->retention_hours * UINT64_C(3600) * 1000;
+    if (row == NULL) {
+        return 0;
+    }
+    return HOUR_MS * archive_kept_hours(route_settings(l->set->options.route)->archive,
+                                        row->attributes, row->retention_hours,
+                                        ledgers_cluster_ms(l->set));
 }
 
 /* ---- reading ---- */
@@ -318,10 +327,31 @@ NODISCARD static enum status fetch(struct leadership *l, struct source *source, 
 /* Records that arrived earlier are not the queue's, or not any more. */
 static uint64_t horizon_ms(struct leadership *l, const struct source *source)
 {
-    uint64_t retention_ms = streams_retention_ms(l, (uint32_t)(source->shard >> 32));
+    const struct route_stream *row =
+        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
+    uint64_t retention_ms = row == NULL ? 0 : row->retention_hours * HOUR_MS;
     uint64_t now_ms = ledgers_cluster_ms(l->set);
     bool expires = l->replicas.clock_confirmed && retention_ms != 0 && now_ms > retention_ms;
     return max_u64(source->start_ms, expires ? now_ms - retention_ms : 0);
+}
+
+/* Whether the floor has newly passed a record of the queue at or after `offset`. Offsets alone do not
+ * tell records from control batches, but the periodic counts keep the next record in the cache. */
+static bool report_expired(struct source *source, uint64_t offset)
+{
+    offset = max_u64(offset, source->reported_floor);
+    if (offset >= source->floor) {
+        return false;
+    }
+    source->reported_floor = source->floor;
+    struct cached_record found;
+    for (; offset < source->floor && cache_find(&source->cached, offset, &found);
+         offset = found.batch_end) {
+        if (!found.is_control && found.append_ms >= source->start_ms) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum status streams_read(void *context, const struct ledger_position *position,
@@ -348,9 +378,11 @@ enum status streams_read(void *context, const struct ledger_position *position,
                 .key = record_has_key(&found.record) ? found.record.key : (struct bytes){0},
                 .data = found.record.data,
                 .lost = lost,
-                .data_key = found.key_id};
+                .data_key = found.key_id,
+                .skips_expired = report_expired(source, position->offset)};
             return STATUS_OK;
         }
     }
+    out->skips_expired = report_expired(source, position->offset);
     return fetch(l, source, offset);
 }

@@ -16,6 +16,9 @@ struct source {
     uint64_t end;        /* of a closed shard; UINT64_MAX: not known */
     bool is_awaited;     /* the core was told that there is nothing */
 
+    uint64_t reported_floor;  /* expired records below it have been reported */
+    uint32_t retention_hours; /* by which the floor was found */
+
     uint64_t commit, *gaps; /* base/gaps.h */
     size_t gap_values;
     uint64_t resolved_us, measured_us; /* when the last such call that has ended began */
