@@ -290,15 +290,17 @@ def test_readers_wait_for_an_archive_that_the_backup_does_not_know(archive, befo
     records.put(100)
     records.wait_dropped()
     wait_safe(archive)
+    line = archive.status()["line"]  # the fixture's archive may have left another
     restore_controller(archive)
     archive.wait("health tells", lambda: "stream_without_archive" in archive.findings())
-    assert cluster.run("weir", "get", "orders", "--timeout", "3s", check=False).returncode != 0
+    got = cluster.run("weir", "get", "orders", "--timeout", "3s", check=False)
+    assert got.returncode != 0 and "archive" in got.stderr
     assert "--accept-loss" in rejection(archive, "stream archive orders --off")
     if gives_up:
         ctl(archive, "stream archive orders --off --accept-loss")
     else:
         os.remove(state_of(archive))
-        fetch_state(archive)
+        fetch_state(archive, "--line", line)
         restore_controller(archive)
         wait_restored(archive)
     put_and_check(records, range(0 if gives_up else 100))
