@@ -107,9 +107,16 @@ static void ask_worker(struct api *api, struct session_call *call, const struct 
 
 void api_refuse_unknown(struct api *api, struct session_call *call, const struct shard *shard)
 {
-    api_refuse(api, call, shard->id, STATUS_UNAVAILABLE,
-               "this broker has no metadata of the stream or of its archive, so it does not know "
-               "where it begins: see weirctl health");
+    const char *text =
+        "this broker has no metadata of the stream or of its archive, so it does not know "
+        "where it begins: see weirctl health";
+    const struct route_stream *stream =
+        route_stream(api->options.route, (uint32_t)(shard->id >> 32));
+    if (stream != NULL && stream->attributes->lacks_archive) { /* readers show this text */
+        session_reply_error(call, STATUS_UNAVAILABLE, SESSION_HINT_ARCHIVE, "%s", text);
+    } else {
+        api_refuse(api, call, shard->id, STATUS_UNAVAILABLE, text);
+    }
 }
 
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,
