@@ -160,7 +160,9 @@ def test_a_queue_keeps_its_records_while_a_retention_can_be_undone(archive, set_
     kinesis.update_queue_records_visibility(QueueARN=queue, Entries=[
         {"ReceiptHandle": record["ReceiptHandle"], "VisibilityTimeoutSeconds": 0}
         for record in receive_all(archive, kinesis, queue, 3)])
+    assert not kinesis.receive_queue_records(QueueARN=queue, WaitTimeSeconds=1)["QueueRecords"]
     records.put(20)
+    wait_counts(archive, "orders/tasks", visible=20, dead=3)
     set_clocks("+3h")
     wait_hours_ahead(archive, 3)
     ctl(archive, "stream retention orders 1")
@@ -171,6 +173,19 @@ def test_a_queue_keeps_its_records_while_a_retention_can_be_undone(archive, set_
     for options, wanted in (((), range(3, 23)), (("--dead",), range(3))):
         text = archive.cluster.run("weir", "queue", "receive", "orders/tasks", "--count", str(len(wanted)), "--wait", "20s", *options).stdout
         assert sorted(numbers_in(text)) == list(wanted)
+
+
+def test_a_drained_queue_counts_no_archived_control_batches(archive):
+    records, kinesis = archive.create("orders"), Administrator(archive.cluster).kinesis
+    queue = queue_over(kinesis, "orders", "tasks")
+    records.put(5)
+    records.wait_dropped()
+    wait_safe(archive)
+    lose(archive.cluster)()
+    fetch_state(archive)
+    restore(archive)
+    receive_all(archive, kinesis, queue, 5)
+    wait_counts(archive, "orders/tasks", visible=0)
 
 
 def test_health_reports_the_expired_backlog_of_a_queue(archive, set_clocks):
@@ -800,6 +815,7 @@ def test_a_shortened_retention_deletes_nothing_within_keep(archive, set_clocks):
     assert "nothing to undo" in rejection(archive, "archive undo orders")
 
 
+@pytest.mark.cluster(keep="2s")
 def test_a_quiet_shard_gets_a_piece_within_a_short_retention(archive, set_clocks):
     """Otherwise brokers drop what would continue the archive, which begins anew without the producers' marks."""
     records = archive.create("orders", local="24h")

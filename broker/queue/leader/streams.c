@@ -197,8 +197,14 @@ uint64_t streams_backlog(void *context, const struct ledger_position *position)
     }
     source->cursor = position->offset;
     (void)source_is_measured(context, source, net_clock_us() - SIZE_FRESH_US);
-    return gaps_count_records(source->gaps, source->gap_values,
-                              max_u64(position->offset, source->floor), source->commit);
+    /* The gaps lack some control batches, and a cursor stays before those that end a shard. */
+    uint64_t offset = max_u64(position->offset, source->floor);
+    struct cached_record found;
+    while (offset < source->commit && cache_find(&source->cached, offset, &found) &&
+           found.is_control) {
+        offset = found.batch_end;
+    }
+    return gaps_count_records(source->gaps, source->gap_values, offset, source->commit);
 }
 
 /* The core removes messages by this, so a shortening counts only when it cannot be undone. */
