@@ -196,6 +196,24 @@ def sql_application(page):
     page.see("Stopped", "region", "doubled")
 
 
+def sql_run_writes_nothing(page):
+    cluster = page.cluster
+    cluster.create("sales", 1)
+    cluster.create("audits", 1)
+    cluster.run("weir", "put", "sales", stdin='{"id": 7, "total": 300}\n')
+    sql = shop.APPLICATION.replace("'orders'", "'sales'").replace("'reviews'", "'audits'")
+    cluster.run("weirctl", "sql", "create", "audit", "-", "--from", "trim-horizon", stdin=sql)
+    written = cluster.run("weir", "get", "audits", "--follow", "--count", "1").stdout
+    page.go("/sql/apps?app=audit")
+    page.click("link", "Edit")
+    page.fill({"Until": "now"})
+    page.click("button", "Run")
+    page.see_row("Rows", {"id": "7"})
+    page.see("Complete")
+    now = cluster.run("weir", "get", "audits").stdout
+    expect(now == written, f"the application's output has {now!r}")
+
+
 def sql_totals(page):
     page.cluster.create("visits", 1)
     page.cluster.run("weir", "put", "visits", stdin='{"land": "DE"}\n' * 2000 + '{"land": "FR"}\n')
@@ -255,7 +273,7 @@ def main():
     with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
         shop.build(cluster)
         return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, sql_totals,
-                                  deliveries, access, archive, brokers), arguments.only)
+                                  sql_run_writes_nothing, deliveries, access, archive, brokers), arguments.only)
 
 
 if __name__ == "__main__":

@@ -312,6 +312,9 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     int exit_code = plan->input_count > 0
                         ? sql_read_tables(path, code, plan, false, &tables)
                         : program_fail(program, WEIR_INVALID, "%s reads no stream", path);
+    if (args_given(&program->args, "--dry-run", 0) != NULL) {
+        plan->output_count = 0;
+    }
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
                     ? sql_run_plan(program, plan, &tables, SHOW_ALL)
                     : exit_code;

@@ -46,7 +46,7 @@ export function useQuery() {
     setRun({ rows: [], total: 0, notes: [], untilNow });
     stopWatch.current = watch(
       "POST /live/:live/queries",
-      { sql, from, until_now: untilNow },
+      { sql, from, until_now: untilNow, dry_run: true },
       {
         rows: (event) => update((old) => withRows(old, event)),
         progress: (progress) =>
