@@ -6,6 +6,7 @@ import json
 import os
 import re
 import sys
+import urllib.parse
 
 import shop
 from browser import Browser, Keys
@@ -244,6 +245,84 @@ def deliveries(page):
     page.see_row("Deliveries", {"Name": "stuck", "State": "Waiting", "Read lag": "–", "Records behind": "1"})
 
 
+def dialog_keeps_its_change(page):
+    page.go("/deliveries/payments-archive")
+    page.click("button", "Pause")
+    page.cluster.run("weirctl", "delivery", "pause", "payments-archive")
+    page.see("Paused")
+    expect("Resume" not in page.text("dialog", "*"), "the dialog has turned into its opposite")
+    page.submit("Pause")
+    expect(page.cluster.json("weirctl", "delivery", "describe", "payments-archive")["state"] == "paused", "it runs again")
+
+
+def submit_outdated(page, verb):
+    page.click("button", verb)
+    page.wait(lambda: "Nothing was saved" in page.text() or "accepted" in page.text(), "there is no outcome")
+
+
+def stale_policy(page):
+    cluster = page.cluster
+    cluster.run("weirctl", "key", "create", "--name", "intern", "--no-policy")
+
+    def allow(action):
+        document = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]}
+        form = {"Action": "PutUserPolicy", "UserName": "intern", "PolicyName": "own", "PolicyDocument": json.dumps(document)}
+        shop.call_aws(cluster, "iam", "--fail-with-body", "-d", urllib.parse.urlencode(form))
+    allow("kinesis:DeleteStream")
+    page.go("/access?who=intern")
+    page.see("DeleteStream", "region", "own")
+    allow("kinesis:ListShards")
+    page.click("button", "Edit")
+    submit_outdated(page, "Save")
+    expect("DeleteStream" not in cluster.run("weirctl", "iam", "show", "intern").stdout, "the revoked action is allowed again")
+    page.submit("Cancel")
+    page.see("ListShards", "region", "own")
+    page.click("button", "Edit")
+    page.submit("Save")
+
+
+def stale_target(page):
+    def define(verb, *options):  # by its name, it is the first of the list
+        page.cluster.run("weirctl", "delivery", "target", verb, "a-hook", "--function", "https://127.0.0.1:9/", *options)
+
+    def patterns():
+        return page.cluster.json("weirctl", "delivery", "target", "list")["targets"][0]["target"]["functions"]
+    define("create", "--functions", "*")
+    page.go("/deliveries")
+    page.see("a-hook", "table", "Targets")
+    define("update", "--functions", "resize")
+    page.click("button", "Replace")
+    submit_outdated(page, "Replace")
+    expect(patterns() == "resize", "the earlier patterns are back")
+    page.submit("Cancel")
+    page.go("/")
+    page.go("/deliveries")
+    page.change("Replace", {"Password or token": "new"})
+    expect(patterns() == "resize", "the patterns are not kept")
+    define("update", "--authority", page.cluster.env["WEIR_CA"])
+    page.go("/")
+    page.go("/deliveries")
+    page.click("button", "Replace")
+    page.see("cannot keep the target's CA certificate")
+
+
+def slips(page):
+    page.cluster.create("blanks", 1)
+    page.go("/streams/blanks/settings")
+    page.click("button", "Change")
+    page.fill({"Retention": "30"})
+    page.see("Add a unit")
+    page.submit("Cancel")
+    page.change("Put record", {"Partition key": "k"})
+    page.go("/streams/blanks")
+    page.see("empty", "table", "Records")
+    page.go("/access/denials")
+    page.change("Grant access", {"Who": "checkout", "Resource name": "odrers"})
+    page.see("there is no stream odrers yet")
+    page.open_row("Denials", "sns:CreateTopic")
+    page.see("aws iam put-user-policy", "region", "Denial")
+
+
 def access(page):
     page.go("/access/keys")
     page.click("button", "Create key")
@@ -273,7 +352,8 @@ def main():
     with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
         shop.build(cluster)
         return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, sql_totals,
-                                  sql_run_writes_nothing, deliveries, access, archive, brokers), arguments.only)
+                                  sql_run_writes_nothing, deliveries, dialog_keeps_its_change, stale_policy, stale_target, slips,
+                                  access, archive, brokers), arguments.only)
 
 
 if __name__ == "__main__":

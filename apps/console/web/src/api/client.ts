@@ -6,7 +6,7 @@ import { isOperand } from "./command";
 import type { ApiError, Routes, Session } from "./types";
 
 export type Route = keyof Routes;
-/** The :names of the path and the parameters, in one object. An empty string leaves an option out. */
+/** The :names of the path and the parameters, in one object. An empty string leaves an option out, except `data`. */
 export type Args<R extends Route> = Routes[R]["path"] & Routes[R]["params"];
 export type Reply<R extends Route> = Routes[R]["reply"];
 export type Result<R extends Route> = { data: Reply<R>; error?: undefined } | { data?: undefined; error: ApiError };
@@ -21,10 +21,11 @@ export function localError(code: ApiError["code"], message: string): ApiError {
 
 export const UNREACHABLE = localError("unavailable", "The console does not respond.");
 const LOST = localError("uncertain", "The connection to the console was lost.");
+const TOO_LARGE = localError("invalid", "The request is too large for the console, or for a proxy in front of it.");
 
 function prepare(route: Route, args: object) {
   const [method, pattern = ""] = route.split(" ");
-  const values = new Map(Object.entries(args).filter(([name, value]) => value !== "" || isOperand(route, name)));
+  const values = new Map(Object.entries(args).filter(([name, value]) => value !== "" || name === "data" || isOperand(route, name)));
   const pathname = pattern.replace(/:(\w+)/g, (_, name) => {
     const value = values.get(name);
     values.delete(name);
@@ -45,6 +46,7 @@ export async function call<R extends Route>(route: R, args: Args<R>): Promise<Re
   const noReply = { error: method === "GET" || route === "POST /session" ? UNREACHABLE : LOST };
   try {
     const response = await fetch(url, { method, headers, body });
+    if (response.status === 413) return { error: TOO_LARGE };
     const reply = response.status === 204 ? {} : await response.json();
     noteServerTime(response.headers.get("Date"));
     if (response.status === 401 && route !== "POST /session" && sentIn === session.get()) sessionEnded.set(true);
@@ -53,6 +55,13 @@ export async function call<R extends Route>(route: R, args: Args<R>): Promise<Re
   } catch {
     return noReply;
   }
+}
+
+/** As call(), but rejects with the error's message. */
+export async function read<R extends Route>(route: R, args: Args<R>): Promise<Reply<R>> {
+  const result = await call(route, args);
+  if (result.error) throw new Error(result.error.message);
+  return result.data;
 }
 
 export function beginSession(next: Session) {

@@ -2,17 +2,14 @@
 import { capitalize, shell } from "@/lib/text";
 import type { Permission } from "./types";
 
-/** The verbs of `weirctl iam allow`; the first match counts. */
+/** The verbs of `weirctl iam allow` that grant little more than these actions. Others get a policy of their own. */
 const VERBS = Object.entries({
   put: /^kinesis:PutRecord/,
-  read: /^kinesis:(GetRecords|GetShardIterator|ListShards|DescribeStream)/,
-  manage: /^kinesis:/,
+  read: /^kinesis:(GetRecords|GetShardIterator|ListShards|DescribeStream|DescribeStreamSummary)$/,
   send: /^sqs:SendMessage/,
-  receive: /^sqs:(ReceiveMessage|DeleteMessage|ChangeMessage|GetQueue)/,
-  "manage-queue": /^sqs:/,
+  receive: /^sqs:(ReceiveMessage|DeleteMessage|ChangeMessage)/,
   publish: /^sns:Publish/,
   subscribe: /^sns:Subscribe/,
-  "manage-topic": /^sns:/,
 });
 
 /** "ann" or "role/loader", as weirctl names the identity of an ARN. */

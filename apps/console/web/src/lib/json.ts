@@ -64,3 +64,6 @@ export const readable = (json: string) =>
 export const textOf = (tokens: Token[]) => tokens.map((token) => token.text).join("");
 
 export const pretty = (json: string) => textOf(indent(tokenize(json) ?? [])) || json;
+
+/** Whether a list of one reply has an equal of `item`, which is from another reply of the same route. */
+export const contains = <T>(list: T[], item: T) => list.some((one) => JSON.stringify(one) === JSON.stringify(item));

@@ -121,7 +121,7 @@ export function Bands() {
 
 export function Toast() {
   const change = useStore(lastReceipt);
-  const needsAttention = Boolean(change?.to || change?.failed);
+  const needsAttention = Boolean(change?.to || change?.failed || change?.warnings);
   useEffect(() => {
     if (!change || needsAttention) return;
     const timer = setTimeout(() => lastReceipt.set(null), 4000);
@@ -130,8 +130,8 @@ export function Toast() {
   return (
     <output className="toast">
       {change && (
-        <Status tone={change.failed ? "problem" : "good"}>
-          {visible(change.text)} {change.to && <Link to={change.to}>Show it</Link>}{" "}
+        <Status tone={change.failed ? "problem" : change.warnings ? "warning" : "good"}>
+          {visible(change.text)} {change.warnings} {change.to && <Link to={change.to}>Show it</Link>}{" "}
           {needsAttention && (
             <Button kind="quiet" onClick={() => lastReceipt.set(null)}>
               Dismiss

@@ -7,6 +7,7 @@ import type { Done } from "@/api/types";
 import { changes } from "@/api/useApi";
 import { useDebounced } from "@/lib/hooks";
 import { createStore } from "@/lib/store";
+import { sentence } from "@/lib/text";
 import { Button, type ButtonProps } from "./Button";
 import { Command } from "./Copy";
 import { Field, type Form, useForm } from "./Field";
@@ -33,6 +34,8 @@ interface Props<R extends Route, Name extends string> extends Pick<ButtonProps, 
   command?(values: Record<Name, string>, id: string): string;
   /** Why these values cannot be sent. */
   check?(values: Record<Name, string>): string | undefined;
+  /** Before a change that replaces a whole value: whether the cluster still has what the form was filled from. */
+  isCurrent?(): Promise<boolean>;
   /** A name that the user must type, because the change cannot be undone. */
   confirm?: string;
   /** Replaces the form after success. Without it, the dialog closes. */
@@ -47,29 +50,42 @@ interface Receipt {
   /** The address of what was created. */
   to?: string;
   failed?: boolean;
+  warnings?: string;
 }
 
 /** The outcome of the last change whose dialog is gone. */
 export const lastReceipt = createStore<Receipt | null>(null);
 
+const OUTDATED = localError(
+  "conflict",
+  "Nothing was saved, because somebody has changed this since the page read it. Cancel, and open the form again.",
+);
+
+/** What a command has printed under its own name, although it succeeded. */
+function warningsOf({ output = "" }: Partial<Done>): string {
+  return [...output.matchAll(/^weir(?:ctl)?: (.+)/gm)].map(([, text = ""]) => sentence(text)).join(" ");
+}
+
 /** A change: a button, and a dialog with its form and the same change as a command. */
 export function Action<R extends Route, Name extends string = never>(props: Props<R, Name>) {
   const { label, title = label, kind, icon, route, args, initial = {} as Record<Name, string> } = props;
-  const [opened, setOpened] = useState<Record<Name, string> | Error>();
+  const [opened, setOpened] = useState<Props<R, Name> & { title: string; values: Record<Name, string> | Error }>();
   const obstacle = useObstacle(props.needs ?? permissionFor(route, args(initial, "")));
-  const open = async () => setOpened(props.load ? await props.load().catch((error: Error) => error) : initial);
+  const open = async () => setOpened({ ...props, title, values: props.load ? await props.load().catch((error: Error) => error) : initial });
   const close = () => setOpened(undefined);
+  // The button may turn from Pause into Resume meanwhile. Its open dialog must not.
+  const chosen = opened && opened.title !== title ? opened : props;
   return (
     <>
       <Button kind={kind} icon={obstacle ? "lock" : icon} disabled={Boolean(obstacle)} title={obstacle} onClick={open}>
         {label}
       </Button>
       {opened && (
-        <Dialog title={title} onClose={close}>
-          {opened instanceof Error ? (
-            <Failure error={localError("failed", opened.message)} />
+        <Dialog title={opened.title} onClose={close}>
+          {opened.values instanceof Error ? (
+            <Failure error={localError("failed", opened.values.message)} />
           ) : (
-            <ActionForm {...props} title={title} initial={opened} onClose={close} />
+            <ActionForm {...chosen} title={opened.title} initial={opened.values} isCurrent={opened.isCurrent} onClose={close} />
           )}
         </Dialog>
       )}
@@ -94,19 +110,27 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
   const obstacle = useObstacle(useDebounced(permissionFor(route, args))) ?? props.check?.(form.values);
   const blocked = busy || Boolean(obstacle) || typed !== (confirm ?? "");
 
+  const send = async (): Promise<Result<R>> => {
+    const isCurrent = await props.isCurrent?.().catch((error: Error) => error);
+    if (isCurrent instanceof Error) return { error: localError("failed", isCurrent.message) };
+    if (isCurrent !== false) return call(route, args);
+    changes.set(changes.get() + 1);
+    return { error: OUTDATED };
+  };
+
   const onSubmit = async (event: FormEvent) => {
     event.preventDefault();
     event.stopPropagation();
     const element = event.currentTarget;
     setBusy(true);
-    const reply = await call(route, args);
+    const reply = await send();
     setBusy(false);
     setOutcome(reply);
     if (reply.error && !element.isConnected)
       lastReceipt.set({ text: `${title}: ${reply.error.message}`, failed: true });
     if (reply.error) return;
     if (!result) {
-      lastReceipt.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.` });
+      lastReceipt.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.`, warnings: warningsOf(reply.data as Partial<Done>) });
       onClose();
     }
     // Leave the page of a deleted resource before it is refreshed.

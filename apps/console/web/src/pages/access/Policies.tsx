@@ -1,8 +1,9 @@
+import { read } from "@/api/client";
 import { identityOf } from "@/api/grants";
 import { iamPermission } from "@/api/permissions";
 import type { Policy, PolicyFinding } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
-import { pretty } from "@/lib/json";
+import { contains, pretty } from "@/lib/json";
 import { sentence, shell, visible } from "@/lib/text";
 import { Action } from "@/ui/Action";
 import { Field } from "@/ui/Field";
@@ -48,6 +49,7 @@ export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
       initial={{ PolicyName: policy?.PolicyName ?? "", PolicyDocument: pretty(policy?.PolicyDocument ?? EXAMPLE) }}
       needs={iamPermission("Put*Policy", who)}
       args={put}
+      isCurrent={policy && (async () => contains((await read("GET /identities/:who", { who })).Policies, policy))}
       command={(values) => awsCommand(put(values))}
       check={({ PolicyDocument }) => syntaxError(PolicyDocument)}
     >

@@ -1,4 +1,6 @@
+import { read } from "@/api/client";
 import type { Target } from "@/api/types";
+import { contains } from "@/lib/json";
 import { Action } from "@/ui/Action";
 import { Field, type Form } from "@/ui/Field";
 import { Empty } from "@/ui/Layout";
@@ -164,6 +166,12 @@ export function CreateTarget() {
   );
 }
 
+/** Names a setting that the form has no field for, and so would remove. */
+function checkReplaceable({ target: { authority, type, region } }: Target): string | undefined {
+  const lost = (authority && "CA certificate") || (type === "search" && region && "AWS signature");
+  return lost ? `This form cannot keep the target's ${lost}. Use weirctl delivery target update.` : undefined;
+}
+
 function TargetActions({ row }: { row: Target }) {
   const { name, target } = row;
   const { roles, buckets, functions, share_with } = target;
@@ -191,10 +199,12 @@ function TargetActions({ row }: { row: Target }) {
         route="PUT /targets/:name"
         initial={initial}
         args={(values) => ({ ...argsOf(values), roles, buckets, functions, share_with })}
+        check={() => checkReplaceable(row)}
+        isCurrent={async () => contains((await read("GET /targets", {})).targets, row)}
       >
         {(form) => (
           <>
-            <p>Replaces all settings but its patterns, including the secret and a CA certificate.</p>
+            <p>Replaces all settings but its patterns.</p>
             <Fields form={form} />
           </>
         )}

@@ -1,7 +1,7 @@
 import { health } from "@/api/live";
 import { pageOf } from "@/api/subjects";
 import type { SqlApp } from "@/api/types";
-import { ONCE, SLOW, useApi } from "@/api/useApi";
+import { SLOW, useApi } from "@/api/useApi";
 import { count, duration } from "@/lib/format";
 import { useParam, withQuery } from "@/lib/router";
 import { useStore } from "@/lib/store";
@@ -44,7 +44,7 @@ const COLUMNS: Column<SqlApp>[] = [
 
 function ApplicationPanel({ app, onClose }: { app: SqlApp; onClose(): void }) {
   const { name } = app;
-  const text = useApi("GET /sql/apps/:name/text", { name }, ONCE);
+  const text = useApi("GET /sql/apps/:name/text", { name }, SLOW);
   const action = (label: string) => ({ label, title: `${label} ${name}`, args: () => ({ name }) });
   return (
     <Panel title={name} onClose={onClose}>

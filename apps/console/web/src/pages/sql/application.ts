@@ -1,5 +1,5 @@
 /** What an ad hoc query lacks to be an application: declared inputs, and an output. */
-import { call } from "@/api/client";
+import { call, read } from "@/api/client";
 
 const COMMENT_OR_QUOTED = /--.*|\/\*[\s\S]*?\*\/|'[^']*'|"[^"]*"/g;
 
@@ -20,8 +20,7 @@ export function withOutput(sql: string, stream: string, dialect = "standard"): s
 
 export async function dialectOf(sql: string): Promise<"kinesis" | "standard"> {
   if (!withOutput(sql, "")) return "standard";
-  const { data, error } = await call("POST /sql/check", { sql });
-  if (error) throw new Error(error.message);
+  const data = await read("POST /sql/check", { sql });
   return data.is_kinesis_select ? "kinesis" : "standard";
 }
 
@@ -38,16 +37,15 @@ async function declaration(written: string): Promise<string> {
   const streams = (await call("GET /streams", { q })).data?.streams.map(({ name }) => name) ?? [];
   const stream = streams.includes(q) ? q : streams.find((name) => name.toUpperCase() === written.toUpperCase());
   if (!stream) return "";
-  const { data, error } = await call("GET /streams/:stream/columns", { stream });
-  if (error) throw new Error(error.message);
+  const data = await read("GET /streams/:stream/columns", { stream });
   return `${data.sql.trim().replace(/(INPUT )"[^"]*"/, (_, create) => create + written)}\n`;
 }
 
 /** Declarations for the streams that the SQL reads without declaring them. */
 export async function missingInputs(sql: string): Promise<string> {
   const canonical = (name: string) => (name.startsWith('"') ? name.slice(1, -1) : name.toUpperCase());
-  const read = namesAfter(/\b(?:FROM|JOIN|TABLE)\s+(?!STREAM\b)(\w+)/gi, sql);
-  const missing = new Map(read.map((name) => [canonical(name), name]));
+  const sources = namesAfter(/\b(?:FROM|JOIN|TABLE)\s+(?!STREAM\b)(\w+)/gi, sql);
+  const missing = new Map(sources.map((name) => [canonical(name), name]));
   for (const name of namesAfter(/\bCREATE\s+(?:OR\s+REPLACE\s+)?\w+\s+(\w+)/gi, sql)) missing.delete(canonical(name));
   return (await Promise.all([...missing.values()].map(declaration))).join("");
 }

@@ -18,6 +18,10 @@ function PlacementField(binding: Binding) {
   return <Field label="Placement" options={PLACEMENTS} {...binding} />;
 }
 
+/** Pages show days, but the command would take a bare number as hours. */
+export const checkRetention = ({ retention }: { retention: string }) =>
+  Number(retention) ? "Add a unit to the retention: h for hours, or d for days." : undefined;
+
 export function CreateStream() {
   return (
     <Action
@@ -32,6 +36,7 @@ export function CreateStream() {
         retention,
         allow_fewer_zones: Boolean(placement),
       })}
+      check={checkRetention}
       onDone={({ name }) => navigate(pageOf("stream", name))}
     >
       {({ bind }) => (

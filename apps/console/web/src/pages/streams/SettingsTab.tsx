@@ -13,6 +13,7 @@ import { Card, display, Empty } from "@/ui/Layout";
 import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Time } from "@/ui/Time";
+import { checkRetention } from "./CreateStream";
 import "./streams.css";
 
 interface Props {
@@ -42,6 +43,7 @@ function Retention({ stream: { name: stream, retention_hours } }: Props) {
         title="Change retention"
         route="PUT /streams/:stream/retention"
         initial={{ retention: isForever ? "forever" : `${retention_hours}h` }}
+        check={checkRetention}
         args={(values) => ({ stream, ...values })}
       >
         {({ bind }) => (
