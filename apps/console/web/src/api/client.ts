@@ -25,7 +25,9 @@ const TOO_LARGE = localError("invalid", "The request is too large for the consol
 
 function prepare(route: Route, args: object) {
   const [method, pattern = ""] = route.split(" ");
-  const values = new Map(Object.entries(args).filter(([name, value]) => value !== "" || name === "data" || isOperand(route, name)));
+  const values = new Map(
+    Object.entries(args).filter(([name, value]) => value !== "" || name === "data" || isOperand(route, name)),
+  );
   const pathname = pattern.replace(/:(\w+)/g, (_, name) => {
     const value = values.get(name);
     values.delete(name);

@@ -72,7 +72,7 @@ export type DeliveryReport = { /** here, an absent number is 0 */ records?: numb
 export type ObjectName = { object: string; /** false: the stream is empty */ from_record: boolean };
 export type Targets = { targets: Target[] };
 export type Target = { name: string; target: TargetSettings };
-export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string; roles?: string; buckets?: string; functions?: string; share_with?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string };
+export type TargetSettings = { /** absent: folder */ type?: string; path?: string; url?: string; region?: string; path_style?: boolean; access_key?: string; roles?: string; buckets?: string; functions?: string; share_with?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string; authority?: string };
 export type SqlCheck = { messages: SqlMessage[]; has_output: boolean; is_kinesis_select: boolean };
 export type SqlMessage = { severity: "error" | "warning"; line: number; /** both from 1 */ column: number; length: number; message: string; hint: string | null };
 export type Columns = { columns: Column[]; /** as CREATE INPUT */ sql: string };
@@ -168,7 +168,7 @@ export interface Routes {
   "GET /live": { path: Record<never, never>; params: Record<never, never>; reply: never };
   "POST /live/:live/tails": { path: { live: string }; params: { watch: string; stream: string; from_ms?: number; fields?: string; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; where?: string }; reply: Envelope & Empty };
   "POST /live/:live/searches": { path: { live: string }; params: { watch: string; stream: string; shard?: number; key?: string; match?: string; path?: string; value?: string; op?: "=" | "!=" | "<" | "<=" | ">" | ">="; where?: string; from_ms?: number; to_ms?: number; limit?: number; cursor?: string; fields?: string }; reply: Envelope & Empty };
-  "POST /live/:live/queries": { path: { live: string }; params: { watch: string; sql: string; from?: string; until_now?: boolean }; reply: Envelope & Empty };
+  "POST /live/:live/queries": { path: { live: string }; params: { watch: string; sql: string; from?: string; until_now?: boolean; dry_run?: boolean }; reply: Envelope & Empty };
   "DELETE /live/:live/watches/:watch": { path: { live: string; watch: string }; params: Record<never, never>; reply: Envelope & Empty };
   "GET /apps": { path: Record<never, never>; params: { q?: string; sort?: string; limit?: number; cursor?: string; stream?: string }; reply: Envelope & Apps };
   "GET /apps/:app": { path: { app: string }; params: { kind?: "weir" | "kcl" }; reply: Envelope & App };

@@ -122,6 +122,7 @@ export function Bands() {
 export function Toast() {
   const change = useStore(lastReceipt);
   const needsAttention = Boolean(change?.to || change?.failed || change?.warnings);
+  const success = change?.warnings ? "warning" : "good";
   useEffect(() => {
     if (!change || needsAttention) return;
     const timer = setTimeout(() => lastReceipt.set(null), 4000);
@@ -130,7 +131,7 @@ export function Toast() {
   return (
     <output className="toast">
       {change && (
-        <Status tone={change.failed ? "problem" : change.warnings ? "warning" : "good"}>
+        <Status tone={change.failed ? "problem" : success}>
           {visible(change.text)} {change.warnings} {change.to && <Link to={change.to}>Show it</Link>}{" "}
           {needsAttention && (
             <Button kind="quiet" onClick={() => lastReceipt.set(null)}>

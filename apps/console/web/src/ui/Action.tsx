@@ -71,7 +71,8 @@ export function Action<R extends Route, Name extends string = never>(props: Prop
   const { label, title = label, kind, icon, route, args, initial = {} as Record<Name, string> } = props;
   const [opened, setOpened] = useState<Props<R, Name> & { title: string; values: Record<Name, string> | Error }>();
   const obstacle = useObstacle(props.needs ?? permissionFor(route, args(initial, "")));
-  const open = async () => setOpened({ ...props, title, values: props.load ? await props.load().catch((error: Error) => error) : initial });
+  const open = async () =>
+    setOpened({ ...props, title, values: props.load ? await props.load().catch((error: Error) => error) : initial });
   const close = () => setOpened(undefined);
   // The button may turn from Pause into Resume meanwhile. Its open dialog must not.
   const chosen = opened && opened.title !== title ? opened : props;
@@ -85,7 +86,13 @@ export function Action<R extends Route, Name extends string = never>(props: Prop
           {opened.values instanceof Error ? (
             <Failure error={localError("failed", opened.values.message)} />
           ) : (
-            <ActionForm {...chosen} title={opened.title} initial={opened.values} isCurrent={opened.isCurrent} onClose={close} />
+            <ActionForm
+              {...chosen}
+              title={opened.title}
+              initial={opened.values}
+              isCurrent={opened.isCurrent}
+              onClose={close}
+            />
           )}
         </Dialog>
       )}
@@ -130,7 +137,12 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
       lastReceipt.set({ text: `${title}: ${reply.error.message}`, failed: true });
     if (reply.error) return;
     if (!result) {
-      lastReceipt.set(props.receipt?.(reply.data) ?? { text: `${title}: accepted.`, warnings: warningsOf(reply.data as Partial<Done>) });
+      lastReceipt.set(
+        props.receipt?.(reply.data) ?? {
+          text: `${title}: accepted.`,
+          warnings: warningsOf(reply.data as Partial<Done>),
+        },
+      );
       onClose();
     }
     // Leave the page of a deleted resource before it is refreshed.

@@ -89,7 +89,9 @@ export function Workbench() {
               {edited ? <UpdateApplication name={edited} sql={sql} /> : <KeepRunning sql={sql} />}
             </div>
           </div>
-          {check?.has_output && <Notice tone="info">Run only shows the rows. An application writes them to streams.</Notice>}
+          {check?.has_output && (
+            <Notice tone="info">Run only shows the rows. An application writes them to streams.</Notice>
+          )}
           {check?.messages.slice(0, 3).map((message) => (
             <Message key={`${message.line} ${message.column} ${message.message}`} message={message} />
           ))}
