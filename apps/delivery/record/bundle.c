@@ -141,6 +141,7 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
     }
     if (status == STATUS_OK) {
         struct item *to = &group->items[group->records++];
+        b->data_bytes += data.size;
         *to = *item;
         to->size = (uint32_t)data.size & ((1U << 25) - 1);
         to->behind = (uint32_t)behind.size & 0x7f;

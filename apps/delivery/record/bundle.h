@@ -44,6 +44,7 @@ struct bundle {
     size_t count, capacity;
     struct hash_index index; /* of `groups` */
     uint64_t bytes;          /* of memory that it takes; never falls */
+    uint64_t data_bytes;     /* of the records in all groups */
     struct buf inherited;    /* for the first group that gets a record */
     uint64_t filtered;       /* records that a filter or the function has left out */
 };

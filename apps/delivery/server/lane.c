@@ -6,13 +6,15 @@
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
 
 enum {
     LOOK_MS = 30000, /* however quiet it is */
     MEMORY_WAIT_MS = 20,
-    MEMORY_SHARES = 4, /* one window has at most so much of it */
+    PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
+    MEMORY_SHARES = 4,      /* one window has at most so much of it */
     GENERATION_SHIFT = 48,
 };
 
@@ -264,6 +266,34 @@ static void wait_for_memory(struct lane *lane)
     }
 }
 
+static uint64_t next_prefix_step(uint64_t unix_ms)
+{
+    return (unix_ms / PREFIX_STEP_MS + 1) * PREFIX_STEP_MS;
+}
+
+/* A backlog of days is read within one interval, but must not go into the directory of its first hour. */
+static bool needs_other_prefix(struct lane *lane, uint64_t arrival_ms)
+{
+    const struct plan *plan = lane->open_plan;
+    const struct spec *spec = &plan->spec;
+    if (arrival_ms < lane->next_check_ms) {
+        return false;
+    }
+    lane->next_check_ms = next_prefix_step(arrival_ms);
+    bool may_write_objects = !spec->invokes && spec->table[0] == '\0';
+    return (may_write_objects &&
+            prefix_separates(spec->prefix, plan->zone, lane->first_arrival_ms, arrival_ms)) ||
+           (spec->backup_all &&
+            prefix_separates(spec->backup_prefix, plan->zone, lane->first_arrival_ms, arrival_ms));
+}
+
+/* The window itself counts records by their compressed size. */
+static bool is_full_when_unpacked(const struct lane *lane)
+{
+    return lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING &&
+           lane->open.data_bytes >= lane->window.limits.bytes;
+}
+
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
 static void add_record(struct lane *lane, const struct weir_read_record *record)
@@ -271,6 +301,11 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
     uint64_t before = lane->open.bytes;
     if (lane->open_plan == NULL) {
         lane->open_plan = plan_keep(lane->newest);
+    }
+    if (lane->window.open.records == 1) {
+        lane->first_arrival_ms = record->position.arrival_ms;
+        lane->next_check_ms = max_u64(lane->first_arrival_ms + lane->open_plan->spec.interval_ms,
+                                      next_prefix_step(lane->first_arrival_ms));
     }
     if (!plan_wants_record(lane->open_plan, record)) {
         lane->open.filtered++;
@@ -298,6 +333,11 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
                                         record->aggregated ? record->sub_sequence + 1 : 0},
                                  .bytes = record->data_size};
     wait_for_memory(lane);
+    if (lane->open_plan != NULL && lane->window.open.records > 0 &&
+        (is_full_when_unpacked(lane) || needs_other_prefix(lane, record->position.arrival_ms))) {
+        (void)window_step(&lane->window, clock_steady_ms(),
+                          &(struct window_input){.type = WINDOW_CUT});
+    }
     while (!atomic_load(&lane->stop) &&
            window_step(&lane->window, clock_steady_ms(), &input).refused) {
         (void)pthread_cond_broadcast(&lane->news);

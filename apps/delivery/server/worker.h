@@ -323,6 +323,8 @@ struct lane {
     uint32_t noise;      /* for window_tag() */
     struct window window;
     struct bundle open, sent;
+    uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
+    uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */
     struct plan *newest, *open_plan, *sent_plan;
     atomic_bool stop; /* ends requests under way */

@@ -110,7 +110,7 @@ enum window_input_type {
     WINDOW_BEGIN,  /* a lease: .at is its checkpoint; .pending with .end and .note */
     WINDOW_RECORD, /* .at is behind it, .bytes what it takes */
     WINDOW_UPDATE, /* .note and .limits are the newest definition's */
-    WINDOW_CUT,    /* there is no more memory for it */
+    WINDOW_CUT,    /* there is no more memory for it, or the next record belongs elsewhere */
     WINDOW_TICK,   /* time has passed, or something was done that may bring an order */
     WINDOW_DONE,   /* the order that was given is carried out */
     WINDOW_ENDED,  /* the shard is closed, all of its records were given */

@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/rng.h"
 #include "lib/delivery/name/pattern.h"
+
+#define DEFAULT_PATTERN "yyyy/MM/dd/HH/"
 
 enum { RANDOM_CHARACTERS = 11 };
 
@@ -229,6 +232,22 @@ enum status prefix_write(const char *prefix, const struct prefix_facts *facts, s
         status = status == STATUS_OK ? buf_append(out, "/", 1) : status;
     }
     return status == STATUS_OK && plain
-               ? pattern_write(bytes_of_string("yyyy/MM/dd/HH/"), facts->zone, facts->first_ms, out)
+               ? pattern_write(bytes_of_string(DEFAULT_PATTERN), facts->zone, facts->first_ms, out)
                : status;
+}
+
+bool prefix_separates(const char *prefix, const struct zone *zone, uint64_t a_ms, uint64_t b_ms)
+{
+    AUTO(buf_release) struct buf a = {0};
+    AUTO(buf_release) struct buf b = {0};
+    struct part part = {0};
+    const char *at = prefix_has_expressions(prefix) ? prefix : "!{timestamp:" DEFAULT_PATTERN "}";
+    while (*at != '\0' && next_part(&at, &part, NULL) == STATUS_OK) {
+        if (part.kind == TIMESTAMP && (pattern_write(part.value, zone, a_ms, &a) != STATUS_OK ||
+                                       pattern_write(part.value, zone, b_ms, &b) != STATUS_OK ||
+                                       !bytes_equal(buf_bytes(&a), buf_bytes(&b)))) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -47,3 +47,6 @@ NODISCARD enum status prefix_check(const char *prefix, const struct prefix_rules
  * INVALID as prefix_check(); NO_MEMORY. */
 NODISCARD enum status prefix_write(const char *prefix, const struct prefix_facts *facts,
                                    struct buf *out);
+
+/* Whether the times in a valid prefix read differently for these two Unix times. */
+bool prefix_separates(const char *prefix, const struct zone *zone, uint64_t a_ms, uint64_t b_ms);

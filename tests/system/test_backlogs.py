@@ -1,0 +1,67 @@
+"""Deliveries that find many records waiting, and targets or functions that cannot take them at once."""
+import base64
+import gzip
+import json
+import time
+
+import pytest
+from harness import unique, wait_for
+
+pytestmark = pytest.mark.cluster(deliveries=1, controllers=1)
+
+
+class Delivery:
+    """A stream of one shard, a directory target and a delivery, all of one name."""
+
+    def __init__(self, admin, folder):
+        self.admin, self.folder = admin, folder
+        self.name = self.target("--folder", folder)
+        admin.cluster.create(self.name, 1)
+
+    def control(self, *arguments):
+        return self.admin.cluster.run("weirctl", "delivery", *map(str, arguments))
+
+    def target(self, *options):
+        name = unique("target")
+        self.control("target", "create", name, *options)
+        return name
+
+    def put(self, *records):
+        self.admin.kinesis.put_records(StreamName=self.name, Records=[{"PartitionKey": "k", "Data": data} for data in records])
+
+    def create(self, *options, target=None):
+        self.control("create", self.name, "--stream", self.name, "--target", target or self.name, "--interval", "1s", *options)
+
+    def files(self, count, under=""):
+        """Waits for so many lines, and returns the lines of each file."""
+        def read():
+            return {path: path.read_text().splitlines() for path in (self.folder / under).rglob(self.name + "-*")}
+
+        wait_for(f"{count} lines under /{under}", 30, lambda: sum(map(len, read().values())) >= count)
+        return read()
+
+    def lines(self, count, under=""):
+        return sorted(line for lines in self.files(count, under).values() for line in lines)
+
+
+@pytest.fixture
+def delivery(admin, tmp_path):
+    made = Delivery(admin, tmp_path)
+    yield made
+    made.control("delete", made.name)
+
+
+def test_a_backlog_is_filed_by_arrival(delivery):
+    delivery.put("early")
+    next_minute = (time.time() // 60 + 1) * 60
+    wait_for("the next minute", 70, lambda: time.time() > next_minute + 2)
+    delivery.put("late", "too")
+    delivery.create("--prefix", "!{timestamp:yyyyMMddHHmm}/")
+    files = delivery.files(3)
+    assert [files[path] for path in sorted(files)] == [["early"], ["late", "too"]] and len({path.parent for path in files}) == 2
+
+
+def test_the_size_is_that_of_unpacked_records(delivery):
+    delivery.put(*[gzip.compress(b"x" * 600_000)] * 6)
+    delivery.create("--unpack", "gzip", "--size", "1MiB")
+    assert max(map(len, delivery.files(6).values())) == 2
