@@ -65,3 +65,18 @@ def test_the_size_is_that_of_unpacked_records(delivery):
     delivery.put(*[gzip.compress(b"x" * 600_000)] * 6)
     delivery.create("--unpack", "gzip", "--size", "1MiB")
     assert max(map(len, delivery.files(6).values())) == 2
+
+
+def test_documents_that_are_given_up_keep_their_ids(delivery, subscriber):
+    def store(request):
+        ids = [json.loads(line)["create"]["_id"] for line in request.body.splitlines()[::2]]
+        stored.update(ids)
+        return status, {"items": [{"create": {"status": 201}} for _ in ids]}
+
+    stored, status, subscriber.respond = set(), 504, store
+    delivery.put('{"n": 1}{"n": 2}', '{"n": 3}')
+    delivery.create("--index", "logs", "--split", "json", "--retry", "1s", "--backup", delivery.name, target=delivery.target("--search", subscriber.url))
+    delivery.lines(3)
+    status = 200
+    delivery.control("redrive", delivery.name)
+    assert subscriber.accepted() and len(stored) == 3

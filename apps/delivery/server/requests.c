@@ -301,6 +301,14 @@ static bool bisect(const struct sending *s, const char *why, struct progress *p)
     return true;
 }
 
+static enum status refuse_next(const struct sending *s, struct progress *p, size_t count,
+                               const char *why)
+{
+    const struct parcel parcel = progress_parcel(s, p);
+    return p->type == TARGET_SEARCH ? search_give_up(&parcel, count, why, &p->receipt)
+                                    : progress_refuse(p, p->first, count, why);
+}
+
 /* After a failure: fewer records at a time, or the backup for what the target will not take. False:
  * it is to be tried again as it is. */
 static bool give_way(const struct sending *s, enum status status, const char *why,
@@ -326,8 +334,7 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     }
     if ((!is_too_large && !is_too_late) || spec->backup[0] == '\0' ||
         atomic_load(s->transfer->stop) || !has_pending(p) ||
-        progress_refuse(p, p->first, is_too_large ? 1 : p->group->records - p->first, why) !=
-            STATUS_OK) {
+        refuse_next(s, p, is_too_large ? 1 : p->group->records - p->first, why) != STATUS_OK) {
         return false;
     }
     if (s->transfer->lane != NULL) {

@@ -317,17 +317,11 @@ static bool is_bad(const struct spec *spec, const struct document *document,
     return strcmp(index, other) == 0;
 }
 
-static enum status refuse(const struct parcel *parcel, const struct document *document,
-                          struct receipt *receipt)
+static enum status write_failure(const struct parcel *parcel, const struct document *document,
+                                 const char *code, const char *text, struct receipt *receipt)
 {
-    char index[INDEX_BYTES], code[24] = "400",
-                             text[2 * TEXT_BYTES] = "The record is not a JSON object";
+    char index[INDEX_BYTES];
     write_index(parcel->spec, document->item->arrival_ms, index);
-    if (document->is_sent) {
-        (void)snprintf(code, sizeof(code), "%lld", (long long)document->outcome.code);
-        (void)snprintf(text, sizeof(text), "%s: %s", document->outcome.type,
-                       document->outcome.reason);
-    }
     const struct failure failure = {.type = FAILED_SEARCH,
                                     .code = code,
                                     .text = text,
@@ -340,6 +334,35 @@ static enum status refuse(const struct parcel *parcel, const struct document *do
     enum status status = failure_write(&failure, &receipt->failed);
     receipt->refused += status == STATUS_OK;
     receipt_settle(receipt, document->at, status == STATUS_OK ? 1 : 0, RECORD_REFUSED);
+    return status;
+}
+
+static enum status refuse(const struct parcel *parcel, const struct document *document,
+                          struct receipt *receipt)
+{
+    char code[24] = "400", text[2 * TEXT_BYTES] = "The record is not a JSON object";
+    if (document->is_sent) {
+        (void)snprintf(code, sizeof(code), "%lld", (long long)document->outcome.code);
+        (void)snprintf(text, sizeof(text), "%s: %s", document->outcome.type,
+                       document->outcome.reason);
+    }
+    return write_failure(parcel, document, code, text, receipt);
+}
+
+enum status search_give_up(const struct parcel *parcel, size_t count, const char *why,
+                           struct receipt *receipt)
+{
+    struct group_reader in = group_reader_at(parcel->group, parcel->first);
+    uint32_t part = UINT32_MAX;
+    enum status status = STATUS_OK;
+    for (size_t at = parcel->first; at < parcel->first + count && status == STATUS_OK; at++) {
+        struct document document = {.at = at};
+        document.item = group_next(&in, &document.record);
+        write_id(parcel, &part, &document);
+        if (parcel->states[at] == RECORD_PENDING) {
+            status = write_failure(parcel, &document, "Delivery.Refused", why, receipt);
+        }
+    }
     return status;
 }
 

@@ -36,6 +36,11 @@ NODISCARD enum status sink_commit(struct sink *sink, const struct target *target
 /* Instead of that: none of its rows is stored. */
 void sink_rollback(struct sink *sink);
 
+/* Refuses the pending ones of `count` records from parcel->first on. The search service may have stored
+ * some, so their errors have the documents' ids for a redrive. NO_MEMORY. */
+NODISCARD enum status search_give_up(const struct parcel *parcel, size_t count, const char *why,
+                                     struct receipt *receipt);
+
 struct function_call {
     const struct spec *spec;
     struct lambda_event *event;
