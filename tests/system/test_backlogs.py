@@ -80,3 +80,9 @@ def test_documents_that_are_given_up_keep_their_ids(delivery, subscriber):
     status = 200
     delivery.control("redrive", delivery.name)
     assert subscriber.accepted() and len(stored) == 3
+
+
+def test_a_date_of_digits_is_no_unix_time(delivery):
+    delivery.put('{"day": "20260201"}')
+    delivery.create("--partition", 'day=.day|strftime("%F")', "--prefix", "!{partitionKeyFromQuery:day}/")
+    assert [path.parent.name for path in delivery.files(1)] == ["2026-02-01"]

@@ -93,7 +93,7 @@ static size_t write_time(const char *format, const struct tm *tm, char out[TEXT_
 #pragma GCC diagnostic pop
 
 /* A number counts seconds, as in jq, unless that would be beyond the year 9999. */
-static bool read_unix_time(struct bytes value, time_t *out)
+static bool read_unix_time(struct bytes value, bool is_quoted, time_t *out)
 {
     char number[32] = "?", *end = NULL;
     int64_t us = 0;
@@ -101,7 +101,7 @@ static bool read_unix_time(struct bytes value, time_t *out)
         memcpy(number, value.data, value.size);
     }
     double seconds = strtod(number, &end);
-    if (*end == '\0' && seconds >= -62135596800.0 && seconds < 253402300800.0) {
+    if (!is_quoted && *end == '\0' && seconds >= -62135596800.0 && seconds < 253402300800.0) {
         *out = (time_t)seconds;
         return true;
     }
@@ -110,11 +110,12 @@ static bool read_unix_time(struct bytes value, time_t *out)
     return is_time;
 }
 
-static enum status format_time(const char *format, struct arena *arena, struct bytes *value)
+static enum status format_time(const char *format, bool is_quoted, struct arena *arena,
+                               struct bytes *value)
 {
     char text[TEXT_BYTES];
     time_t at;
-    if (!read_unix_time(*value, &at)) {
+    if (!read_unix_time(*value, is_quoted, &at)) {
         return STATUS_VALIDATION;
     }
     struct tm tm;
@@ -126,13 +127,20 @@ static enum status format_time(const char *format, struct arena *arena, struct b
     return length == 0 ? STATUS_NOT_FOUND : value->data == NULL ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
+/* Of what path_text() has found. Only a string with escapes lies outside the record. */
+static bool was_string(struct bytes record, struct bytes value)
+{
+    uintptr_t before = (uintptr_t)value.data - (uintptr_t)record.data - 1;
+    return before >= record.size || record.data[before] == '"';
+}
+
 enum status path_find(const char *path, struct bytes record, struct arena *arena, struct bytes *out)
 {
     char format[FORMAT_BYTES];
     struct bytes steps = steps_of(path), value = {0};
     enum status status = path_text(steps, record, arena, &value);
     if (status == STATUS_OK && take_format(path + steps.size, format) && format[0] != '\0') {
-        status = format_time(format, arena, &value);
+        status = format_time(format, was_string(record, value), arena, &value);
     }
     if (status == STATUS_OK) {
         *out = value;
