@@ -86,3 +86,41 @@ def test_a_date_of_digits_is_no_unix_time(delivery):
     delivery.put('{"day": "20260201"}')
     delivery.create("--partition", 'day=.day|strftime("%F")', "--prefix", "!{partitionKeyFromQuery:day}/")
     assert [path.parent.name for path in delivery.files(1)] == ["2026-02-01"]
+
+
+def through(delivery, subscriber, change, body_max=2**30):
+    def transform(request):
+        if len(request.body) > body_max:
+            return 413
+        return 200, {"records": [{**record, "result": "Ok", "data": base64.b64encode(change(base64.b64decode(record["data"]))).decode()}
+                                 for record in request.json()["records"]]}
+
+    subscriber.respond = transform
+    return "--through", delivery.target("--function", subscriber.url)
+
+
+def rejected(delivery):
+    return [base64.b64decode(json.loads(line)["rawData"]).decode() for line in delivery.lines(1, "errors")]
+
+
+def test_a_call_that_is_too_large_is_halved(delivery, subscriber):
+    records = [f"record {n:03}" for n in range(300)]
+    delivery.put("x" * 20_000, *records)
+    delivery.create("--prefix", "data/", *through(delivery, subscriber, bytes.upper, body_max=20_000))
+    assert delivery.lines(300, "data") == [record.upper() for record in records]
+    assert rejected(delivery) == ["x" * 20_000] and len(subscriber.requests) < 60
+
+
+def test_a_result_that_is_too_large_fails_alone(delivery, subscriber):
+    delivery.put("1", str(2**25), "2")
+    delivery.create("--prefix", "data/", *through(delivery, subscriber, lambda data: b"x" * int(data)))
+    assert delivery.lines(2, "data") == ["x", "xx"] and rejected(delivery) == [str(2**25)]
+
+
+@pytest.mark.parametrize("key", [".level", '.level // "none"'])
+def test_each_line_of_a_result_has_its_own_keys(delivery, subscriber, key):
+    info, warn = '{"level": "info"}', '{"level": "warn"}'
+    delivery.put(gzip.compress("\n".join([info] * 5000 + ["broken", warn]).encode()), gzip.compress(warn.encode()))
+    delivery.create("--partition", f"level={key}", "--prefix", "!{partitionKeyFromQuery:level}/", *through(delivery, subscriber, gzip.decompress))
+    assert rejected(delivery) == ["broken\n"]
+    assert delivery.lines(5000, "info") == [info] * 5000 and delivery.lines(2, "warn") == [warn] * 2

@@ -171,21 +171,28 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
                : status;
 }
 
-/* Each JSON value goes by its own keys, with the blanks behind it, so that no byte changes. */
+bool record_take_value(struct bytes *rest, struct bytes *out)
+{
+    struct bytes text = scan_trimmed(*rest);
+    struct json_reader json = scan_of(text, NULL);
+    uint8_t first = json_peek(&json);
+    bool is_json = (first == '{' || first == '[') && scan_value(&json, NULL);
+    size_t used = is_json ? (size_t)(json.at - text.data) : scan_broken_size(text);
+    size_t left =
+        used == text.size ? 0 : scan_trimmed(bytes_of(text.data + used, text.size - used)).size;
+    *out = bytes_of(rest->data, rest->size - left);
+    *rest = left == 0 ? (struct bytes){0} : bytes_of(rest->data + out->size, left);
+    return is_json;
+}
+
+/* Each JSON value goes by its own keys. */
 static enum status add_values(const struct arrival *a, struct bytes data)
 {
     enum status status = STATUS_OK;
     do {
-        struct bytes text = scan_trimmed(data);
-        struct json_reader json = scan_of(text, NULL);
-        uint8_t first = json_peek(&json);
-        bool is_json = (first == '{' || first == '[') && scan_value(&json, NULL);
-        size_t used = is_json ? (size_t)(json.at - text.data) : scan_broken_size(text);
-        size_t left =
-            used == text.size ? 0 : scan_trimmed(bytes_of(text.data + used, text.size - used)).size;
-        struct bytes value = bytes_of(data.data, data.size - left);
-        status = is_json ? add_sorted(a, value) : fail(a, value, EXTRACTION_FAILED, NO_JSON);
-        data = left == 0 ? (struct bytes){0} : bytes_of(data.data + value.size, left);
+        struct bytes value;
+        status = record_take_value(&data, &value) ? add_sorted(a, value)
+                                                  : fail(a, value, EXTRACTION_FAILED, NO_JSON);
     } while (data.size > 0 && status == STATUS_OK);
     return status;
 }

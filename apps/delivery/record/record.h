@@ -26,6 +26,10 @@ NODISCARD enum status record_add_passed(const struct spec *spec, struct bytes da
                                         const struct item *item, const struct record_keys *keys,
                                         struct bundle *bundle);
 
+/* Takes the first JSON object or array from *rest, with the blanks around it, so that no byte is lost.
+ * False: *out is the broken text before the next one. */
+bool record_take_value(struct bytes *rest, struct bytes *out);
+
 /* Keeps it among the errors of this type (failure.h); `function` may be NULL. NO_MEMORY. */
 NODISCARD enum status record_fail(struct bytes data, const struct item *item, const char *code,
                                   const char *text, const char *function, struct bundle *bundle);

@@ -3,13 +3,32 @@
 #include <string.h>
 
 #include "apps/delivery/server/transfer.h"
+#include "base/array.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 
 struct passing {
     struct sending s;
     const struct spec *spec;
     struct group group; /* a copy: adding to the bundle moves the groups */
+    size_t most;        /* records in a call, after one was too large; 0: no limit */
 };
+
+/* The JSON values in the data of some verdicts, in order, and what the expressions have made of them. */
+struct keyed_values {
+    struct keyed_value {
+        size_t verdict; /* its index */
+        struct bytes data;
+        const char *why; /* these two: as in struct evaluated, and in the verdicts' arena */
+        const struct bytes *keys;
+    } * list;
+    size_t count, capacity;
+};
+
+static void keyed_values_release(struct keyed_values *values)
+{
+    free(values->list);
+}
 
 static enum status fail(const struct passing *p, struct bytes record, const struct item *item,
                         const char *code, const char *text)
@@ -25,10 +44,6 @@ static enum status take_verdict(const struct passing *p, struct bytes record,
 {
     switch (verdict->kind) {
     case VERDICT_OK:
-        if (verdict->no_keys != NULL) {
-            return fail(p, verdict->data, item, "DynamicPartitioning.MetadataExtractionFailed",
-                        verdict->no_keys);
-        }
         return record_add_passed(p->spec, verdict->data, item, &verdict->keys,
                                  p->s.transfer->bundle);
     case VERDICT_DROPPED:
@@ -47,15 +62,39 @@ static enum status take_verdict(const struct passing *p, struct bytes record,
     }
 }
 
+static enum status take_keyed_value(const struct passing *p, const struct item *item,
+                                    const struct verdict *verdict, const struct keyed_value *value)
+{
+    const struct spec *spec = p->spec;
+    if (value->why != NULL) {
+        return fail(p, value->data, item, "DynamicPartitioning.MetadataExtractionFailed",
+                    value->why);
+    }
+    struct record_keys keys = verdict->keys;
+    for (size_t i = 0, at = 0; i < spec->key_count; i++) {
+        if (spec->keys[i].is_expression) {
+            CHECK(keys.count < SPEC_KEYS_MAX); /* of a function's keys only the wanted are kept */
+            keys.keys[keys.count++] =
+                (struct prefix_key){.name = spec->keys[i].name, .value = value->keys[at++]};
+        }
+    }
+    return record_add_passed(spec, value->data, item, &keys, p->s.transfer->bundle);
+}
+
 static enum status take_answer(const struct passing *p, size_t first,
-                               const struct verdicts *verdicts)
+                               const struct verdicts *verdicts, const struct keyed_values *values)
 {
     struct group_reader in = group_reader_at(&p->group, first);
     struct bytes record;
     enum status status = STATUS_OK;
-    for (size_t i = 0; i < verdicts->count && status == STATUS_OK; i++) {
+    for (size_t i = 0, at = 0; i < verdicts->count && status == STATUS_OK; i++) {
         const struct item *item = group_next(&in, &record);
-        status = take_verdict(p, record, item, &verdicts->list[i]);
+        if (verdicts->list[i].kind != VERDICT_OK || !p->spec->has_expressions) {
+            status = take_verdict(p, record, item, &verdicts->list[i]);
+        }
+        while (status == STATUS_OK && at < values->count && values->list[at].verdict == i) {
+            status = take_keyed_value(p, item, &verdicts->list[i], &values->list[at++]);
+        }
     }
     return status;
 }
@@ -83,6 +122,7 @@ static enum status ask(const struct passing *p, size_t first, uint64_t attempts,
     parcel.columns = &t->plan->columns;
     parcel.group = &p->group;
     parcel.first = first;
+    parcel.most = p->most;
     parcel.attempts = attempts;
     atomic_store(&t->is_orphaned, place == NULL);
     enum status status =
@@ -117,30 +157,60 @@ static enum status take_records(const struct passing *p, size_t first, struct ve
     return out->list == NULL ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
-static void add_keys(const struct spec *spec, const struct evaluated *from, struct verdict *to)
+/* A function may return several values for a record. Other records are split already. False: no memory. */
+static bool list_values(const struct spec *spec, const struct verdicts *verdicts,
+                        struct keyed_values *out)
 {
-    size_t value = 0;
-    to->no_keys = from->why;
-    for (size_t i = 0; i < spec->key_count; i++) {
-        if (!spec->keys[i].is_expression) {
-            continue;
+    for (size_t i = 0; i < verdicts->count; i++) {
+        struct bytes rest = verdicts->list[i].data;
+        for (bool more = verdicts->list[i].kind == VERDICT_OK; more; more = rest.size > 0) {
+            struct keyed_value value = {.verdict = i, .data = rest};
+            if (spec->function[0] != '\0') {
+                (void)record_take_value(&rest, &value.data); /* jq rejects what is broken */
+            } else {
+                rest.size = 0;
+            }
+            if (!ARRAY_ROOM(out->list, out->count, out->capacity)) {
+                return false;
+            }
+            out->list[out->count++] = value;
         }
-        CHECK(to->keys.count < SPEC_KEYS_MAX); /* of a function's keys only the wanted are kept */
-        to->keys.keys[to->keys.count++] =
-            (struct prefix_key){.name = spec->keys[i].name, .value = from->values[value]};
-        value++;
     }
+    return true;
+}
+
+static enum status evaluate_values(const struct passing *p, size_t first,
+                                   struct keyed_value *values, size_t count, struct arena *arena,
+                                   struct error *error)
+{
+    const struct transfer *t = p->s.transfer;
+    size_t width = p->spec->key_count;
+    AUTO(free_pointer) struct evaluator_input *inputs = calloc(count, sizeof(*inputs));
+    AUTO(free_pointer) struct evaluated *results = calloc(count, sizeof(*results));
+    struct bytes *keys = arena_take(arena, count * width * sizeof(*keys));
+    if (inputs == NULL || results == NULL || keys == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (size_t i = 0; i < count; i++) {
+        inputs[i] = (struct evaluator_input){
+            .data = values[i].data,
+            .arrival_ms = p->group.items[first + values[i].verdict].arrival_ms};
+    }
+    enum status status = evaluator_run(*t->evaluator, t->parcel.delivery, inputs, count, t->stop,
+                                       arena, results, error);
+    for (size_t i = 0; i < count && status == STATUS_OK; i++) {
+        values[i].why = results[i].why;
+        values[i].keys = memcpy(&keys[i * width], results[i].values, width * sizeof(*keys));
+    }
+    return status;
 }
 
 static enum status evaluate(const struct passing *p, size_t first, struct verdicts *verdicts,
-                            struct error *error)
+                            struct keyed_values *out, struct error *error)
 {
     struct evaluator **evaluator = p->s.transfer->evaluator;
     const struct spec *spec = p->spec;
-    AUTO(free_pointer)
-    struct evaluator_input *records = calloc(verdicts->count + 1, sizeof(*records));
-    AUTO(free_pointer) struct evaluated *keys = calloc(verdicts->count + 1, sizeof(*keys));
-    if (records == NULL || keys == NULL) {
+    if (!list_values(spec, verdicts, out)) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     if (*evaluator != NULL && !evaluator_fits(*evaluator, spec)) {
@@ -148,45 +218,42 @@ static enum status evaluate(const struct passing *p, size_t first, struct verdic
         *evaluator = NULL;
     }
     enum status status = *evaluator == NULL ? evaluator_new(spec, evaluator, error) : STATUS_OK;
-    size_t count = 0;
-    for (size_t i = 0; i < verdicts->count; i++) {
-        if (verdicts->list[i].kind == VERDICT_OK) {
-            records[count++] = (struct evaluator_input){
-                .data = verdicts->list[i].data, .arrival_ms = p->group.items[first + i].arrival_ms};
-        }
-    }
-    status = status == STATUS_OK
-                 ? evaluator_run(*evaluator, p->s.transfer->parcel.delivery, records, count,
-                                 p->s.transfer->stop, &verdicts->arena, keys, error)
-                 : status;
-    for (size_t i = 0, at = 0; i < verdicts->count && status == STATUS_OK; i++) {
-        if (verdicts->list[i].kind == VERDICT_OK) {
-            add_keys(spec, &keys[at++], &verdicts->list[i]);
-        }
+    for (size_t at = 0; at < out->count && status == STATUS_OK; at += RECORDS_MAX) {
+        status = evaluate_values(p, first, &out->list[at], min_u64(out->count - at, RECORDS_MAX),
+                                 &verdicts->arena, error);
     }
     return status;
 }
 
 /* ---- all of them ---- */
 
+/* A halved call grows again by this part, so that one large record does not slow all others. */
+enum { REGROWTH_PART = 8 };
+
 /* False: stopped. */
-static bool pass_group(const struct passing *p, size_t *first)
+static bool pass_group(struct passing *p, size_t *first)
 {
     const struct spec *spec = p->spec;
     struct transfer *t = p->s.transfer;
     struct retry *retry = &t->pass_retry;
     while (*first < p->group.records && !atomic_load(t->stop)) {
         AUTO(verdicts_release) struct verdicts verdicts = {0};
+        AUTO(keyed_values_release) struct keyed_values values = {0};
         struct error error = {0};
         enum status status = spec->function[0] == '\0'
                                  ? take_records(p, *first, &verdicts)
                                  : ask(p, *first, retry->attempts + 1, &verdicts, &error);
-        bool answered = status == STATUS_OK;
-        if (answered && spec->has_expressions) {
-            status = evaluate(p, *first, &verdicts, &error);
+        bool answered = status == STATUS_OK, is_too_large = status == STATUS_TOO_LARGE;
+        if (is_too_large && verdicts.count > 1) {
+            p->most = verdicts.count / 2;
+            continue;
         }
-        bool over = !answered && spec->function_tries != 0 && verdicts.count > 0 &&
-                    retry->attempts + 1 >= spec->function_tries && !atomic_load(t->stop);
+        if (answered && spec->has_expressions) {
+            status = evaluate(p, *first, &verdicts, &values, &error);
+        }
+        bool is_last_try = is_too_large || (spec->function_tries != 0 &&
+                                            retry->attempts + 1 >= spec->function_tries);
+        bool over = !answered && is_last_try && verdicts.count > 0 && !atomic_load(t->stop);
         if (status != STATUS_OK && !over) {
             if (!transfer_retry(&p->s, retry, error.text)) {
                 return false;
@@ -194,10 +261,11 @@ static bool pass_group(const struct passing *p, size_t *first)
             continue;
         }
         status = over ? give_up(p, *first, verdicts.count, error.text)
-                      : take_answer(p, *first, &verdicts);
+                      : take_answer(p, *first, &verdicts, &values);
         /* Part of them may be in: the window is begun anew from the checkpoint. */
         CHECK(status == STATUS_OK);
         *first += verdicts.count;
+        p->most = min_u64(p->most + (p->most + REGROWTH_PART - 1) / REGROWTH_PART, RECORDS_MAX);
         transfer_retry_done(&p->s, retry);
     }
     return *first == p->group.records;
@@ -208,9 +276,9 @@ bool transfer_pass(struct transfer *t, const struct spec *spec, size_t *first)
     for (size_t i = 0; i < t->bundle->count; i++) {
         const struct group *group = &t->bundle->groups[i];
         if (group->error_type != NULL && strcmp(group->error_type, GROUP_PASSING) == 0) {
-            const struct passing passing = {.s = {.transfer = t, .sink = t->sink, .plan = t->plan},
-                                            .spec = spec,
-                                            .group = *group};
+            struct passing passing = {.s = {.transfer = t, .sink = t->sink, .plan = t->plan},
+                                      .spec = spec,
+                                      .group = *group};
             return pass_group(&passing, first);
         }
     }

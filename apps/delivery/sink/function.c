@@ -10,6 +10,7 @@
 #include "base/json_reader.h"
 #include "base/text.h"
 #include "lib/function/function.h"
+#include "lib/record/file/objects.h"
 
 enum {
     RECORDS_MAX = 5000,
@@ -232,6 +233,8 @@ static void judge(const struct reply *reply, struct arena *arena, struct verdict
                "The function's result is Ok, but it has no string field \"data\"");
     } else if (!decode_data(reply->data, arena, &out->data)) {
         reject(out, "Lambda.JsonProcessingException", "The function's \"data\" is not base64");
+    } else if (out->data.size > RECORD_UNPACKED_MAX) {
+        reject(out, "Lambda.FunctionError", "The function's \"data\" is larger than 20 MiB");
     } else {
         out->kind = VERDICT_OK;
     }
@@ -383,6 +386,8 @@ static enum status transform(CURL *curl, const struct target *target, struct byt
                          arena->failed
                      ? error_set(&why, STATUS_NO_MEMORY, "out of memory")
                      : STATUS_OK;
+    } else if (invocation.is_too_large) {
+        status = STATUS_TOO_LARGE;
     } else if (status == STATUS_OK) {
         status = exchange_refused(&invocation.http, target, &why);
     }

@@ -56,8 +56,6 @@ NODISCARD enum status sink_invoke(struct sink *sink, const struct target *target
 enum verdict_kind { VERDICT_MISSING, VERDICT_OK, VERDICT_DROPPED, VERDICT_FAILED };
 struct verdict {
     enum verdict_kind kind;
-    const char
-        *no_keys; /* why it has no partition keys, though all else is well; NULL: it may have */
     const char *code, *why; /* of VERDICT_FAILED, when the response was malformed; else NULL */
     struct bytes data;
     struct record_keys keys;
