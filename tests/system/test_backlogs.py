@@ -124,3 +124,16 @@ def test_each_line_of_a_result_has_its_own_keys(delivery, subscriber, key):
     delivery.create("--partition", f"level={key}", "--prefix", "!{partitionKeyFromQuery:level}/", *through(delivery, subscriber, gzip.decompress))
     assert rejected(delivery) == ["broken\n"]
     assert delivery.lines(5000, "info") == [info] * 5000 and delivery.lines(2, "warn") == [warn] * 2
+
+
+def test_a_batch_of_messages_that_is_too_large_uses_no_attempt(cluster, delivery, subscriber):
+    def processed():
+        return [message["body"] for request in subscriber.accepted() if request.body for message in request.json()["Records"]]
+
+    subscriber.respond = lambda request: 413 if len(request.body) > 3000 else 200
+    cluster.run("weir", "queue", "create", "dead.fifo")
+    cluster.run("weir", "queue", "create", "jobs.fifo", "--dead-letter", "dead.fifo", "--receives", "1")
+    cluster.run("weir", "queue", "send", "jobs.fifo", "--group", "g", stdin="\n".join([*"abcde", "x" * 3000, *"fghi"]))
+    delivery.control("create", delivery.name, "--queue", "jobs.fifo", "--invoke", delivery.target("--function", subscriber.url), "--retry-delay", "1s")
+    assert wait_for("a dead letter", 30, lambda: cluster.run("weir", "queue", "peek", "dead.fifo").stdout.split()) == ["x" * 3000]
+    wait_for("the others, in order", 30, lambda: processed() == list("abcdefghi"))

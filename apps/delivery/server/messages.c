@@ -86,8 +86,14 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     struct attempt attempt = {.delivery = delivery};
     recall_suspects(batch->suspects, call, &attempt);
     attempt_begin(&attempt, sink, &place->target, call->spec);
-    if (sink_invoke(sink, &place->target, call, &batch->error) == STATUS_OK) {
+    struct error error = {0};
+    enum status status = sink_invoke(sink, &place->target, call, &error);
+    if (status == STATUS_OK) {
         delivery->objects++;
+    } else if (status == STATUS_TOO_LARGE && call->event->count > 1) {
+        batch->event_max = call->event->count / 2;
+    } else {
+        batch->error = error;
     }
     place_drop(place);
     trial_note_response(delivery, sink, false);
@@ -125,7 +131,7 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     const char *ids[WEIR_QUEUE_BATCH_MAX];
     size_t indices[WEIR_QUEUE_BATCH_MAX], count = 0;
     bool failed[WEIR_QUEUE_BATCH_MAX] = {false};
-    for (; next < batch->received->count && count < spec->batch; next++) {
+    for (; next < batch->received->count && count < batch->event_max; next++) {
         const struct weir_queue_message *message = &batch->received->messages[next];
         if (!plan_wants_message(batch->plan, message)) {
             batch->fates[next] = FATE_FILTERED;
@@ -142,6 +148,9 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     /* After an abort the function may still be at work, so its messages wait like failed ones. */
     batch->is_outage = count > 0 && !call_function(batch, sink, &call) &&
                        !(*is_aborted && call.result == INVOCATION_UNCERTAIN);
+    if (count > batch->event_max) {
+        return indices[0]; /* it was too large */
+    }
     for (size_t i = 0; i < count && !batch->is_outage; i++) {
         if (call.result != INVOCATION_SUCCEEDED || failed[i]) {
             batch->fates[indices[i]] = FATE_FAILED;
@@ -212,6 +221,7 @@ static void count_done(struct message_batch *batch, const atomic_bool *is_aborte
 
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
 {
+    batch->event_max = batch->plan->spec.batch;
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {
         next = invoke_from(batch, sink, next, is_aborted);
     }

@@ -44,6 +44,7 @@ struct message_batch {
     bool holds_group;        /* and its FIFO group has long been waiting for that reason */
     bool is_cut_off;         /* no controller has stored its counts in time */
     uint64_t retry_after_ms; /* as the function has asked */
+    size_t event_max;        /* messages in one invocation; a 413 halves it */
     struct error error;      /* of the last invocation or call that has failed as a whole */
 };
 
