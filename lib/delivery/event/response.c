@@ -121,6 +121,14 @@ static bool is_result_of_handler(unsigned members)
            ((members & MEMBER_STATUS) != 0 || ((members & MEMBER_OTHER) != 0 && !is_whole_report));
 }
 
+/* Of a JSON value: it is one of Lambda's own error types, such as "Sandbox.Timedout". */
+static bool is_type_of_runtime(struct bytes value)
+{
+    const size_t size = strlen("\"Sandbox.");
+    return value.size > size && (memcmp(value.data, "\"Sandbox.", size) == 0 ||
+                                 memcmp(value.data, "\"Runtime.", size) == 0);
+}
+
 /* A handler's own result type may have these members too, and leaves them empty when it succeeds. */
 static bool read_result_member(struct response *response, struct bytes name)
 {
@@ -140,6 +148,9 @@ static bool read_result_member(struct response *response, struct bytes name)
         return true;
     }
     response->members |= member;
+    if (member == MEMBER_TYPE && is_type_of_runtime(value)) {
+        response->members |= MEMBER_OF_RUNTIME;
+    }
     if (member == MEMBER_MESSAGE || (is_detail && response->failure.size == 0)) {
         response->failure = *begin == '"' ? bytes_of(begin + 1, value.size - 2) : value;
     }
