@@ -10,13 +10,13 @@
 #include "base/json_reader.h"
 #include "base/text.h"
 #include "lib/function/function.h"
-#include "lib/record/file/objects.h"
 
 enum {
     RECORDS_MAX = 5000,
     EXCEPTION_BYTES = 200,
     BYTES_DEFAULT = 1024 * 1024,
     ANSWER_MAX = 64 * 1024 * 1024,
+    RESULT_MAX = 20 * 1024 * 1024, /* of one record: its error line must fit into a bundle */
 };
 
 /* ---- what it is asked ---- */
@@ -233,7 +233,7 @@ static void judge(const struct reply *reply, struct arena *arena, struct verdict
                "The function's result is Ok, but it has no string field \"data\"");
     } else if (!decode_data(reply->data, arena, &out->data)) {
         reject(out, "Lambda.JsonProcessingException", "The function's \"data\" is not base64");
-    } else if (out->data.size > RECORD_UNPACKED_MAX) {
+    } else if (out->data.size > RESULT_MAX) {
         reject(out, "Lambda.FunctionError", "The function's \"data\" is larger than 20 MiB");
     } else {
         out->kind = VERDICT_OK;
