@@ -8,7 +8,7 @@
 enum status db_checkpoint(const char *path, struct error *error)
 {
     sqlite3 *sql = NULL;
-    enum status status = db_connect(path, false, &sql, error);
+    enum status status = db_connect(path, DB_USE_SCAN, &sql, error);
     if (status != STATUS_OK) {
         return status;
     }
@@ -48,7 +48,7 @@ static enum status read_header(sqlite3 *sql, const char *path, uint64_t *out_ind
 enum status db_copy(const char *path, const char *target, uint64_t *out_index, struct error *error)
 {
     sqlite3 *sql = NULL;
-    enum status status = db_connect(path, false, &sql, error);
+    enum status status = db_connect(path, DB_USE_SCAN, &sql, error);
     if (status != STATUS_OK) {
         return status;
     }

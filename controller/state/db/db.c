@@ -244,18 +244,24 @@ void db_prepare_library(void)
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* counting takes a lock at each allocation */
 }
 
-enum status db_connect(const char *path, bool create, sqlite3 **out, struct error *error)
+enum status db_connect(const char *path, enum db_use use, sqlite3 **out, struct error *error)
 {
     sqlite3 *sql = NULL;
-    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | (create ? SQLITE_OPEN_CREATE : 0);
+    int flags =
+        SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | (use == DB_USE_HOME ? SQLITE_OPEN_CREATE : 0);
     int code = sqlite3_open_v2(path, &sql, flags, NULL);
     if (code == SQLITE_OK) {
         (void)sqlite3_busy_timeout(sql, DB_BUSY_MS);
         code = sqlite3_exec(sql,
                             "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-                            "PRAGMA wal_autocheckpoint = 0; PRAGMA trusted_schema = OFF;"
-                            "PRAGMA cache_size = -32768;", /* KiB: ten thousand leases and more */
+                            "PRAGMA wal_autocheckpoint = 0; PRAGMA trusted_schema = OFF;",
                             NULL, NULL, NULL);
+    }
+    if (code == SQLITE_OK) {
+        /* In KiB. The larger holds ten thousand leases and more. */
+        const char *cache =
+            use == DB_USE_HOME ? "PRAGMA cache_size = -32768" : "PRAGMA cache_size = -256";
+        code = sqlite3_exec(sql, cache, NULL, NULL, NULL);
     }
     if (code != SQLITE_OK) {
         enum status status =
@@ -359,7 +365,7 @@ enum status db_open(const char *path, struct db **out, struct error *error)
         free(db);
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    enum status status = db_connect(path, true, &db->sql, error);
+    enum status status = db_connect(path, DB_USE_HOME, &db->sql, error);
     if (status == STATUS_OK) {
         (void)sqlite3_wal_hook(db->sql, on_wal, db);
         status = prepare_tables(db, error);

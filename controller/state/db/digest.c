@@ -104,7 +104,7 @@ enum status db_digest_begin(const char *path, struct db_digest **out, struct err
     if (digest == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    enum status status = db_connect(path, false, &digest->sql, error);
+    enum status status = db_connect(path, DB_USE_SCAN, &digest->sql, error);
     /* A transaction that has read holds its view, whatever is committed meanwhile. */
     if (status == STATUS_OK && sqlite3_exec(digest->sql, "BEGIN; SELECT applied_index FROM meta",
                                             NULL, NULL, NULL) != SQLITE_OK) {

@@ -74,8 +74,14 @@ struct db {
     uint32_t wal_pages;
 };
 
+enum db_use {
+    DB_USE_HOME, /* the home thread's: it creates the file, and has a large cache */
+    DB_USE_SCAN, /* reads each page once. Its cache is small: malloc keeps each thread's peak */
+};
+
 /* A file's connection with our settings. IO, CORRUPT. */
-NODISCARD enum status db_connect(const char *path, bool create, sqlite3 **out, struct error *error);
+NODISCARD enum status db_connect(const char *path, enum db_use use, sqlite3 **out,
+                                 struct error *error);
 
 /* A 64-bit mixer (splitmix64's finaliser): every bit of what goes in reaches every bit. */
 uint64_t db_mixed(uint64_t x);

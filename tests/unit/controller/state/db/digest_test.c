@@ -59,6 +59,23 @@ TEST_IN(script_set_up, script_tear_down, a_copy_has_the_digest_of_what_was_copie
     assert_true(digest_of(copy) == digest_of(script->path));
 }
 
+TEST_IN(script_set_up, script_tear_down, a_copy_and_a_digest_do_not_hold_the_state_in_memory)
+{
+    const struct script *script = *state;
+    char copy[128];
+    uint64_t index = 0;
+    (void)script_run(*state, rows);
+    edit(script->path, "CREATE TABLE filler AS WITH RECURSIVE n(i) AS "
+                       "(SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 8000) "
+                       "SELECT i, zeroblob(1000) FROM n");
+    (void)snprintf(copy, sizeof(copy), "%s/copy", script->dir);
+    sqlite3_int64 before = sqlite3_memory_used();
+    (void)sqlite3_memory_highwater(true);
+    assert_int_equal(db_copy(script->path, copy, &index, NULL), STATUS_OK);
+    assert_true(digest_of(copy) == digest_of(script->path));
+    assert_in_range(sqlite3_memory_highwater(false) - before, 1, 2 * 1024 * 1024);
+}
+
 TEST_IN(script_set_up, script_tear_down, one_changed_value_shows_and_its_way_back_too)
 {
     const struct script *script = *state;
