@@ -1,6 +1,7 @@
 """`weir topic`, and the metrics of queues and topics in CloudWatch."""
 import datetime
 import json
+import re
 import urllib.request
 
 import pytest
@@ -60,6 +61,18 @@ def test_a_topic_from_its_creation_to_its_deletion_and_its_metrics(cluster, admi
     assert len(cloudwatch.list_metrics(**subject("Topic", topic))["Metrics"]) == 6
     cluster.run("weir", "topic", "delete", topic, "--with-archive")
     assert "does not exist" in failure(cluster, "delete", topic)
+
+
+def test_a_deleted_fifo_topic_leaves_no_metric_series_and_no_long_poll(cluster, admin):
+    def hidden_queues():
+        pages = "".join(cluster.run("weirctl", "metrics", f"broker-{b + 1}").stdout for b in range(cluster.brokers))
+        return set(re.findall(r'queue="(topic@[^"]+)"', pages))
+    others = hidden_queues()
+    topic = admin.sns.create_topic(Name=unique("news") + ".fifo", Attributes={"FifoTopic": "true"})["TopicArn"]
+    admin.sns.publish(TopicArn=topic, Message="paid", MessageGroupId="ann", MessageDeduplicationId="1")
+    own, = hidden_queues() - others
+    admin.sns.delete_topic(TopicArn=topic)
+    wait_until(lambda: own not in hidden_queues(), 60, lambda: f"{own} still has series", every=1)
 
 
 def test_a_fifo_dead_letter_queue_keeps_all_messages_with_one_deduplication_id(admin):

@@ -92,11 +92,21 @@ static double age_s(const struct gathering *g, uint64_t ms)
     return ms == 0 || ms > g->now_ms ? 0 : (double)(g->now_ms - ms) / 1000;
 }
 
+static bool is_of_deleted_topic(const struct catalog *catalog, uint64_t queue)
+{
+    const Weir__QueueRow *row = catalog_get(catalog, queue);
+    const Weir__TopicRow *topic = row == NULL ? NULL : catalog_topic_get(catalog, row->topic);
+    return topic != NULL && topic->deleted_ms != 0;
+}
+
 /* Returns when the oldest transfer began. */
 static uint64_t list_parts(struct gathering *g, struct ledger *core)
 {
     uint64_t oldest_ms = UINT64_MAX;
     for (struct ledger_part part = {0}; ledger_next_part(core, part.id, &part);) {
+        if (part.is_empty && is_of_deleted_topic(g->set->options.catalog, part.queue)) {
+            continue;
+        }
         if (!ARRAY_ROOM(g->parts, g->part_count, g->part_capacity)) {
             g->failed = true;
             break;

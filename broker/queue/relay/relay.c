@@ -49,6 +49,7 @@ struct relay {
     struct relays *set;
     uint64_t topic, entrance;
     bool is_running;
+    bool is_idle; /* the topic is deleted, and the last receive found nothing */
     struct position at;
     uint64_t failing_ms; /* since when; 0: it is not */
     struct net_timer timer;
@@ -373,8 +374,16 @@ static void on_received(struct front_call *call, ProtobufCMessage *reply, const 
         return;
     }
     r->received = CONTAINER_OF(reply, Weir__QueueReceiveReply, base);
+    const Weir__TopicRow *topic = catalog_topic_get(r->set->catalog, r->topic);
+    r->is_idle = r->received->n_messages == 0 && topic != NULL && topic->deleted_ms != 0;
     if (r->received->n_messages > 0) {
         advance(r);
+    } else if (r->is_idle) {
+        /* A publish may still be under way. The entrance goes only with the deleted topic, after
+         * days. It is checked without holding a long poll and its memory. */
+        r->failing_ms = 0;
+        arena_release(&r->arena);
+        next_round(r, FRONT_WAIT_MS_MAX);
     } else {
         r->failing_ms = 0;
         next_round(r, PAUSE_MS / 10); /* a broker that stops does not wait */
@@ -411,7 +420,7 @@ static void on_round_timer(struct net_timer *timer)
     receive->max_bytes = RECEIVE_BYTES;
     receive->has_visibility = receive->has_wait = true;
     receive->visibility_ms = VISIBILITY_MS;
-    receive->wait_ms = FRONT_WAIT_MS_MAX;
+    receive->wait_ms = r->is_idle ? 0 : FRONT_WAIT_MS_MAX;
     receive->attempt = (ProtobufCBinaryData){sizeof(attempt), attempt};
     call_front(r, RPC_QUEUE_RECEIVE, &receive->base, on_received);
 }
