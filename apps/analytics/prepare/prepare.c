@@ -243,7 +243,11 @@ static enum weir_status choose_rules(const struct preparation *p, struct definit
     if (body->revision == SQL_RULES_3 && definition_rules(p->old) < SQL_RULES_3) {
         status = fall_back(p, SQL_RULES_2, body, out, &reason, error);
     }
-    if (reason) {
+    if (reason && p->plan->corrected.line != 0) {
+        sql_error_add(&out->warnings, p->plan->corrected, reason,
+                      "warning: this keeps the results of release 1.0, which can be wrong");
+    }
+    if (reason && p->plan->keyed_input.line != 0) {
         sql_error_add(
             &out->warnings, p->plan->keyed_input, reason,
             "warning: as in release 1.0, each query keeps its own copy of this table, and a declared " DELETED_FIELD

@@ -119,6 +119,16 @@ enum fault scalar_from_local_time(struct scalar *s, const union cell *a, union c
     return fault != FAULT_NONE ? fault : time_result(utc_of(s, a[0].integer), out);
 }
 
+enum fault scalar_floor_in_zone(struct scalar *s, const union cell *a, union cell *out)
+{
+    enum fault fault = select_for_row(s, a);
+    if (fault != FAULT_NONE) {
+        return fault;
+    }
+    int64_t offset = offset_at(s, a[0].integer);
+    return time_result(floor_to(a[0].integer + offset, s->e->parameter) - offset, out);
+}
+
 enum fault scalar_format_in_zone(struct scalar *s, const union cell *a, union cell *out)
 {
     enum fault fault = select_for_row(s, a);

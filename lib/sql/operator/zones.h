@@ -24,5 +24,6 @@ NODISCARD enum status zone_select(struct zone_argument *argument, struct bytes n
                                   struct error *error);
 
 scalar_fn scalar_to_local_time, scalar_from_local_time; /* (time, zone) */
-scalar_fn scalar_format_in_zone;                        /* (format, time, zone) */
-scalar_fn scalar_parse_in_zone; /* (format, text, zone); a zone in the text has precedence */
+scalar_fn scalar_floor_in_zone;  /* (time, zone); the parameter is the unit in ms */
+scalar_fn scalar_format_in_zone; /* (format, time, zone) */
+scalar_fn scalar_parse_in_zone;  /* (format, text, zone); a zone in the text has precedence */

@@ -42,6 +42,16 @@ struct expression *call_refuse(struct call *call, const char *hint, const char *
     return NULL;
 }
 
+bool call_is_corrected(const struct call *call)
+{
+    struct plan *plan = call->binder->planner->plan;
+    if (plan->rules < SQL_RULES_3) {
+        return false;
+    }
+    plan->corrected = call->node->place;
+    return true;
+}
+
 /* All arguments; false: one had an error. */
 static bool bind_arguments(struct call *call, size_t from)
 {
@@ -130,6 +140,17 @@ static struct expression *logic(struct call *call, expression_fn *run)
         }
     }
     return make(call, type_of(TYPE_BOOLEAN), run);
+}
+
+/* IS TRUE and IS FALSE convert as CAST does, because a member of JSON is text. */
+static struct expression *truth_test(struct call *call)
+{
+    enum type_kind kind = call->arguments[0]->type.kind;
+    if (kind != TYPE_BOOLEAN && kind != TYPE_NULL && call_is_corrected(call) &&
+        !call_as(call, 0, type_of(TYPE_BOOLEAN), "this")) {
+        return NULL;
+    }
+    return call_with(make(call, type_of(TYPE_BOOLEAN), run_is), is_call(call->node, "IS TRUE"));
 }
 
 /* ---- arithmetic ---- */
@@ -435,7 +456,7 @@ static struct expression *operation(struct call *call, bool *out_is_one)
         return make(call, type_of(TYPE_BOOLEAN), run_is_null);
     }
     if (is_call(call->node, "IS TRUE") || is_call(call->node, "IS FALSE")) {
-        return call_with(make(call, type_of(TYPE_BOOLEAN), run_is), is_call(call->node, "IS TRUE"));
+        return truth_test(call);
     }
     if (is_call(call->node, "NEGATE")) {
         struct type type = call->arguments[0]->type;

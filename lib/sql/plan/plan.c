@@ -513,11 +513,11 @@ struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct pl
         plan->shapes = planner.script->shapes;
         resolve_connectors(&planner, statements);
     }
-    if (rules == SQL_RULES_3 && plan->keyed_input.line == 0) { /* they would change nothing */
-        plan->rules = plan->flow.rules = SQL_RULES_USUAL;
-    }
     if (!planner.failed && errors->count == 0) {
         build(&planner);
+    }
+    if (rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0) {
+        plan->rules = plan->flow.rules = SQL_RULES_USUAL; /* they have changed nothing */
     }
     if (!plan_spend(&planner, 0)) {
         errors->count = 0; /* they may only follow from that */

@@ -85,6 +85,7 @@ struct plan {
     enum sql_rules rules;
     struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
+    struct place corrected;          /* likewise, a call whose result SQL_RULES_3 have changed */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;

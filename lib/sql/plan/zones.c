@@ -27,6 +27,29 @@ static struct zone_argument *bind_zone(struct call *call)
     return zone;
 }
 
+/* Whether the call ends DATE_TRUNC(unit, t, zone) with a unit that is shorter than a day. */
+static bool truncates_clock(const struct node *node)
+{
+    const struct node *local = node->arguments.list[0];
+    return is_call(local, "FLOOR") && local->unit != UNIT_NONE && local->unit < UNIT_DAY &&
+           is_call(local->arguments.list[0], "AT TIME ZONE");
+}
+
+/* The local time may occur twice, so the result is computed from `t` itself. */
+static struct expression *floor_in_zone(struct call *call, struct zone_argument *zone)
+{
+    const struct node *local = call->node->arguments.list[0];
+    const struct type type = type_of(TYPE_TIMESTAMP);
+    call->arguments[0] =
+        bind_as(call->binder, local->arguments.list[0]->arguments.list[0], type, "this");
+    struct expression *e = call_scalar(call, type, scalar_floor_in_zone);
+    if (e) {
+        e->memory = zone;
+        e->subject = "truncating in a time zone ";
+    }
+    return call_with(e, unit_ms(local->unit));
+}
+
 struct expression *call_time_zone(struct call *call, int64_t function)
 {
     static const struct {
@@ -46,13 +69,18 @@ struct expression *call_time_zone(struct call *call, int64_t function)
         return call_refuse(call, "write DATE_FORMAT(t, 'yyyy-MM-dd')",
                            "a time format must be text");
     }
-    /* In a computed format, stored applications have reported the other letters as errors. */
-    bool is_full = function == ZONE_FORMAT && constant_of(call->arguments[0], &(union cell){0});
+    /* In a computed format, stored applications have reported the other letters as errors. In
+     * TO_CHAR they would have other meanings than in PostgreSQL. */
+    bool is_full = function == ZONE_FORMAT && constant_of(call->arguments[0], &(union cell){0}) &&
+                   !bytes_equal(call->node->written, bytes_of_string("TO_CHAR"));
     enum time_dialect dialect = is_full ? TIME_DIALECT_SQL_FULL : TIME_DIALECT_SQL;
     struct zone_argument *zone = bind_zone(call);
     if (!zone || (has_format && !call_check_format(call, dialect)) ||
         !call_as(call, has_format, type_of(functions[function].from), "this")) {
         return NULL;
+    }
+    if (function == ZONE_FROM_LOCAL && truncates_clock(call->node) && call_is_corrected(call)) {
+        return floor_in_zone(call, zone);
     }
     struct expression *e =
         call_scalar(call, type_of(functions[function].to), functions[function].run);

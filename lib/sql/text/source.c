@@ -81,6 +81,28 @@ static bool is_alias(const struct parser *parser)
              (token_is_name(&parser->after) || parser->after.kind == TOKEN_NUMBER));
 }
 
+/* In `a ANTI JOIN b`, the word would be an alias, and the join an inner one. It stays an alias in a text
+ * that uses it as one. */
+static void refuse_other_join(struct parser *parser)
+{
+    if (parser->rules < SQL_RULES_3 || parser->token.kind != TOKEN_NAME ||
+        !is_among(parser->token.text, " ANTI SEMI ASOF POSITIONAL OUTER ") ||
+        !(parser_is_next(parser, "JOIN") || parser_is_next(parser, "LEFT"))) {
+        return;
+    }
+    const struct bytes code = parser->lexer.code, word = parser->token.text;
+    for (size_t dot = word.size; dot < code.size; dot++) {
+        if (code.data[dot] == '.' &&
+            is_same_in_any_case(bytes_of(code.data + dot - word.size, word.size), word)) {
+            return;
+        }
+    }
+    parser_refuse(
+        parser, parser->token.place,
+        "write JOIN, LEFT JOIN … WHERE b.id IS NULL, FULL JOIN, or JOIN … FOR SYSTEM_TIME AS OF",
+        "this kind of join is not supported");
+}
+
 static bool take_unnest(struct parser *parser, struct source *source)
 {
     static const char *const names[] = {"UNNEST", "JSON_ARRAY_ELEMENTS", "JSONB_ARRAY_ELEMENTS",
@@ -128,6 +150,7 @@ static struct source *one_source(struct parser *parser)
     if (parser_take(parser, "OVER")) {
         source->over = parser_window(parser);
     }
+    refuse_other_join(parser);
     if (parser_take(parser, "AS") || is_alias(parser)) {
         struct node *alias = parser_column(parser);
         source->alias = alias->name;

@@ -8,7 +8,9 @@
 enum sql_rules {
     SQL_RULES_1 = 1, /* releases up to bc0af23f */
     SQL_RULES_2,
-    SQL_RULES_3, /* a table with a PRIMARY KEY is kept once and whole; it may declare __deleted */
+    /* A table with a PRIMARY KEY is kept once and whole; it may declare __deleted. Some calls have
+     * other results: see call_is_corrected(). */
+    SQL_RULES_3,
     SQL_RULES_4, /* one name after UNNEST takes the only field of a ROW */
     SQL_RULES_NEWEST = SQL_RULES_4,
     /* What a text gets unless newer rules change its result, so that workers of 1.0 run it. Only

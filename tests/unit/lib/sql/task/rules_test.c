@@ -51,6 +51,45 @@ TEST(only_new_standard_sql_has_other_values_than_the_releases)
     }
 }
 
+static enum sql_rules chosen_rules(const char *expression)
+{
+    char sql[1024];
+    (void)snprintf(sql, sizeof(sql), STANDARD " %s FROM e", expression);
+    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &(struct sql_errors){0});
+    assert_non_null(plan);
+    enum sql_rules rules = plan->rules;
+    plan_free(plan);
+    return rules;
+}
+
+TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
+{
+    static const struct {
+        const char *expression, *released, *now;
+    } cases[] = {
+        {"JSON_VALUE('{\"ok\":true}', '$.ok') IS TRUE", "false", "true"},
+        {"'false' IS FALSE, 1e0 IS NOT TRUE, a[2] IS TRUE", "false,true,false", "true,false,false"},
+        {"DATE_TRUNC('hour', TIMESTAMP '2026-10-25 01:40:00', 'Europe/Berlin')",
+         "2026-10-25 00:00:00.000", "2026-10-25 01:00:00.000"},
+        {"DATE_TRUNC('hour', ts, '+05:30')", "2026-03-01 09:30:00.000", "2026-03-01 09:30:00.000"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_string_equal(value(SQL_RULES_2, STANDARD, cases[i].expression), cases[i].released);
+        assert_string_equal(value(SQL_RULES_3, STANDARD, cases[i].expression), cases[i].now);
+        assert_int_equal(chosen_rules(cases[i].expression), SQL_RULES_3);
+    }
+    assert_int_equal(chosen_rules("(i > 0) IS TRUE, DATE_TRUNC('day', ts, '+05:30')"), SQL_RULES_2);
+}
+
+TEST(syntax_of_other_engines_gets_no_other_meaning)
+{
+    const char *anti = STANDARD " i FROM e ANTI JOIN e b USING (i)";
+    assert_string_equal(rows(SQL_RULES_2, anti), "7");
+    assert_has(rows(SQL_RULES_3, anti), "this kind of join is not supported");
+    assert_string_equal(rows(SQL_RULES_3, STANDARD " semi.i FROM e semi JOIN e b USING (i)"), "7");
+    assert_has(value(SQL_RULES_3, STANDARD, "TO_CHAR(ts, 'D')"), "the letter D is not supported");
+}
+
 TEST(null_is_neither_the_largest_nor_the_last_value)
 {
     const char *top = STANDARD " x" ELEMENTS " QUALIFY ROW_NUMBER() OVER (ORDER BY x DESC) = 1";
