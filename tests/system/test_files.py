@@ -191,6 +191,17 @@ def test_a_column_that_begins_empty_has_numbers(stream):
     assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
 
 
+def test_a_column_that_is_empty_in_the_whole_sample_gets_a_warning(stream):
+    assert stream.put((b'{"n":null,"pad":"%s"}\n' % (b"x" * 20000)) * 1800)[0] == 0
+    assert "no value in the sample" in stream.cluster.run("weir", "sql", "discover", stream.name).stderr
+
+
+def test_a_deletion_without_its_whole_key_is_reported(stream):
+    stream.put(b'{"a":1,"b":2}\n{"a":1,"b":null}\n{"a":1,"b":null,"__deleted":true}\nnull\n', "--key", "1|2")
+    rows, said = stream.sql("CREATE TABLE $s (a INT, b INT, PRIMARY KEY (a, b) NOT ENFORCED); SELECT COUNT(*) FROM $s")
+    assert rows == [(1,), (2,), (1,)] and said.count("lacks a column of the PRIMARY KEY") == 1
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

@@ -43,11 +43,38 @@ static void decode_found_row(struct shared_table *t, int64_t time, uint32_t orig
     out->count = 1;
 }
 
+/* For a change that has found no row. A key may have NULLs, but a deletion of such a key is then rather
+ * a tombstone, which cannot name several columns. A join reports that itself. */
+static void check_deletion(struct shared_table *t, const struct batch *batch, size_t row)
+{
+    const struct table_options *o = &t->state.options;
+    if (!o->deletion || !column_is_true(&batch->columns[o->deletion], row)) {
+        return;
+    }
+    bool lacks_key = false, has_join = false;
+    for (size_t i = 0; i < o->key_count; i++) {
+        lacks_key |= batch->columns[o->keys[i]->index].nulls[row];
+    }
+    for (const struct table_reader *reader = t->readers; reader; reader = reader->next) {
+        has_join |= reader->horizon != NULL;
+    }
+    if (lacks_key && !has_join) {
+        const struct flow_fault fault = {.at = &t->op,
+                                         .fault = FAULT_INVALID_ARGUMENT,
+                                         .batch = batch,
+                                         .row = row,
+                                         .text = "the deletion lacks a column of the PRIMARY KEY"};
+        t->op.flow->fault(t->op.flow->context, &fault);
+    }
+}
+
 static void pass_change(struct shared_table *t, const struct batch *batch, size_t row)
 {
     t->change->count = 0;
     if (map_get(&t->state.rows)) {
         decode_found_row(t, batch_time(batch, row), batch->origins[row]);
+    } else {
+        check_deletion(t, batch, row);
     }
     batch_copy_row(batch, row, t->change, t->change->count++, 0);
     for (const struct table_reader *reader = t->readers; reader; reader = reader->next) {
