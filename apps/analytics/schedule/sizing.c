@@ -179,16 +179,21 @@ static bool can_rebuild(const struct scheduled_app *app)
            last.time_ms - last.from_ms - REBUILD_SLACK_MS <= app->profile.reach_ms;
 }
 
+/* Whether the checkpoint is still that of the version before an update. */
+static bool is_migrating(const struct scheduled_app *app)
+{
+    uint32_t text_sum = app_checkpoint(app).text_sum;
+    return text_sum != 0 && text_sum != app->profile.text_sum;
+}
+
 /* Other writers would refill the windows that an update has drained, or is about to. */
 static bool waits_for_drained_windows(const struct scheduled_app *app)
 {
     const struct profile *profile = &app->profile;
-    const struct checkpoint last = app_checkpoint(app);
-    bool migrates = last.text_sum != 0 && last.text_sum != profile->text_sum;
     bool has_its_keys = app->layout.writers == 1 ||
                         memcmp(app->layout.keys, profile->keys, sizeof(profile->keys)) == 0;
     return profile->division == DIVISION_BY_KEY && !app_has_fallback(app) && has_its_keys &&
-           (migrates || last.from_ms == FROM_MS_DRAINED);
+           (is_migrating(app) || app_checkpoint(app).from_ms == FROM_MS_DRAINED);
 }
 
 struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,
@@ -208,6 +213,10 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
     if (size.writers != app->layout.writers && waits_for_drained_windows(app)) {
         size = possible_size(schedule, profile,
                              (struct size){app->layout.writers, app->layout.readers});
+    }
+    /* The old version may have to recover or drain, and cannot read the rows of new readers. */
+    if (layout_tasks(&app->layout) == 1 && is_migrating(app)) {
+        size = (struct size){.writers = 1};
     }
     struct layout layout = {
         .version = app->layout.version, .writers = size.writers, .readers = size.readers};

@@ -463,6 +463,19 @@ TEST(the_keys_of_a_table_stay_until_drained_windows_have_closed)
     move_keys(3);
 }
 
+TEST(a_single_task_gets_no_readers_until_it_has_migrated)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    pass(5);
+    s.profile.text_sum = 2;
+    s.profile.parallelism = (struct parallelism){2, 1};
+    pass(30);
+    ASSERT_TASKS(0, 1);
+    s.profile.text_sum = 1;
+    pass(10);
+    ASSERT_TASKS(1, 1);
+}
+
 TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
 {
     begin(1, 1, DIVISION_BY_KEY);
