@@ -244,6 +244,7 @@ static enum weir_status choose_rules(const struct preparation *p, struct definit
         status = fall_back(p, SQL_RULES_2, body, out, &reason, error);
     }
     if (reason && p->plan->corrected.line != 0) {
+        out->lacks_correction = true;
         sql_error_add(&out->warnings, p->plan->corrected, reason,
                       "warning: this keeps the results of release 1.0, which can be wrong");
     }

@@ -197,7 +197,7 @@ static int make_body(struct program *program, const struct sql_source *source,
     if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
         return exit_code;
     }
-    if (draft->is_upgrade && draft->forecast.old_rules) {
+    if (draft->is_upgrade && (draft->forecast.old_rules || draft->forecast.lacks_correction)) {
         return program_fail(program, WEIR_IN_USE, "'%s' was not upgraded", draft->name);
     }
     return draft->forecast.lost > 0 && !preparation.accepts_loss

@@ -142,15 +142,14 @@ static struct expression *logic(struct call *call, expression_fn *run)
     return make(call, type_of(TYPE_BOOLEAN), run);
 }
 
-/* IS TRUE and IS FALSE convert as CAST does, because a member of JSON is text. */
+/* IS TRUE and IS FALSE convert as TRY_CAST does, because a member of JSON is text. */
 static struct expression *truth_test(struct call *call)
 {
-    enum type_kind kind = call->arguments[0]->type.kind;
-    if (kind != TYPE_BOOLEAN && kind != TYPE_NULL && call_is_corrected(call) &&
-        !call_as(call, 0, type_of(TYPE_BOOLEAN), "this")) {
-        return NULL;
+    const struct type from = call->arguments[0]->type, to = type_of(TYPE_BOOLEAN);
+    if ((type_is_text(from) || type_is_number(from)) && call_is_corrected(call)) {
+        call->arguments[0] = call_scalar(call, to, scalar_try_cast);
     }
-    return call_with(make(call, type_of(TYPE_BOOLEAN), run_is), is_call(call->node, "IS TRUE"));
+    return call_with(make(call, to, run_is), is_call(call->node, "IS TRUE"));
 }
 
 /* ---- arithmetic ---- */

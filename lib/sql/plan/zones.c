@@ -79,7 +79,9 @@ struct expression *call_time_zone(struct call *call, int64_t function)
         !call_as(call, has_format, type_of(functions[function].from), "this")) {
         return NULL;
     }
-    if (function == ZONE_FROM_LOCAL && truncates_clock(call->node) && call_is_corrected(call)) {
+    bool is_fixed = zone->is_constant && !zone->zone;
+    if (function == ZONE_FROM_LOCAL && !is_fixed && truncates_clock(call->node) &&
+        call_is_corrected(call)) {
         return floor_in_zone(call, zone);
     }
     struct expression *e =

@@ -1,4 +1,5 @@
 /* FROM: streams, queries, table functions and joins. */
+#include <ctype.h>
 #include <stdio.h>
 
 #include "lib/sql/text/parser.h"
@@ -91,8 +92,9 @@ static void refuse_other_join(struct parser *parser)
         return;
     }
     const struct bytes code = parser->lexer.code, word = parser->token.text;
-    for (size_t dot = word.size; dot < code.size; dot++) {
-        if (code.data[dot] == '.' &&
+    for (size_t dot = word.size + 1; dot < code.size; dot++) {
+        uint8_t before = code.data[dot - word.size - 1];
+        if (code.data[dot] == '.' && !isalnum(before) && before != '_' &&
             is_same_in_any_case(bytes_of(code.data + dot - word.size, word.size), word)) {
             return;
         }

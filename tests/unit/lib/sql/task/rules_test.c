@@ -68,22 +68,24 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
         const char *expression, *released, *now;
     } cases[] = {
         {"JSON_VALUE('{\"ok\":true}', '$.ok') IS TRUE", "false", "true"},
+        {"s IS NOT TRUE, s IS FALSE", "true,false", "true,false"},
         {"'false' IS FALSE, 1e0 IS NOT TRUE, a[2] IS TRUE", "false,true,false", "true,false,false"},
         {"DATE_TRUNC('hour', TIMESTAMP '2026-10-25 01:40:00', 'Europe/Berlin')",
          "2026-10-25 00:00:00.000", "2026-10-25 01:00:00.000"},
-        {"DATE_TRUNC('hour', ts, '+05:30')", "2026-03-01 09:30:00.000", "2026-03-01 09:30:00.000"},
+        {"DATE_TRUNC('hour', ts, 'Asia/Kolkata')", "2026-03-01 09:30:00.000",
+         "2026-03-01 09:30:00.000"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         assert_string_equal(value(SQL_RULES_2, STANDARD, cases[i].expression), cases[i].released);
         assert_string_equal(value(SQL_RULES_3, STANDARD, cases[i].expression), cases[i].now);
         assert_int_equal(chosen_rules(cases[i].expression), SQL_RULES_3);
     }
-    assert_int_equal(chosen_rules("(i > 0) IS TRUE, DATE_TRUNC('day', ts, '+05:30')"), SQL_RULES_2);
+    assert_int_equal(chosen_rules("(i > 0) IS TRUE, DATE_TRUNC('hour', ts, 'UTC')"), SQL_RULES_2);
 }
 
 TEST(syntax_of_other_engines_gets_no_other_meaning)
 {
-    const char *anti = STANDARD " i FROM e ANTI JOIN e b USING (i)";
+    const char *anti = STANDARD " chianti.i FROM e ANTI JOIN e chianti USING (i)";
     assert_string_equal(rows(SQL_RULES_2, anti), "7");
     assert_has(rows(SQL_RULES_3, anti), "this kind of join is not supported");
     assert_string_equal(rows(SQL_RULES_3, STANDARD " semi.i FROM e semi JOIN e b USING (i)"), "7");
