@@ -177,8 +177,10 @@ void session_opened(struct session *session)
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
     }
-    if (session->link != NULL) {
+    if (session->link != NULL || session->conn.is_dialer) {
         limit_silence(session);
+    }
+    if (session->link != NULL) {
         link_session_opened(session->link, session);
     }
     if (session->options.handlers->opened != NULL) {
