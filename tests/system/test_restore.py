@@ -48,19 +48,21 @@ def archive(request, bin_dir):
 @pytest.fixture
 def set_clocks(archive, tmp_path, monkeypatch):
     """set_clocks("+2h") for controllers and brokers."""
-    def set_to(offset):
+    def set_to(offset, while_down=()):
+        for name in while_down:
+            archive.cluster.local("term", name)
         (tmp_path / "next").write_text(offset + "\n")
         (tmp_path / "next").rename(tmp_path / "clock")
+        with monkeypatch.context() as patch:
+            for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(tmp_path / "clock"), "FAKETIME_CACHE_DURATION": "1",
+                               "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1"}.items():
+                patch.setenv(key, value)
+            for name in while_down:
+                archive.cluster.local("start", name)
     if not os.path.exists(FAKETIME):
         pytest.skip("libfaketime is not installed")
-    set_to("+0")
-    with monkeypatch.context() as patch:
-        for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(tmp_path / "clock"), "FAKETIME_CACHE_DURATION": "1",
-                           "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1"}.items():
-            patch.setenv(key, value)
-        for name in archive.cluster.names():
-            archive.cluster.local("term", name)
-            archive.cluster.local("start", name)
+    for name in archive.cluster.names():
+        set_to("+0", while_down=[name])
     archive.wait_healthy()
     return set_to
 
@@ -204,6 +206,24 @@ def test_health_reports_the_expired_backlog_of_a_queue(archive, set_clocks):
     wait_states(archive, 2)
     health = cluster.run("weirctl", "health", check=False).stdout
     assert "queue orders/unread has a gap" in health and "orders/done" not in health and "orders/later" not in health
+
+
+def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archive, set_clocks):
+    cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    records = Records(archive, "orders")
+    behind, done = (queue_over(kinesis, "orders", name) for name in ("behind", "done"))
+    for queue, count in (behind, 1), (done, 40):
+        records.put(count)
+        for record in receive_all(archive, kinesis, queue, records.count):
+            kinesis.acknowledge_queue_records(QueueARN=queue, Entries=[{"ReceiptHandle": record["ReceiptHandle"]}])
+    queue_over(kinesis, "orders", "later")
+    set_clocks("+2h", while_down=[name for name in cluster.names() if name.startswith("broker")])
+    archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=20)
+    wait_states(archive, 2)
+    health = cluster.run("weirctl", "health", check=False).stdout
+    assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 
 # ---- only the controllers ----

@@ -100,6 +100,7 @@ struct ledger_position {
     uint64_t part; /* that asks */
     uint32_t stream, shard;
     uint64_t offset;
+    bool is_reread; /* of a message that the cursor has passed: `skips_expired` is not set */
 };
 
 struct ledger_stream_record {

@@ -69,12 +69,15 @@ void fetch_line_ahead(const struct line *line, uint64_t index, uint32_t count)
 }
 
 NODISCARD static enum status read_stream(struct part *part, uint32_t stream,
-                                         struct ledger_cursor cursor,
+                                         struct ledger_cursor cursor, bool is_reread,
                                          struct ledger_stream_record *out)
 {
     const struct ledger_hooks *hooks = &part->ledger->hooks;
-    const struct ledger_position position = {
-        .part = part->node.key, .stream = stream, .shard = cursor.shard, .offset = cursor.offset};
+    const struct ledger_position position = {.part = part->node.key,
+                                             .stream = stream,
+                                             .shard = cursor.shard,
+                                             .offset = cursor.offset,
+                                             .is_reread = is_reread};
     *out = (struct ledger_stream_record){0};
     return hooks->read_stream(hooks->context, &position, out);
 }
@@ -83,7 +86,7 @@ enum status fetch_at_cursor(struct part *part, uint32_t stream, struct ledger_cu
                             struct ref *out, uint64_t *lost)
 {
     struct ledger_stream_record record;
-    enum status status = read_stream(part, stream, cursor, &record);
+    enum status status = read_stream(part, stream, cursor, false, &record);
     count_dropped(part, &part->counters.lost_ranges, record.skips_expired);
     if (status == STATUS_OK) {
         *out = (struct ref){.id = stream_message_id(cursor.shard, record.offset),
@@ -100,7 +103,7 @@ NODISCARD static enum status fetch_from_stream(struct part *part, uint32_t strea
 {
     const struct ledger_cursor at = {.shard = (uint32_t)ref->group, .offset = ref->location};
     struct ledger_stream_record record;
-    enum status status = read_stream(part, stream, at, &record);
+    enum status status = read_stream(part, stream, at, true, &record);
     if (status == STATUS_SEALED || (status == STATUS_OK && record.offset != ref->location)) {
         return STATUS_EXPIRED;
     }

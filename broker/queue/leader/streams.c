@@ -14,6 +14,7 @@
 #include "broker/queue/leader/streams.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/data.pb-c.h"
+#include "proto/wire/batch.h"
 
 enum {
     READ_BYTES = 256 * 1024,
@@ -341,23 +342,49 @@ static uint64_t horizon_ms(struct leadership *l, const struct source *source)
     return max_u64(source->start_ms, expires ? now_ms - retention_ms : 0);
 }
 
-/* Whether the floor has newly passed a record of the queue at or after `offset`. Offsets alone do not
- * tell records from control batches, but the periodic counts keep the next record in the cache. */
-static bool report_expired(struct source *source, uint64_t offset)
+/* Whether more offsets have expired unseen than consecutive control batches can take: the start
+ * and a roll batch of each epoch, a LINEAGE of each generation, and a SEAL. */
+static bool has_unseen_records(struct leadership *l, const struct source *source)
 {
-    offset = max_u64(offset, source->reported_floor);
-    if (offset >= source->floor) {
+    const struct route *route = l->set->options.route;
+    const struct route_stream *stream = route_stream(route, (uint32_t)(source->shard >> 32));
+    const struct route_shard *shard = route_shard(route, source->shard);
+    if (stream == NULL || shard == NULL ||
+        ledgers_cluster_ms(l->set) < source->start_ms + stream->retention_hours * HOUR_MS) {
+        return false; /* the floor has only moved to the queue's start */
+    }
+    return source->expired_unseen >
+           2 * (uint64_t)shard->epoch + (uint64_t)shard->generation * BATCH_LINEAGE_OFFSETS + 1;
+}
+
+/* Whether the floor has newly passed a record of the queue at or after the position. The periodic
+ * counts usually keep the next record in the cache. Otherwise only the number of offsets tells. */
+static bool report_expired(struct leadership *l, struct source *source,
+                           const struct ledger_position *position)
+{
+    uint64_t offset = max_u64(position->offset, source->reported_floor);
+    if (position->is_reread || offset >= source->floor) {
         return false;
     }
-    source->reported_floor = source->floor;
-    struct cached_record found;
-    for (; offset < source->floor && cache_find(&source->cached, offset, &found);
-         offset = found.batch_end) {
-        if (!found.is_control && found.append_ms >= source->start_ms) {
-            return true;
-        }
+    if (offset == position->offset) {
+        source->expired_unseen = 0;
     }
-    return false;
+    bool knows_start = offset > 0; /* a new cursor is 0, wherever the queue starts */
+    bool has_record = false;
+    struct cached_record found;
+    for (; !has_record && offset < source->floor && cache_find(&source->cached, offset, &found);
+         offset = found.batch_end) {
+        has_record = !found.is_control && found.append_ms >= source->start_ms;
+    }
+    if (!has_record && knows_start && offset < source->floor) {
+        source->expired_unseen += source->floor - offset;
+        has_record = has_unseen_records(l, source);
+    }
+    if (has_record) {
+        source->expired_unseen = 0;
+    }
+    source->reported_floor = source->floor;
+    return has_record;
 }
 
 enum status streams_read(void *context, const struct ledger_position *position,
@@ -385,10 +412,10 @@ enum status streams_read(void *context, const struct ledger_position *position,
                 .data = found.record.data,
                 .lost = lost,
                 .data_key = found.key_id,
-                .skips_expired = report_expired(source, position->offset)};
+                .skips_expired = report_expired(l, source, position)};
             return STATUS_OK;
         }
     }
-    out->skips_expired = report_expired(source, position->offset);
+    out->skips_expired = report_expired(l, source, position);
     return fetch(l, source, offset);
 }

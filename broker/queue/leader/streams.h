@@ -17,6 +17,7 @@ struct source {
     bool is_awaited;     /* the core was told that there is nothing */
 
     uint64_t reported_floor;  /* expired records below it have been reported */
+    uint64_t expired_unseen;  /* uncached offsets that expired since the last report or receive */
     uint32_t retention_hours; /* by which the floor was found */
 
     uint64_t commit, *gaps; /* base/gaps.h */
