@@ -229,6 +229,23 @@ int run_iam_revoke_sessions(struct program *program, const char *const *words)
     return code;
 }
 
+/* False if that is unknown: a caller may attach a policy without permission to read it. */
+static bool is_policy_missing(struct program *program, const char *arn)
+{
+    struct form_text form = {0};
+    struct weir_error error;
+    struct weir_rights_answer *answer = NULL;
+    form_add(&form, "Action", "GetPolicy");
+    form_add(&form, "PolicyArn", arn);
+    bool is_missing = !form.failed && buf_append(&form.text, "", 1) == STATUS_OK &&
+                      weir_rights(program->client, (const char *)form.text.data,
+                                  program->timeout_ms, &answer, &error) == WEIR_OK &&
+                      answer->http == 404;
+    weir_rights_answer_free(answer);
+    buf_release(&form.text);
+    return is_missing;
+}
+
 int iam_make_user(struct program *program, const char *name)
 {
     char arn[704] = "";
@@ -243,7 +260,9 @@ int iam_make_user(struct program *program, const char *name)
     program->json = false;
     int code =
         program->policy == NULL ? EXIT_CODE_OK : find_policy(program, &arena, program->policy, arn);
-    if (code == EXIT_CODE_OK && program->policy != NULL && arn[0] == '\0') {
+    if (code == EXIT_CODE_OK && program->policy != NULL &&
+        (arn[0] == '\0' ||
+         (strcmp(arn, program->policy) == 0 && is_policy_missing(program, arn)))) {
         code = program_fail(program, WEIR_NOT_FOUND, "there is no policy %s", program->policy);
     } else if (code == EXIT_CODE_OK) {
         form_add(&form, "Action", "CreateUser");
