@@ -126,6 +126,19 @@ static uint32_t *find_withheld(const struct withheld_streams *withheld, uint32_t
 }
 
 /* False: out of memory. */
+static bool track_new_stream(struct withheld_streams *withheld, uint32_t id, bool is_shown)
+{
+    withheld->newest = id;
+    if (!is_shown) {
+        if (!ARRAY_ROOM(withheld->ids, withheld->count, withheld->capacity)) {
+            return false;
+        }
+        withheld->ids[withheld->count++] = id;
+    }
+    return true;
+}
+
+/* False: out of memory. */
 static bool track_withheld(struct withheld_streams *withheld, const Weir__MetadataUpdate *all,
                            const Weir__MetadataUpdate *shown)
 {
@@ -138,14 +151,8 @@ static bool track_withheld(struct withheld_streams *withheld, const Weir__Metada
         k += is_shown;
         if (id <= withheld->newest) {
             withheld->is_outdated |= is_shown != (find_withheld(withheld, id) == NULL);
-            continue;
-        }
-        withheld->newest = id;
-        if (!is_shown) {
-            if (!ARRAY_ROOM(withheld->ids, withheld->count, withheld->capacity)) {
-                return false;
-            }
-            withheld->ids[withheld->count++] = id;
+        } else if (!track_new_stream(withheld, id, is_shown)) {
+            return false;
         }
     }
     for (size_t i = 0; i < all->n_deleted_streams; i++) {
@@ -206,11 +213,31 @@ static enum status pack_next(struct controller *c, struct watcher *watcher)
     return status;
 }
 
+/* Works out what the image of a reconnecting user lacks. False: it needs a new image. */
+static bool resume_user(struct controller *c, struct watcher *watcher)
+{
+    if (watcher->version == 0 || watcher->version < watch_access_version(c->watch)) {
+        return false;
+    }
+    struct withheld_streams *withheld = &watcher->withheld;
+    size_t count;
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        uint32_t id = streams[i]->id;
+        bool is_shown =
+            rights_see(c, watcher->call, streams[i]->name, watch_attributes(c->watch, id));
+        if (!track_new_stream(withheld, id, is_shown)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static enum status watcher_update(struct controller *c, struct watcher *watcher)
 {
     uint64_t rights = watch_settings(c->watch)->rights_version;
-    if ((watcher->begun ? watcher->rights != rights : !must_wait(c, watcher)) &&
-        watcher->call->caller.role == RPC_ROLE_USER) {
+    if (watcher->call->caller.role == RPC_ROLE_USER && !must_wait(c, watcher) &&
+        (watcher->begun ? watcher->rights != rights : !resume_user(c, watcher))) {
         watcher->version = 0; /* it may see other streams now */
     }
     enum status status =

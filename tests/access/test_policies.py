@@ -1,15 +1,19 @@
 """Examples from the guides of IAM, KMS and Lambda, least privilege, and what `iam check` and health say."""
+import contextlib
 import json
+import re
 
 import pytest
 from bad_input import certificate
+from wire import CALL, REPLY, frame
 
-from harness import ACCOUNT, Caller, error_of, policy, unique, wait_for
+from harness import ACCOUNT, Caller, error_of, patient, policy, unique, wait_for
 from harness.clients import assume_role, create_role
 
-from .entries import Command, Route, is_denied
+from .entries import Command, Route, encode, is_denied
 from .native_calls import frames
 from .resources import Scene, arn
+from .rules import METHODS
 from .site import CLUSTER, document
 
 pytestmark = pytest.mark.cluster(**CLUSTER)
@@ -384,12 +388,44 @@ def test_an_open_session_gains_and_loses_a_stream(site, scene, way):
             wait_for("the stream is hidden", 5, lambda: not is_listed())
 
 
+@contextlib.contextmanager
+def watch(site, from_version):
+    """Yields the user's updates as (full, version, body)."""
+    def parse(body):
+        full, version = re.match(rb"(\x08\x01)?(?:\x10[\x80-\xff]*.)?\x18([\x80-\xff]*.)", body, re.S).groups()
+        return bool(full), sum((byte & 127) << 7 * i for i, byte in enumerate(version)), body
+    with contextlib.closing(site.wire("controller")) as wire:
+        wire.socket.settimeout(patient(10))
+        wire.send(frame(CALL, 2, METHODS["WATCH"].number, encode({1: from_version})))
+        yield (parse(reply[4]) for reply in iter(wire.read_frame, None) if reply[:2] == (REPLY, 2))
+
+
+def test_a_user_who_reconnects_gets_an_image_only_after_a_change_of_access(site, scene):
+    def first_update(from_version):
+        with watch(site, from_version) as updates:
+            return next(updates)
+    stream = scene.stream
+    site.grant([{"Effect": "Allow", "Action": "kinesis:*", "Resource": stream.arn, "Condition": {"StringEquals": {"aws:ResourceTag/team": "user"}}}])
+    _, before, body = first_update(0)
+    assert stream.name.encode() not in body
+    with watch(site, before) as updates:
+        assert not next(updates)[0]
+        site.admin.kinesis.add_tags_to_stream(StreamName=stream.name, Tags={"team": site.user.name})
+        assert next(full for full, _, body in updates if stream.name.encode() in body)
+    full, tagged, _ = first_update(before)
+    assert full
+    site.grant([{"Effect": "Allow", "Action": "sqs:ListQueues", "Resource": "*"}])
+    assert first_update(tagged)[0]
+
+
 # ---- what commands say ----
 
 def test_a_mistyped_policy_leaves_no_user(site):
     create = "weirctl", "key", "create", unique("viewer"), "--policy"
-    assert "there is no policy" in site.admin.run(*create, "WeirVeiwer", check=False).stderr
+    for typo in "WeirVeiwer", "arn:aws:iam::aws:policy/WeirVeiwer":
+        assert "there is no policy" in site.admin.run(*create, typo, check=False).stderr
     site.admin.run(*create, "WeirViewer")
+    site.admin.run("weirctl", "key", "create", unique("viewer"), "--policy", "arn:aws:iam::aws:policy/WeirViewer")
 
 
 def test_explain_and_the_audit_log_know_who_assumes_a_role(site):

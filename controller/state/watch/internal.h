@@ -67,7 +67,7 @@ NODISCARD enum status history_ids(const struct history *history, uint64_t from,
                                   enum change_kind kind, uint64_t **out_ids, size_t *out_count);
 
 struct watch {
-    uint64_t version;
+    uint64_t version, access_version;
     bool has_cluster;
     uint8_t cluster[CLUSTER_ID_BYTES];
     struct db_broker *brokers;

@@ -32,6 +32,9 @@ static enum status settings_load(struct watch *watch, struct db *db)
     if (settings == NULL) {
         return STATUS_NO_MEMORY;
     }
+    if (watch->settings != NULL && watch->settings->rights_version != settings->rights_version) {
+        watch->access_version = watch->version;
+    }
     weir__cluster_settings__free_unpacked(watch->settings, NULL);
     watch->settings = settings;
     return STATUS_OK;
@@ -130,6 +133,7 @@ enum status watch_load(struct watch *watch, struct db *db)
     }
     db_reads_end(db);
     take_meta(watch, db);
+    watch->access_version = watch->version;
     history_reset(&watch->history, watch->version);
     return loading.status == STATUS_OK ? db_error(db)->status : loading.status;
 }
@@ -144,6 +148,7 @@ static enum status refresh(struct watch *watch, struct db *db, enum change_kind 
     if (kind == CHANGE_BROKER && db_broker_get(db, (uint32_t)id, &broker)) {
         status = status_of(watch_put_broker(watch, &broker));
     } else if (kind == CHANGE_STREAM && db_stream_get(db, (uint32_t)id, &stream)) {
+        watch->access_version = watch->version;
         status = stream_load(watch, db, &stream);
     } else if (kind == CHANGE_SHARD && db_shard_get(db, id, &shard)) {
         status = status_of(watch_put_shard(watch, &shard));
@@ -194,6 +199,11 @@ enum status watch_apply(struct watch *watch, struct db *db, const struct db_chan
 uint64_t watch_version(const struct watch *watch)
 {
     return watch->version;
+}
+
+uint64_t watch_access_version(const struct watch *watch)
+{
+    return watch->access_version;
 }
 
 const Weir__ClusterSettings *watch_settings(const struct watch *watch)

@@ -49,6 +49,8 @@ NODISCARD enum status watch_apply(struct watch *watch, struct db *db,
                                   const struct db_changes *changes);
 
 uint64_t watch_version(const struct watch *watch);
+/* No later version has changed permissions or a stream's row, which decide what users see. */
+uint64_t watch_access_version(const struct watch *watch);
 
 /* ---- rows: borrowed until the image changes ---- */
 
