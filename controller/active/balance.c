@@ -14,7 +14,7 @@
 #include "controller/core/moves/plan.h"
 #include "controller/state/row.h"
 
-enum { TICK_MS = 250, ASK_MS = 300, GIVE_UP_MS = 10 * 1000 };
+enum { TICK_MS = 250, ASK_MS = 300, GIVE_UP_MS = 10 * 1000, IDLE_MS_PER_SHARD = 1 };
 
 static bool make(struct controller *c)
 {
@@ -114,6 +114,7 @@ static void take_report(struct controller *c, const struct client *client,
                                           .traffic = traffic_of(in->shards[i]->traffic),
                                           .missing = in->shards[i]->missing};
     }
+    balancer(c)->has_traffic |= report.traffic.in > 0 || report.traffic.out > 0;
     add_part(c, client, in->disk_gen != 0 ? in->disk_gen : client->disk_gen, &report);
 }
 
@@ -371,6 +372,8 @@ static void look(struct controller *c)
     }
     b->broker_count = in.broker_count;
     b->looked_ms = controller_now(c);
+    b->version = watch_version(c->watch);
+    b->has_traffic = false;
     if (b->plan.leaders.now) {
         begin_leaders(c, &b->plan.leaders);
     }
@@ -388,10 +391,21 @@ void balancer_look(struct controller *c)
     look(c);
 }
 
+/* A look reads all shards. While nothing happens, this keeps its cost per second constant. */
+static bool may_postpone_look(const struct controller *c)
+{
+    const struct balancer *b = balancer(c);
+    size_t shards = 0;
+    (void)watch_shards(c->watch, &shards);
+    return b->broker_count > 0 && b->plan.leaders.count + b->plan.replicas.count == 0 &&
+           !b->has_traffic && b->version == watch_version(c->watch) &&
+           controller_now(c) < b->looked_ms + shards * IDLE_MS_PER_SHARD;
+}
+
 static uint64_t tick(struct controller *c)
 {
     step_all(c, 0);
-    if (controller_now(c) >= balancer(c)->look_ms) {
+    if (controller_now(c) >= balancer(c)->look_ms && !may_postpone_look(c)) {
         balancer_look(c);
     }
     return controller_now(c) + TICK_MS;

@@ -22,6 +22,8 @@ struct balancer {
     size_t partial_count, partial_capacity;
     struct balance *core;
     uint64_t look_ms, looked_ms;
+    uint64_t version;         /* of the metadata at the last look */
+    bool has_traffic;         /* a broker has reported some since then */
     struct balance_plan plan; /* of the last look */
     size_t broker_count;      /* of plan.brokers; 0: there was no look */
     struct balancer_move moves[BALANCE_MOVES_MAX];
