@@ -115,7 +115,7 @@ static void prefer_large_pages(struct buf *data)
 enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
                        struct bytes behind, const struct item *item)
 {
-    if (data.size >= 1U << 25) {
+    if (data.size >= 1U << 26) {
         return STATUS_TOO_LARGE;
     }
     CHECK(behind.size < 1U << 7);
@@ -143,7 +143,7 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
         struct item *to = &group->items[group->records++];
         b->data_bytes += data.size;
         *to = *item;
-        to->size = (uint32_t)data.size & ((1U << 25) - 1);
+        to->size = (uint32_t)data.size & ((1U << 26) - 1);
         to->behind = (uint32_t)behind.size & 0x7f;
     }
     b->bytes += memory_of(group) - before;

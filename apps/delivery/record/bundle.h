@@ -21,7 +21,7 @@ struct item {
     uint64_t index;      /* recovery generation << 48 | offset in its shard */
     uint64_t arrival_ms; /* Unix */
     uint32_t sub_sequence;
-    uint32_t size : 25;  /* of its data */
+    uint32_t size : 26;  /* of its data */
     uint32_t behind : 7; /* of the delimiter that follows */
 };
 
@@ -52,7 +52,7 @@ struct bundle {
 /* The group of these values, made when it is not there. NULL: out of memory. */
 struct group *bundle_group(struct bundle *bundle, const char *error_type,
                            const struct bytes *values, size_t value_count, uint64_t arrival_ms);
-/* `item` says all but the sizes. NO_MEMORY; TOO_LARGE: 32 MiB. */
+/* `item` says all but the sizes. NO_MEMORY; TOO_LARGE: 64 MiB. */
 NODISCARD enum status bundle_add(struct bundle *bundle, struct group *group, struct bytes data,
                                  struct bytes behind, const struct item *item);
 /* Notes the partition key of the record that was added to the group last. NO_MEMORY. */

@@ -16,8 +16,7 @@ enum {
     EXCEPTION_BYTES = 200,
     BYTES_DEFAULT = 1024 * 1024,
     ANSWER_MAX = 64 * 1024 * 1024,
-    RESULT_LIMIT = 32 * 1024 * 1024,       /* of one record, as in bundle_add() */
-    KEYED_RESULT_LIMIT = 23 * 1024 * 1024, /* if a key fails, it is added in base64 */
+    RESULT_LIMIT = 32 * 1024 * 1024, /* of one record; in base64 it must fit bundle_add() */
 };
 
 /* ---- what it is asked ---- */
@@ -220,8 +219,7 @@ static void reject(struct verdict *verdict, const char *code, const char *why)
     verdict->why = why;
 }
 
-static void judge(const struct spec *spec, const struct reply *reply, struct arena *arena,
-                  struct verdict *out)
+static void judge(const struct reply *reply, struct arena *arena, struct verdict *out)
 {
     if (bytes_equal(reply->result, bytes_of_string("Dropped"))) {
         out->kind = VERDICT_DROPPED;
@@ -235,9 +233,8 @@ static void judge(const struct spec *spec, const struct reply *reply, struct are
                "The function's result is Ok, but it has no string field \"data\"");
     } else if (!decode_data(reply->data, arena, &out->data)) {
         reject(out, "Lambda.JsonProcessingException", "The function's \"data\" is not base64");
-    } else if (out->data.size >= (spec->key_count > 0 ? KEYED_RESULT_LIMIT : RESULT_LIMIT)) {
-        reject(out, "Lambda.FunctionError",
-               "The function's \"data\" must be below 32 MiB, or 23 MiB with partition keys");
+    } else if (out->data.size >= RESULT_LIMIT) {
+        reject(out, "Lambda.FunctionError", "The function's \"data\" must be below 32 MiB");
     } else {
         out->kind = VERDICT_OK;
     }
@@ -299,7 +296,7 @@ static enum status read_record(struct json_reader *json, const struct transforma
         !bytes_equal(reply.id, call->ids[place])) {
         return status;
     }
-    judge(call->spec, &reply, json->arena, &one);
+    judge(&reply, json->arena, &one);
     if (call->verdicts->list[place].kind != VERDICT_MISSING) {
         reject(&one, "Lambda.DuplicatedRecordId",
                "The function's response has the record's id more than once");

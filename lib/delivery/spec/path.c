@@ -101,7 +101,9 @@ static bool read_unix_time(struct bytes value, bool is_quoted, time_t *out)
         memcpy(number, value.data, value.size);
     }
     double seconds = strtod(number, &end);
-    if (!is_quoted && *end == '\0' && seconds >= -62135596800.0 && seconds < 253402300800.0) {
+    bool is_date = is_quoted && strspn(number, "0123456789") == 8 &&
+                   times_read_timestamp(value, true, &us) == NULL; /* "20260201" */
+    if (!is_date && *end == '\0' && seconds >= -62135596800.0 && seconds < 253402300800.0) {
         *out = (time_t)seconds;
         return true;
     }

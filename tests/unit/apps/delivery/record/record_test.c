@@ -34,6 +34,7 @@ TEST(a_path_finds_its_value)
     assert_path(".t|strftime(\"%F %H\")", "{\"t\":\"2026-01-31T23:00:00-01:00\"}", "2026-02-01 00");
     assert_path(".t|strftime(\"%F %H\")", "{\"t\":1769904000123}", "2026-02-01 00");
     assert_path(".t|strftime(\"%F\")", "{\"t\":\"20260201\"}", "2026-02-01");
+    assert_path(".t|strftime(\"%F\")", "{\"t\":\"86400\"}", "1970-01-02");
     assert_path(".t|strftime(\"%F\")", "{\"t\":\"1769904000.5\"}", "2026-02-01");
     assert_path(".t|strftime(\"%F\")", "{\"t\":86400}", "1970-01-02");
     assert_path(".missing.x", record, NULL);
