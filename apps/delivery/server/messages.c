@@ -212,6 +212,9 @@ static void count_done(struct message_batch *batch, const atomic_bool *is_aborte
         is_stored = worker_count_wait(process, ticket, STORED_WAIT_MS);
     } while (!is_stored && !*is_aborted && clock_steady_ms() < until_ms);
     batch->is_cut_off |= !is_stored;
+    if (!is_stored && !*is_aborted) {
+        (void)error_set(&batch->error, STATUS_UNAVAILABLE, "no controller stores its counts");
+    }
     for (size_t i = 0; !is_stored && i < batch->received->count; i++) {
         if (batch->fates[i] != FATE_FAILED) {
             batch->fates[i] = FATE_UNTRIED;
