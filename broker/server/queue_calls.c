@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "broker/server/health.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/queue_target.h"
 #include "proto/wire/call_token.h"
@@ -147,7 +147,7 @@ bool queue_calls_called(const struct queue_calls *calls, struct session_call *ca
     }
     if (call->method == RPC_QUEUE_SEND &&
         CONTAINER_OF(c->front.request, Weir__QueueSend, base)->is_retry) {
-        c->front.retried_since_ms = clock_unix_ms() - CALL_TOKEN_LIFE_MS;
+        c->front.retried_since_ms = health_cluster_ms(calls->judge->health) - CALL_TOKEN_LIFE_MS;
     }
     call->data = c;
     call->cancelled = on_cancelled;
