@@ -52,25 +52,13 @@ enum status text_file_write(const char *path, const char *text, struct error *er
     return STATUS_OK;
 }
 
-static bool write_whole_text(int fd, const char *text)
-{
-    while (*text != '\0') {
-        ssize_t written = write(fd, text, strlen(text));
-        if (written <= 0) {
-            return false;
-        }
-        text += written;
-    }
-    return true;
-}
-
 enum status text_file_store(int dir, const char *dir_path, const char *name, const char *text,
                             struct error *error)
 {
     char next[NAME_MAX + 1];
     (void)snprintf(next, sizeof(next), "%s.new", name);
     AUTO(close_fd) int fd = openat(dir, next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0 || !write_whole_text(fd, text) || fsync(fd) != 0) {
+    if (fd < 0 || dprintf(fd, "%s", text) < 0 || fsync(fd) != 0) {
         return error_set(error, STATUS_IO, "%s/%s: cannot write: %s", dir_path, next,
                          strerror(errno));
     }

@@ -105,13 +105,17 @@ static bool add_paths(struct call *call, struct weir_permission *permissions,
         const char *prefix =
             call_format(call, "arn:aws:iam::%s:%s/", identity->account, kinds[k][0]);
         size_t size = strlen(prefix);
+        const char *last = "", *found = NULL;
         for (size_t i = 0; i < identity->count; i++) {
             const char *asked = permissions[i].resource;
             if (identity->allowed[i] || strncmp(asked, prefix, size) != 0 ||
                 strchr(asked + size, '/') != NULL) {
                 continue;
             }
-            const char *found = iam_find_arn(call, call->client, kinds[k][1], asked + size);
+            if (strcmp(asked, last) != 0) {
+                found = iam_find_arn(call, call->client, kinds[k][1], asked + size);
+                last = asked;
+            }
             if (found != NULL && strcmp(found, asked) != 0) {
                 permissions[i].resource = found;
                 has_changed = true;
