@@ -6,6 +6,7 @@
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
@@ -316,6 +317,12 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
 
 enum { FURTHER_SAMPLE_MS = 5000 };
 
+static uint32_t sample_time_left_ms(uint64_t until_ms)
+{
+    uint64_t now_ms = clock_steady_ms();
+    return now_ms < until_ms ? (uint32_t)(until_ms - now_ms) : 1;
+}
+
 static bool wants_further_records(struct sample *sample, uint64_t until_ms)
 {
     if (clock_steady_ms() >= until_ms) {
@@ -331,8 +338,8 @@ static enum weir_status sample_shard(struct weir_reader *reader, size_t *most, u
 {
     for (bool is_first = true, goes_on = true; goes_on; is_first = false) {
         struct weir_records *records = NULL;
-        enum weir_status status =
-            weir_reader_get(reader, is_first ? timeout_ms : FURTHER_SAMPLE_MS, &records, error);
+        enum weir_status status = weir_reader_get(
+            reader, is_first ? timeout_ms : sample_time_left_ms(until_ms), &records, error);
         if (status != WEIR_OK) {
             sample_cut_short(sample);
             return is_first ? status : WEIR_OK;
@@ -363,7 +370,7 @@ enum weir_status live_sample(struct weir_client *client, const char *name, size_
                                              .uncounted = true};
     struct weir_stream *stream = NULL;
     enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
-    uint64_t until_ms = clock_steady_ms() + FURTHER_SAMPLE_MS;
+    uint64_t until_ms = clock_steady_ms() + min_u64(FURTHER_SAMPLE_MS, timeout_ms / 2);
     for (uint32_t i = 0;
          status == WEIR_OK && (most > 0 || wants_further_records(sample, until_ms)) &&
          i < stream->shard_count;
@@ -374,7 +381,7 @@ enum weir_status live_sample(struct weir_client *client, const char *name, size_
             continue;
         }
         bool is_needed = most > 0;
-        uint32_t wait_ms = is_needed ? timeout_ms : FURTHER_SAMPLE_MS;
+        uint32_t wait_ms = is_needed ? timeout_ms : sample_time_left_ms(until_ms);
         status = weir_reader_open(client, name, i, &from, wait_ms, &reader, error);
         if (status == WEIR_OK) {
             status = sample_shard(reader, &most, wait_ms, until_ms, sample, error);
