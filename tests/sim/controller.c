@@ -266,19 +266,21 @@ void controller_on_message(struct world *w, uint32_t index, const struct message
     if (m->type == MESSAGE_REPORT) {
         const struct replica_report *r = &m->as.report.report;
         in.type = ELECTION_REPORT;
-        in.report = (struct election_report){.replica = {m->sender.broker, m->sender.disk_gen},
-                                             .epoch = m->as.report.epoch,
-                                             .ok = r->ok,
-                                             .certain = r->certain,
-                                             .restarted = r->restarted,
-                                             .commit_hint = r->commit_hint,
-                                             .commit_epoch = r->commit_epoch,
-                                             .promised = r->promised,
-                                             .last_epoch = r->last_epoch,
-                                             .boot = r->boot,
-                                             .end = r->end,
-                                             .holes = r->holes.count,
-                                             .holes_end = r->holes.end};
+        in.report =
+            (struct election_report){.replica = {m->sender.broker, m->sender.disk_gen},
+                                     .epoch = m->as.report.epoch,
+                                     .ok = r->ok,
+                                     .certain = r->certain,
+                                     /* Even seeds have brokers of 1.0, which do not report it. */
+                                     .restarted = r->restarted && w->seed % 2 == 1,
+                                     .commit_hint = r->commit_hint,
+                                     .commit_epoch = r->commit_epoch,
+                                     .promised = r->promised,
+                                     .last_epoch = r->last_epoch,
+                                     .boot = r->boot,
+                                     .end = r->end,
+                                     .holes = r->holes.count,
+                                     .holes_end = r->holes.end};
     } else {
         in.type = m->type == MESSAGE_OPENED ? ELECTION_OPENED : ELECTION_RESIGNED;
         in.boot = m->as.opened.boot;
