@@ -34,9 +34,13 @@
  *             stamps 1                         2087c54
  *             SQL rules 3 and 4                8a46307
  *             Iceberg mark 1                   5267469
+ *             ledger 2                         05f5fac
  *
  * Fillers, snapshots of producers, window notes, SQL's rules and Iceberg's marks have no macro here.
  * docs/internals/formats.md says what other releases do with them.
+ *
+ * Ledger 2 marks tentative receives, which release 1.0 takes for plain ones, so records still say 1.
+ * The rows and values that only command 6 writes into the state belong to that version.
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
  * and are not in the list: they only gain fields, which older brokers ignore.
@@ -126,7 +130,7 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 #define OLDEST_ARCHIVE 1
 
 /* The pages that brokers store for the controllers (proto/schema/escrow.proto). Version 2 adds all
- * streams and shards, so a page still says 1: the version needed to read it. */
+ * streams and shards and their archive, so a page still says 1: the version needed to read it. */
 #define FORMAT_ESCROW 2
 #define OLDEST_ESCROW 1
 
