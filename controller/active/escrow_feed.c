@@ -19,7 +19,7 @@ enum { POLL_MS = 10000, CHANGES_MAX = 100000 };
 
 /* One of the first three is set. */
 struct change {
-    uint64_t shard;
+    struct noted_shard *shard;
     uint32_t stream;
     char key[DB_RING_ID_BYTES];
 
@@ -30,6 +30,7 @@ struct change {
 struct noted_shard {
     struct idmap_node node;
     uint64_t digest;
+    ProtobufCBinaryData row; /* packed, and ours; empty if it has changed since */
 };
 
 struct poll {
@@ -98,15 +99,34 @@ static uint64_t digest_of(const struct db_shard *shard)
     return hash_name(bytes_of(bytes, sizeof(bytes)));
 }
 
-static void note_shard_if_changed(const struct controller *c, const struct db_shard *shard)
+static void forget_packed_row(struct noted_shard *noted)
+{
+    free(noted->row.data);
+    noted->row = (ProtobufCBinaryData){0};
+}
+
+static void forget_shards(struct escrow_feed *feed)
+{
+    IDMAP_FOR_EACH (node, &feed->shards) {
+        forget_packed_row((struct noted_shard *)node);
+    }
+    idmap_free_nodes(&feed->shards);
+}
+
+/* `shard` is NULL if it is gone. */
+static void note_shard_if_changed(const struct controller *c, uint64_t id,
+                                  const struct db_shard *shard)
 {
     struct escrow_feed *feed = own(c);
+    struct noted_shard *noted = (struct noted_shard *)idmap_find(&feed->shards, id);
+    if (noted != NULL) {
+        forget_packed_row(noted);
+    }
     if (shard == NULL || is_of_hidden_stream(c, shard->id)) {
         return;
     }
-    struct noted_shard *noted = (struct noted_shard *)idmap_find(&feed->shards, shard->id);
     if (noted == NULL) {
-        noted = malloc(sizeof(*noted));
+        noted = calloc(1, sizeof(*noted));
         if (noted == NULL) {
             feed->id = 0;
             return;
@@ -117,7 +137,7 @@ static void note_shard_if_changed(const struct controller *c, const struct db_sh
         return;
     }
     noted->digest = digest_of(shard);
-    note(feed, (struct change){.shard = shard->id});
+    note(feed, (struct change){.shard = noted});
 }
 
 /* Returns whether the former keys had it too. */
@@ -179,14 +199,14 @@ static void make_list(const struct controller *c)
     const struct db_stream *const *streams = watch_streams(c->watch, &count);
     feed->id = random_u64() | 1;
     feed->count = feed->keys.count = 0;
-    idmap_free_nodes(&feed->shards);
+    forget_shards(feed);
     note_keys(c);
     for (size_t i = 0; i < count; i++) {
         note(feed, (struct change){.stream = streams[i]->id});
     }
     const struct db_shard *const *shards = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        note_shard_if_changed(c, shards[i]);
+        note_shard_if_changed(c, shards[i]->id, shards[i]);
     }
     feed->first_count = feed->count;
 }
@@ -203,7 +223,7 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
     }
     for (size_t i = 0; i < changes->shards.count; i++) {
         uint64_t id = changes->shards.id[i];
-        note_shard_if_changed(c, watch_shard(c->watch, id));
+        note_shard_if_changed(c, id, watch_shard(c->watch, id));
         if ((i == 0 || id >> 32 != changes->shards.id[i - 1] >> 32) && is_of_hidden_stream(c, id)) {
             note(feed, (struct change){.stream = (uint32_t)(id >> 32)});
         }
@@ -298,6 +318,28 @@ static void add_stream(const struct controller *c, struct change *change, struct
     }
 }
 
+/* Packs it once for all brokers. */
+static void add_noted_shard(const struct controller *c, struct noted_shard *noted,
+                            struct escrow_rows *rows)
+{
+    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(noted->node.key >> 32));
+    if (stream == NULL || stream->state == DB_STREAM_DELETING) {
+        return;
+    }
+    if (noted->row.data != NULL) {
+        rows->packed[rows->count++] = noted->row;
+        rows->bytes += noted->row.len;
+        return;
+    }
+    size_t at = rows->count;
+    escrow_add_shard(rows, c, noted->node.key);
+    noted->row.data = rows->count > at ? malloc(rows->packed[at].len) : NULL;
+    if (noted->row.data != NULL) {
+        noted->row.len = rows->packed[at].len;
+        memcpy(noted->row.data, rows->packed[at].data, noted->row.len);
+    }
+}
+
 static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
                       struct escrow_rows *rows)
 {
@@ -315,8 +357,8 @@ static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
     }
     for (; at->change < feed->count && escrow_has_room(rows); at->change++) {
         struct change *change = &feed->changes[at->change];
-        if (change->shard != 0) {
-            escrow_add_shard(rows, c, change->shard);
+        if (change->shard != NULL) {
+            add_noted_shard(c, change->shard, rows);
         } else if (change->stream != 0) {
             add_stream(c, change, rows);
         } else {
@@ -418,7 +460,7 @@ static void end(struct controller *c)
     serve(c);
     arena_release(&feed->rows);
     free(feed->changes);
-    idmap_free_nodes(&feed->shards);
+    forget_shards(feed);
     free(feed->keys.id);
     free(feed->polls);
     free(feed->failures);

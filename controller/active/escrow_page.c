@@ -120,10 +120,9 @@ static Weir__EscrowShard *describe_shard(const struct db_shard *from, struct sha
 
 void escrow_add_shard(struct escrow_rows *rows, const struct controller *c, uint64_t id)
 {
-    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(id >> 32));
     const struct db_shard *shard = watch_shard(c->watch, id);
     struct shard_message message;
-    if (shard != NULL && stream != NULL && stream->state != DB_STREAM_DELETING) {
+    if (shard != NULL) {
         add(rows, ROW(SHARD, shard, describe_shard(shard, &message)));
     }
 }
