@@ -202,6 +202,18 @@ def test_a_deletion_without_its_whole_key_is_reported(stream):
     assert rows == [(1,), (2,), (1,)] and said.count("lacks a column of the PRIMARY KEY") == 1
 
 
+@pytest.mark.parametrize("kind", ["INT", "STRING"])
+def test_a_reader_sees_the_deletion_of_a_null_key(stream, rig, kind):
+    totals, columns = Stream(rig), f"(g {kind} PRIMARY KEY NOT ENFORCED, n BIGINT)"
+    stream.put_records('{"id":1,"g":null}', '{"id":1,"g":2}')
+    stream.sql(f"""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, g {kind});
+        CREATE TABLE o {columns} WITH ('stream' = '{totals.name}', 'deletions' = 'true'); INSERT INTO o SELECT g, COUNT(*) FROM $s GROUP BY g""")
+    rows, said = totals.sql(f"CREATE TABLE $s {columns}; SELECT COUNT(*) FROM $s")
+    assert rows == [(1,), (0,), (1,)] and " 0 errors" in said
+    assert " 0 errors" in totals.sql(f"""CREATE TABLE $s {columns}; CREATE TABLE {stream.name} (g {kind});
+        SELECT t.n FROM {stream.name} a JOIN $s FOR SYSTEM_TIME AS OF PROCTIME() AS t ON a.g = t.g""")[1]
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

@@ -58,7 +58,7 @@ static void check_deletion(struct shared_table *t, const struct batch *batch, si
     for (const struct table_reader *reader = t->readers; reader; reader = reader->next) {
         has_join |= reader->horizon != NULL;
     }
-    if (lacks_key && !has_join) {
+    if (lacks_key && !has_join && !deletes_null_key(o->key_count, batch, row)) {
         const struct flow_fault fault = {.at = &t->op,
                                          .fault = FAULT_INVALID_ARGUMENT,
                                          .batch = batch,

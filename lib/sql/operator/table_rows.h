@@ -24,6 +24,12 @@ static inline struct encoder *table_key(struct map *map)
     return &map->key;
 }
 
+/* For a deletion whose key is NULL: whether its partition key confirms that. */
+static inline bool deletes_null_key(size_t key_count, const struct batch *batch, size_t row)
+{
+    return key_count == 1 && batch->columns[COLUMN_KEY].nulls[row];
+}
+
 /* `time` matters only with versions. */
 void table_rows_change(struct table_rows *t, const struct batch *batch, size_t row, int64_t time);
 /* *out is empty if the key has no row. False: its version of that time has been dropped. */

@@ -51,7 +51,7 @@ static void change_table(struct temporal *t, const struct arrival *a)
     const struct temporal_options *o = &t->options;
     bool deletes = o->deletion && column_is_true(&a->batch->columns[o->deletion], a->row);
     if (!a->has_key) { /* no row could match it */
-        if (deletes && o->is_declared) {
+        if (deletes && o->is_declared && !deletes_null_key(o->key_count, a->batch, a->row)) {
             report(t, a, FAULT_INVALID_ARGUMENT, "the deletion lacks a column of the PRIMARY KEY");
         }
         return;

@@ -50,11 +50,15 @@ size_t output_write(const struct plan *plan, const struct plan_output *output,
 {
     size_t from = out->out.size;
     struct key key = {0};
-    bool is_deletion = row_is_deletion(&plan->streams[output->stream], rows, row);
+    const struct plan_stream *stream = &plan->streams[output->stream];
+    bool is_deletion = row_is_deletion(stream, rows, row);
     (is_deletion ? record_write_deletion : record_write)(output->writer, rows, row, COLUMN_FIRST,
                                                          out);
-    if (output->format.partitioner == PARTITIONER_ROW) {
-        key_of_row(&plan->streams[output->stream], output, rows, row, &key);
+    if (stream->deletion && stream->key_count == 1 &&
+        rows->columns[COLUMN_FIRST + stream->key[0]].nulls[row]) {
+        key_append(&key, bytes_of_string(NULL_PARTITION_KEY));
+    } else if (output->format.partitioner == PARTITIONER_ROW) {
+        key_of_row(stream, output, rows, row, &key);
     } else if (output->format.partitioner == PARTITIONER_RANDOM && out->out.size > from) {
         /* A row that is computed again must reach the same shard. */
         key.size = (size_t)snprintf((char *)key.data, sizeof(key.data), "%08x",
