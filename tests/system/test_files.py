@@ -214,6 +214,24 @@ def test_a_reader_sees_the_deletion_of_a_null_key(stream, rig, kind):
         SELECT t.n FROM {stream.name} a JOIN $s FOR SYSTEM_TIME AS OF PROCTIME() AS t ON a.g = t.g""")[1]
 
 
+def test_a_key_that_the_records_lack_gets_a_warning(stream, rig):
+    run, warning = stream.cluster.run, "of its PRIMARY KEY"
+    table = f"CREATE TABLE {stream.name} (id INT, other INT, nothing INT, PRIMARY KEY (%s) NOT ENFORCED);"
+    stream.put_records('{"id":1,"nothing":null}', '{"id":2,"nothing":null}')
+    for key in "id", "nothing", "other", "id, other":
+        rows, said = stream.sql(table % key + "SELECT id FROM $s")
+        assert rows == [(1,), (2,)] and said.count(warning) == ("other" in key)
+
+    def warnings():
+        return [warning in run("weirctl", *words, check=False).stdout for words in (("sql", "describe", "keyless"), ("health", "--json"))]
+
+    run("weirctl", "sql", "create", "keyless", "-", "--from", "trim-horizon",
+        stdin=table % "other" + f"CREATE TABLE o WITH ('stream' = '{Stream(rig).name}') AS SELECT id FROM {stream.name};")
+    wait_for("describe and health warn", 90, lambda: all(warnings()))
+    stream.put_records('{"id":3,"other":1}')
+    wait_for("the warnings end", 90, lambda: not any(warnings()))
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

@@ -284,6 +284,9 @@ static void report_stall(struct run *run)
     if (!is_stalled || !run->is_stalled) {
         const char *warning = is_stalled ? "" : migration_warning(run->runner);
         const char *advice = warning[0] != '\0' ? warning : run->refusal;
+        if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
+            advice = text;
+        }
         set_trouble(run->runner, is_stalled ? text : advice);
         run->runner->news.status.is_advice = !is_stalled && advice[0] != '\0';
     }

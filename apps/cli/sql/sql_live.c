@@ -181,14 +181,24 @@ static int check_as_json(const struct program *program, struct bytes code,
 /* ---- running ---- */
 
 struct running {
+    const struct program *program;
     struct show *show;
     uint64_t most;
     const struct plan *plan;
     struct table_files *tables;
     struct live_counts counts;
-    bool shows_progress;
+    bool shows_progress, lacks_key;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
+
+static void warn_of_missing_key(struct running *running)
+{
+    char text[512];
+    if (!running->lacks_key && plan_lacks_key(running->plan, text, sizeof(text))) {
+        running->lacks_key = true;
+        (void)fprintf(stderr, "%s: warning: %s\n", running->program->name, text);
+    }
+}
 
 static void print_progress(struct running *running, const struct live_counts *counts)
 {
@@ -216,6 +226,7 @@ static bool is_over(void *context)
     table_files_release(running->tables); /* a run has copied their rows before its first round */
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
+        warn_of_missing_key(running);
     }
     return !show_flush(running->show) || is_stopped || running->plan->flow.is_complete ||
            show_count(running->show) >= running->most;
@@ -257,7 +268,8 @@ static void print_summary(enum show_mode mode, const struct live_counts *counts,
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
                  enum show_mode mode)
 {
-    struct running running = {.most = UINT64_MAX,
+    struct running running = {.program = program,
+                              .most = UINT64_MAX,
                               .plan = plan,
                               .tables = tables,
                               .shows_progress =
@@ -289,6 +301,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                                                    : program_error(program, &error);
         (void)show_flush(running.show);
         print_progress(&running, &counts);
+        warn_of_missing_key(&running);
         if (!program->quiet && !running.shows_progress) {
             print_summary(mode, &counts, show_count(running.show));
         }

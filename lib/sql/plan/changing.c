@@ -1,4 +1,6 @@
 /* Tables that change: relations in which a row replaces the earlier one of its key. */
+#include <stdio.h>
+
 #include "lib/sql/operator/table.h"
 #include "lib/sql/operator/temporal.h"
 #include "lib/sql/plan/query.h"
@@ -229,6 +231,31 @@ const struct statement *keyed_table_find(const struct planner *planner, struct b
     return s;
 }
 
+static void mark_key_column(struct plan *plan, const struct visible *column)
+{
+    for (size_t i = 0; i < plan->input_count; i++) {
+        struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
+        for (size_t k = 0; k < stream->count; k++) {
+            stream->columns[k].is_key |= stream->columns[k].name.data == column->name.data;
+        }
+    }
+}
+
+bool plan_lacks_key(const struct plan *plan, char *out, size_t size)
+{
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct record_column *column = record_missing_key(plan->inputs[i].reader);
+        if (column && !column->not_null) { /* else each record is an error */
+            (void)snprintf(
+                out, size,
+                "no record of %.*s has had the field \"%.*s\" of its PRIMARY KEY, so rows replace each other and match no join",
+                NAME_ARGUMENTS(plan->inputs[i].source), NAME_ARGUMENTS(column->name));
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool find_key(struct planner *planner, const struct statement *table, struct relation *rows)
 {
     const struct nodes *names = &table->names;
@@ -251,6 +278,9 @@ static bool find_key(struct planner *planner, const struct statement *table, str
             return false;
         }
         column->key_part = i + 1;
+        if (!planner->script->is_ksqldb || names->count > 1) {
+            mark_key_column(planner->plan, column);
+        }
     }
     rows->has_key = true;
     rows->key_count = names->count;

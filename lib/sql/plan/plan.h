@@ -134,6 +134,10 @@ struct plan_given {
 struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors);
 void plan_free(struct plan *plan); /* NULL is fine */
 
+/* While it runs: whether the records that were read lack a column of a PRIMARY KEY. Only then it writes
+ * a warning to `out`. */
+bool plan_lacks_key(const struct plan *plan, char *out, size_t size);
+
 /* For the planner: adds to the plan's warnings, unless the same place has this one already. The text
  * gets "warning: " in front. `hint` may be NULL. */
 void plan_warn(struct plan *plan, struct place place, const char *hint, const char *format, ...)

@@ -176,6 +176,21 @@ void plain_record(struct record_reader *reader, struct bytes record, const struc
     }
 }
 
+const struct record_column *record_missing_key(const struct record_reader *reader)
+{
+    const struct record_column *missing = NULL;
+    bool has_rows = false;
+    for (const struct member *m = reader->root.members; m; m = m->next) {
+        bool is_tracked = m->quoted != NULL; /* no other name differs only in case */
+        if (m->object != 0) {
+            has_rows |= !is_same_in_any_case(m->name, bytes_of_string(DELETED_FIELD));
+        } else if (is_tracked && m->column != SIZE_MAX && reader->columns[m->column].is_key) {
+            missing = &reader->columns[m->column];
+        }
+    }
+    return has_rows ? missing : NULL;
+}
+
 /* ---- paths ---- */
 
 struct path {

@@ -20,6 +20,7 @@ struct record_column {
     bool any_case;     /* without a path: a member of this name in another case will do */
     bool is_unused;    /* nobody looks at it: it stays NULL, whatever records have there */
     bool is_kept;      /* unless a table keeps it: then it is NULL only where it does not fit */
+    bool is_key;       /* part of a PRIMARY KEY that the records must have */
     /* The ROW column of which it is the field `spelling`; NULL: it is none. */
     const struct record_column *row;
     bool takes_epoch;            /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
@@ -72,6 +73,10 @@ struct record_sink {
 
 /* Text of the rows is borrowed from `record`. */
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
+
+/* A column with `is_key` whose top-level field no JSON record so far has had, not even as null, although
+ * some had other columns. NULL: there is none. */
+const struct record_column *record_missing_key(const struct record_reader *reader);
 
 /* One scalar, as READING_STANDARD has it. `text` is a string's content if `is_quoted`, else JSON. */
 bool record_means_null(struct type type, struct bytes text);
