@@ -252,6 +252,7 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     if (flow != NULL) {
         /* Rules after the fence are only for the texts that need them. */
         flow->facts.has_old_rules =
+            number_of(newest, "lacks_correction", &arena) != 0 ||
             settings->rules < min_u64(number_of(newest, "revision", &arena), SQL_FENCE_REVISION);
     }
     add_tasks(all, flow, newest, whole.has_work, &arena);

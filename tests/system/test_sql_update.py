@@ -378,6 +378,35 @@ def test_old_rules_beside_a_delivery(own_cluster, tmp_path):
     apps.expect("old", 105, 102, 122)  # each key's current row is corrected too
 
 
+def test_applications_of_1_0_are_named_if_newer_rules_correct_them(own_cluster):
+    run = own_cluster.run
+    queries = {"sound": "k FROM e", "keyed": "k FROM t", "truth": "k FROM e WHERE k IS TRUE", "marked": "k FROM d",
+               "hour": "DATE_TRUNC('hour', ts, 'Europe/Berlin') AS h FROM e", "anti": "v FROM e ANTI JOIN t USING (k)"}
+    wrong = set(queries) - {"sound", "keyed"}
+    for name in "e", "t", "d", "o":
+        own_cluster.create(name, 1)
+    for name, query in queries.items():
+        run(f"{programs_of('2ec14c71')}/weirctl", "sql", "create", name, "-", stdin=f"""CREATE TABLE e (k STRING, ts TIMESTAMP);
+            CREATE TABLE t (k STRING PRIMARY KEY NOT ENFORCED, v INT); CREATE TABLE d (k STRING PRIMARY KEY NOT ENFORCED, __deleted BOOLEAN);
+            CREATE TABLE o WITH ('stream' = 'o') AS SELECT {query};""")
+
+    def described():
+        return {name for name in queries if own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")}
+
+    def named():
+        findings = json.loads(run("weirctl", "health", "--json", check=False).stdout)["findings"]
+        return {finding["what_to_do"].split(";")[0].split()[-1] for finding in findings if finding["code"] == "sql_old_rules"}
+
+    assert described() == wrong
+    wait_for("health names them", 60, lambda: named() == wrong)
+    assert "this kind of join" in run("weirctl", "sql", "upgrade", "anti", check=False).stderr
+    for name in wrong - {"anti"}:
+        run("weirctl", "sql", "upgrade", name)
+    wait_for("their findings end", 60, lambda: named() == {"anti"})
+    run("weirctl", "sql", "stop", "anti")
+    assert described() == {"anti"}
+
+
 class Readers:
     """An application whose queries read the table e. Each writes a stream of its own name."""
     JOIN = "FROM asks a JOIN e FOR SYSTEM_TIME AS OF PROCTIME() ON a.k = e.k"

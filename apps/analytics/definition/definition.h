@@ -119,6 +119,7 @@ struct definition_report {
     char trouble[DEFINITION_TROUBLE_BYTES]; /* why it does not run; "" */
     bool is_advice;                         /* it runs in spite of `trouble` */
     bool is_notice;                         /* and that needs no action, so `health` ignores it */
+    bool lacks_correction;                  /* as in its plan */
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
     uint32_t revision;     /* the newest that the worker runs; 0 up to bc0af23f */

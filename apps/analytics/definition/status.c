@@ -55,6 +55,7 @@ void application_status(const struct weir_definitions *list, const struct weir_d
         out->loss_version = body.loss_version;
         out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_USUAL;
     }
+    out->has_old_rules |= is_current && report->lacks_correction;
     arena_release(&arena);
     if (row->paused) {
         out->is_finishing = newest && newest->age_ms < FRESH_MS && report->task_count > 2 &&

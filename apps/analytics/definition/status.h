@@ -10,7 +10,7 @@ struct application_status {
     bool is_finishing; /* it is STOPPED, but several compute tasks still run to a common time */
     uint32_t version;
     uint32_t loss_version;           /* as in its body; 0 if the row has none */
-    bool has_old_rules;              /* false if the row has no body */
+    bool has_old_rules;              /* by its body, if the row has one, or by its report */
     struct definition_report report; /* the sums, and the tasks */
     uint64_t behind_s;
     struct flow_counts counts; /* unknown, unless the caller fetches them */

@@ -113,6 +113,7 @@ static void publish_counts(struct run *run)
     status->records = run->counts.records;
     status->errors = run->counts.errors;
     status->put = run->counts.put;
+    status->lacks_correction = run->text.plan->lacks_correction && !run->migration.is_recovery;
     status->spilled_bytes = run->counts.spilled_bytes;
     status->time_ms = run->counts.time_ms > 1 ? run->counts.time_ms : status->time_ms;
 }

@@ -46,6 +46,7 @@ bool call_is_corrected(const struct call *call)
 {
     struct plan *plan = call->binder->planner->plan;
     if (plan->rules < SQL_RULES_3) {
+        plan->lacks_correction = true;
         return false;
     }
     plan->corrected = call->node->place;

@@ -367,7 +367,7 @@ static void make_sink(const struct connector *c)
 }
 
 /* Records of JSON can delete a row. In any format, so can a column of that name. */
-static void allow_deletions(const struct connector *c)
+static void allow_deletions(const struct connector *c, bool is_read)
 {
     struct statement *table = c->table;
     struct bytes name = bytes_of_string(DELETED_FIELD);
@@ -378,6 +378,7 @@ static void allow_deletions(const struct connector *c)
     bool is_json = table->format.kind == RECORD_JSON;
     const struct definition *own = *end;
     table->declares_deletion = own && c->planner->plan->rules >= SQL_RULES_3;
+    c->planner->plan->lacks_correction |= is_read && own && !table->declares_deletion;
     if (own && !(own->computed && table->declares_deletion)) {
         table->format.has_tombstones =
             table->declares_deletion && is_json && type_marks_deletions(own->type);
@@ -415,7 +416,7 @@ static void make_source(const struct connector *c, bool has_queries)
                    statement_find(c->planner, STATEMENT_OUTPUT, table->name);
     table->has_primary_key = !c->is_file && table->names.count > 0;
     if (table->has_primary_key && !c->is_internal) {
-        allow_deletions(c);
+        allow_deletions(c, is_read);
         c->planner->plan->keyed_input = is_read ? table->name_place : c->planner->plan->keyed_input;
     }
     if (table->has_primary_key && (table->format.kind != RECORD_JSON || c->is_internal) &&

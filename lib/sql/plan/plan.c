@@ -511,6 +511,7 @@ struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct pl
         struct statement *statements = statements_settle(&planner, planner.script->statements);
         planner.statements = statements;
         plan->shapes = planner.script->shapes;
+        plan->lacks_correction |= planner.script->has_misread_join;
         resolve_connectors(&planner, statements);
     }
     if (!planner.failed && errors->count == 0) {

@@ -86,6 +86,7 @@ struct plan {
     struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     struct place corrected;          /* likewise, a call whose result SQL_RULES_3 have changed */
+    bool lacks_correction;           /* SQL_RULES_3 would correct its result, or reject it */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;

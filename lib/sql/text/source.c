@@ -86,7 +86,7 @@ static bool is_alias(const struct parser *parser)
  * that uses it as one. */
 static void refuse_other_join(struct parser *parser)
 {
-    if (parser->rules < SQL_RULES_3 || parser->token.kind != TOKEN_NAME ||
+    if (parser->token.kind != TOKEN_NAME ||
         !is_among(parser->token.text, " ANTI SEMI ASOF POSITIONAL OUTER ") ||
         !(parser_is_next(parser, "JOIN") || parser_is_next(parser, "LEFT"))) {
         return;
@@ -98,6 +98,12 @@ static void refuse_other_join(struct parser *parser)
             is_same_in_any_case(bytes_of(code.data + dot - word.size, word.size), word)) {
             return;
         }
+    }
+    if (parser->rules < SQL_RULES_3) {
+        if (parser->script) {
+            parser->script->has_misread_join = true;
+        }
+        return;
     }
     parser_refuse(
         parser, parser->token.place,

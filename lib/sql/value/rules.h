@@ -13,7 +13,7 @@ enum sql_rules {
     SQL_RULES_3,
     SQL_RULES_4, /* one name after UNNEST takes the only field of a ROW */
     SQL_RULES_NEWEST = SQL_RULES_4,
-    /* What a text gets unless newer rules change its result, so that workers of 1.0 run it. Only
-     * earlier ones are reported as old. */
+    /* What a text gets unless newer rules change its result, so that workers of 1.0 run it. They are
+     * reported as old only with plan.lacks_correction. */
     SQL_RULES_USUAL = SQL_RULES_2,
 };
