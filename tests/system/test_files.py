@@ -232,6 +232,15 @@ def test_a_key_that_the_records_lack_gets_a_warning(stream, rig):
     wait_for("the warnings end", 90, lambda: not any(warnings()))
 
 
+def test_a_join_by_event_time_warns_of_the_times_of_sqls_deletions(stream, rig):
+    query = f"""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, t TIMESTAMP %s, WATERMARK FOR t AS t) WITH ('deletions' = 'true');
+        CREATE TABLE o (id INT, t TIMESTAMP, WATERMARK FOR t AS t) WITH ('stream' = '{Stream(rig).name}');
+        SELECT o.id FROM o JOIN $s FOR SYSTEM_TIME AS OF o.t AS p ON o.id = p.id"""
+    assert "time of the deleted row" in stream.sql(query % "")[1]
+    said = stream.sql(query % "METADATA FROM 'timestamp'")[1]
+    assert " 0 errors" in said and "time of the deleted row" not in said
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

@@ -147,10 +147,10 @@ static bool choose_time(struct table_join *join)
     return offset.is_known && offset.high_ms <= 0;
 }
 
-/* Debezium's deletions have the columns of the old row, including its time. */
+/* Debezium's deletions and those of SQL have the columns of the old row, including its time. */
 static void warn_of_deletion_times(struct plan *plan, const struct statement *table)
 {
-    if (!table || !table->format.is_debezium) {
+    if (!table || !(table->format.is_debezium || table->deletions == DELETIONS_WRITTEN)) {
         return;
     }
     for (const struct definition *d = table->columns; d; d = d->next) {
@@ -160,7 +160,9 @@ static void warn_of_deletion_times(struct plan *plan, const struct statement *ta
     }
     plan_warn(
         plan, table->name_place,
-        "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'value.source.timestamp'",
+        table->format.is_debezium
+            ? "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'value.source.timestamp'"
+            : "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'timestamp'",
         "a deletion in this table has the time of the deleted row, so earlier rows lose their partner");
 }
 
