@@ -404,6 +404,18 @@ def test_the_next_expiry_deletes_what_a_failed_one_has_left(delivery):
     assert lost and {name for name in map(os.path.basename, delivery.files(".avro")) if name.startswith("snap-")} == lists
 
 
+def test_a_burst_of_commits_leaves_the_version_that_a_reader_has_chosen(delivery):
+    delivery.define("directory")
+    delivery.start(*windows_of(1))
+    delivery.put_more(1)
+    delivery.settles(1)
+    chosen = delivery.lake.load(delivery.table)["metadata-location"]
+    delivery.put_more(40)
+    delivery.settles(41)
+    assert len(delivery.metadata()["snapshots"]) > 30
+    assert delivery.lake.python.call("pyiceberg", metadata=chosen, s3={}) == [{"n": 0}]
+
+
 def test_statistics_expire_with_their_snapshot(delivery):
     delivery.define("directory")
     delivery.start(*windows_of(1))

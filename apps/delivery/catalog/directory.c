@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "apps/delivery/catalog/document.h"
+#include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/catalog/kinds.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -20,6 +21,7 @@
 #define VERSION_HINT   "metadata/version-hint.text"
 
 enum { LOCATION_BYTES = TARGET_PATH_BYTES + SPEC_TABLE_BYTES, VERSION_KEY_BYTES = 64 };
+enum { READER_GRACE_MS = 5 * 60 * 1000 }; /* from reading the hint to opening its version */
 
 struct table_folder {
     struct objects *objects;
@@ -136,11 +138,22 @@ static enum status update_hint(struct table_folder *folder, struct error *error)
     }
 }
 
+/* How many versions a reader may still open: one for each recent snapshot, and for the expiries
+ * between them. A version whose snapshot has expired is of no use. */
+static uint64_t recent_versions(const struct iceberg_metadata *table)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < table->snapshot_count; i++) {
+        count += table->snapshots[i].timestamp_ms > table->last_updated_ms - READER_GRACE_MS;
+    }
+    return count + count / EXPIRE_BATCH_MIN + 1;
+}
+
 static void delete_old_versions(struct table_folder *folder, const struct iceberg_metadata *table)
 {
     uint64_t kept = max_u64(
         (uint64_t)iceberg_integer(table->properties, "write.metadata.previous-versions-max", -1),
-        CATALOG_VERSIONS_KEPT);
+        max_u64(CATALOG_VERSIONS_KEPT, recent_versions(table)));
     bool goes_on =
         bytes_equal(iceberg_text(table->properties, "write.metadata.delete-after-commit.enabled"),
                     bytes_of_string("true"));
