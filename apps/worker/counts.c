@@ -15,6 +15,7 @@ struct waiting_count {
     struct list in_order;
     uint64_t ticket;
     enum count_priority priority;
+    bool is_sealed;                /* a later one of its lane waits too */
     Weir__FlowIncrement increment; /* owns its reason, which may be NULL */
     uint8_t subscription[UUID_BYTES];
 };
@@ -51,7 +52,7 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
                    (subscription.size > 0 ? get_u64(subscription.data) : 0);
     IDMAP_FOR_KEY (node, &box->waiting, key) {
         struct waiting_count *waiting = CONTAINER_OF(node, struct waiting_count, node);
-        if (is_same_lane(&waiting->increment, like)) {
+        if (!waiting->is_sealed && is_same_lane(&waiting->increment, like)) {
             return waiting;
         }
     }
@@ -128,7 +129,11 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
     (void)pthread_mutex_lock(&box->lock);
     bool wakes = box->waiting.count == 0;
     struct waiting_count *waiting = find_waiting(box, increment);
-    if (priority == COUNT_URGENT ||
+    if (priority == COUNT_SEPARATE && waiting->ticket != 0 && !box->is_refused) {
+        waiting->is_sealed = true;
+        waiting = find_waiting(box, increment);
+    }
+    if (priority >= COUNT_URGENT ||
         (increment->lane | increment->rejected | increment->given_up) != 0) {
         make_urgent(box, waiting);
     } else if (priority > waiting->priority) {

@@ -15,8 +15,9 @@ void increment_add(Weir__FlowIncrement *increment, enum flow_outcome outcome, ui
 /* Copies it, and does not block. One with a lane or a loss is sent at once, and the result is its
  * ticket. Others follow within a quarter of a second, at up to 2,000 flows a second. */
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment);
-/* The same. An URGENT one always gets a ticket, unless it is empty. */
-enum count_priority { COUNT_BACKGROUND, COUNT_NORMAL, COUNT_URGENT };
+/* The same. An URGENT one always gets a ticket, unless it is empty. So does a SEPARATE one, which is
+ * not merged into earlier ones while the controllers take counts. */
+enum count_priority { COUNT_BACKGROUND, COUNT_NORMAL, COUNT_URGENT, COUNT_SEPARATE };
 uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncrement *increment,
                          enum count_priority priority);
 /* A ticket for all increments so far but those of COUNT_BACKGROUND. They are sent at once. Does not

@@ -393,6 +393,30 @@ def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tas
     cluster.run("weirctl", "sql", "delete", name)
 
 
+def test_sql_keeps_the_counts_that_its_worker_could_not_send(cluster, admin, name):
+    def send():
+        for n in 1, 2, 3, "text":
+            admin.kinesis.put_record(StreamName=name, Data=json.dumps({"n": n}), PartitionKey=str(n))
+
+    cluster.create(name + "-out", 1)
+    send()
+    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon",
+                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT n FROM t;")
+    expect_counts(cluster, f"sql/{name}", delivered=3, rejected=1)
+    cluster.local("kill", "controller-1")
+    try:
+        for _ in range(3):
+            send()
+            time.sleep(2)  # for a checkpoint, which nothing shows without a controller
+        cluster.local("kill", "analyst-1")
+    finally:
+        cluster.local("start", "controller-1")
+    cluster.local("start", "analyst-1")
+    send()
+    expect_counts(cluster, f"sql/{name}", delivered=15, rejected=5)
+    cluster.run("weirctl", "sql", "delete", name)
+
+
 def test_an_aggregate_with_keys_of_other_shards_is_a_loss(cluster, admin, name):
     def losses():
         return [finding(cluster, "flow_dropping", f"{noun} {name}") for noun in ("delivery", "SQL application")]

@@ -105,6 +105,49 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
     code_bytes(c, checkpoint->snapshot, sizeof(checkpoint->snapshot));
 }
 
+static void code_increment(struct codec *c, struct task_increment *increment)
+{
+    CODE(c, increment->position_ms);
+    CODE(c, increment->records);
+    CODE(c, increment->errors);
+}
+
+/* Format 3 puts unconfirmed counts behind the zero that ends the text, where release 1.0 does not
+ * look. They shorten a text that leaves no room. */
+static void write_trouble_and_counts(struct encoder *out, struct task_status *status)
+{
+    struct encoder counts = {0};
+    char field[sizeof(status->trouble) - 1] = "";
+    code_increment(&(struct codec){.out = &counts}, &status->unconfirmed.sent);
+    code_increment(&(struct codec){.out = &counts}, &status->unconfirmed.next);
+    out->failed |= counts.failed;
+    if (!counts.failed) {
+        size_t length = strnlen(status->trouble, sizeof(field) - 1 - counts.buf.size);
+        while (length > 0 && ((uint8_t)status->trouble[length] & 0xc0) == 0x80) {
+            length--; /* within a UTF-8 character */
+        }
+        memcpy(field, status->trouble, length);
+        memcpy(field + length + 1, counts.buf.data, counts.buf.size);
+        bytes_encode(out, bytes_of(field, length + 1 + counts.buf.size));
+    }
+    buf_release(&counts.buf);
+}
+
+static void code_trouble_and_counts(struct codec *c, struct task_status *status)
+{
+    if (c->out && status->unconfirmed.sent.position_ms != 0) {
+        write_trouble_and_counts(c->out, status);
+        return;
+    }
+    code_text(c, status->trouble, sizeof(status->trouble));
+    size_t used = strlen(status->trouble) + 1, rest = sizeof(status->trouble) - used;
+    if (!c->out && rest > 0 && status->trouble[used] != '\0') {
+        struct codec counts = {.in = reader_of(bytes_of(status->trouble + used, rest))};
+        code_increment(&counts, &status->unconfirmed.sent);
+        code_increment(&counts, &status->unconfirmed.next);
+    }
+}
+
 static void code_status(struct codec *c, struct task_status *status)
 {
     code_checkpoint(c, &status->checkpoint);
@@ -122,7 +165,7 @@ static void code_status(struct codec *c, struct task_status *status)
     status->millicores = (uint32_t)both;
     CODE(c, status->has_gap);
     CODE(c, status->is_stuck);
-    code_text(c, status->trouble, sizeof(status->trouble));
+    code_trouble_and_counts(c, status);
     status->lacks_correction = both >> 34 & 1;
     status->may_repeat = both >> 33 & 1;
     status->is_advice = (both >> 32 & 1) || trouble_of_1_0_is_advice(status->trouble);

@@ -75,6 +75,19 @@ struct checkpoint {
     uint8_t snapshot[CHECKPOINT_SNAPSHOT_BYTES];
 };
 
+/* A task's records and errors since its previous increment. Zeroed: none. */
+struct task_increment {
+    int64_t position_ms;
+    uint64_t records, errors;
+};
+
+/* Counts from before a checkpoint that the controllers have not confirmed. The next run sends them
+ * again. No entry's effect depends on them, since release 1.0 lacks them. */
+struct unconfirmed_counts {
+    struct task_increment sent;
+    struct task_increment next; /* grows until `sent` is confirmed */
+};
+
 /* What the holder of a lease reports. */
 struct task_status {
     struct checkpoint checkpoint;
@@ -90,6 +103,7 @@ struct task_status {
     /* An update may have repeated records. It passes to later leases and layouts, until a task has
      * reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;
+    struct unconfirmed_counts unconfirmed;
     char trouble[DEFINITION_TROUBLE_BYTES];
 };
 

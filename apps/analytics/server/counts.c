@@ -1,5 +1,8 @@
 /* Counts a task's records and errors once over all its runs. A run reads old records again to fill its
- * windows, so it counts only from the position that the controllers have counts for. */
+ * windows, so it counts only from the position that the controllers have counts for.
+ *
+ * Checkpoints go on without controllers, and carry the increments that are not confirmed. Two workers
+ * may then send the same one, and its position makes it count once. */
 #include <stdlib.h>
 
 #include "apps/analytics/server/run.h"
@@ -54,6 +57,45 @@ static bool skip_counted(struct run *run, uint64_t first_lane, uint64_t last_lan
     return true;
 }
 
+static void send_increment(struct run *run, const struct task_increment *counts)
+{
+    if (counts->position_ms == 0) {
+        return;
+    }
+    struct worker_process *process = run->runner->task->server->process;
+    struct run_tally *tally = &run->tally;
+    Weir__FlowIncrement increment = increment_of(run->runner->task->app);
+    char reason[FLOW_REASON_BYTES];
+    flow_reason_copy(reason, counts->errors > 0 && tally->last_error ? tally->last_error : "");
+    increment.reason = reason;
+    increment.delivered = counts->records;
+    increment.errors = counts->errors;
+    increment.lane = tally->lane;
+    increment.run = run->text.body.begin;
+    increment.offset = (uint64_t)counts->position_ms;
+    tally->ticket = worker_count_as(process, &increment, COUNT_SEPARATE);
+}
+
+static bool is_confirmed(const struct run *run, uint32_t wait_ms)
+{
+    return worker_count_wait(run->runner->task->server->process, run->tally.ticket, wait_ms);
+}
+
+/* Those of the previous run, which may have been another worker's. False: run.error. */
+static bool resend_unconfirmed(struct run *run)
+{
+    struct unconfirmed_counts *unconfirmed = &run->runner->news.status.unconfirmed;
+    send_increment(run, &unconfirmed->sent);
+    send_increment(run, &unconfirmed->next);
+    if (!is_confirmed(run, WORKER_CALL_MS)) {
+        run->error = (struct weir_error){.status = WEIR_UNAVAILABLE,
+                                         .text = "no controller has stored its counts in time"};
+        return false;
+    }
+    *unconfirmed = (struct unconfirmed_counts){0};
+    return true;
+}
+
 bool tally_begin(struct run *run)
 {
     const struct layout *layout = &run->runner->view.app.layout;
@@ -64,7 +106,8 @@ bool tally_begin(struct run *run)
     tally->counts_records = layout_stage(layout, run->runner->task->index) != STAGE_COMPUTE;
     /* In one order, a new layout begins before the end of the one that it replaces. */
     bool rereads = tally->counts_records && !run->text.is_by_shard;
-    if (!skip_counted(run, tally->lane, tally->lane, &observer.from_ms) ||
+    if (!resend_unconfirmed(run) ||
+        !skip_counted(run, tally->lane, tally->lane, &observer.from_ms) ||
         (rereads && !skip_counted(run, 0, first_lane - 1, &observer.from_ms))) {
         return false;
     }
@@ -78,33 +121,33 @@ bool tally_begin(struct run *run)
 
 void tally_store(struct run *run, int64_t position_ms)
 {
-    struct worker_process *process = run->runner->task->server->process;
+    struct unconfirmed_counts *unconfirmed = &run->runner->news.status.unconfirmed;
     struct run_tally *tally = &run->tally;
-    Weir__FlowIncrement increment = increment_of(run->runner->task->app);
-    char reason[FLOW_REASON_BYTES];
     size_t kept = 0;
     for (size_t i = 0; i < tally->count; i++) {
         if (tally->moments[i].time_ms < position_ms) {
-            increment.delivered += tally->moments[i].records;
-            increment.errors += tally->moments[i].errors;
+            unconfirmed->next.position_ms = position_ms;
+            unconfirmed->next.records += tally->moments[i].records;
+            unconfirmed->next.errors += tally->moments[i].errors;
         } else {
             tally->moments[kept++] = tally->moments[i];
         }
     }
     tally->count = kept;
-    flow_reason_copy(reason, increment.errors > 0 ? tally->last_error : "");
-    increment.reason = reason;
-    increment.lane = tally->lane;
-    increment.run = run->text.body.begin;
-    increment.offset = (uint64_t)position_ms;
-    /* SQL goes on without controllers: it does not wait while its last counts are still unsent. */
-    bool waits = worker_count_wait(process, tally->ticket, 0);
-    uint64_t ticket = worker_count(process, &increment);
-    tally->ticket = ticket != 0 ? ticket : tally->ticket;
-    (void)worker_count_wait(process, ticket, waits ? TALLY_WAIT_MS : 0);
+    if (!is_confirmed(run, 0)) {
+        return;
+    }
+    *unconfirmed = (struct unconfirmed_counts){.sent = unconfirmed->next};
+    send_increment(run, &unconfirmed->sent);
+    if (is_confirmed(run, TALLY_WAIT_MS)) {
+        unconfirmed->sent = (struct task_increment){0};
+    }
 }
 
-void tally_release(struct run_tally *tally)
+void tally_end(struct run *run)
 {
-    free(tally->moments);
+    if (run->tally.ticket != 0) { /* the task may have no next run */
+        send_increment(run, &run->runner->news.status.unconfirmed.next);
+    }
+    free(run->tally.moments);
 }

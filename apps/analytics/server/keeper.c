@@ -118,7 +118,8 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                  .news.status = {.checkpoint = last->checkpoint,
                                                  .time_ms = last->time_ms,
                                                  .millicores = last->millicores,
-                                                 .may_repeat = last->may_repeat}};
+                                                 .may_repeat = last->may_repeat,
+                                                 .unconfirmed = last->unconfirmed}};
     memcpy(task->name, wanted_app(&k->server->wanted, app->id)->name, sizeof(task->name));
     if (pthread_create(&task->thread, NULL, task_run, task) != 0) {
         trace(TRACE_WARNING, "sql", "%s: cannot start a thread", task->name);

@@ -124,9 +124,9 @@ struct run {
 
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
-/* Sends the counts from before a position, ahead of its checkpoint. */
+/* Sends the counts from before a position, or leaves them in the status with its checkpoint. */
 void tally_store(struct run *run, int64_t position_ms);
-void tally_release(struct run_tally *tally);
+void tally_end(struct run *run);
 
 void tenancy_begin(struct run *run);
 bool tenancy_may_take(void *context, size_t bytes, struct error *error); /* of a run's plan_given */

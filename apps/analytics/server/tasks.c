@@ -466,7 +466,7 @@ static uint32_t run_once(struct runner *runner)
                             &run.error) == WEIR_OK))) {
         process(&run);
     }
-    tally_release(&run.tally);
+    tally_end(&run);
     migration_release(&run.migration);
     text_release(&run.text);
     tenancy_end(&run);
