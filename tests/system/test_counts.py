@@ -384,7 +384,8 @@ def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tas
     put(cluster, name, rows)
     expect_counts(cluster, f"sql/{name}", delivered=90, rejected=60)
     cluster.run("weirctl", "sql", "scale", name, "3")
-    wait_for("several tasks", 60, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) >= 2)
+    scaled = 3 if "SUM" in select else 2  # a task for each shard, and one for the state
+    wait_for("the new tasks", 60, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) >= scaled)
     put(cluster, name, rows)
     expect_counts(cluster, f"sql/{name}", delivered=120, rejected=80)
     shown, = (app for app in console("GET /sql/apps")["applications"] if app["name"] == name)
