@@ -384,13 +384,35 @@ def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tas
     put(cluster, name, rows)
     expect_counts(cluster, f"sql/{name}", delivered=90, rejected=60)
     cluster.run("weirctl", "sql", "scale", name, "3")
-    scaled = 3 if "SUM" in select else 2  # a task for each shard, and one for the state
-    wait_for("the new tasks", 60, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) >= scaled)
+    wait_for("several tasks", 60, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) >= 2)
     put(cluster, name, rows)
     expect_counts(cluster, f"sql/{name}", delivered=120, rejected=80)
     shown, = (app for app in console("GET /sql/apps")["applications"] if app["name"] == name)
     assert (shown["errors"], shown["counts"]) == (80, counts_of(cluster, f"sql/{name}"))
     assert finding(cluster, "flow_rejecting", name)
+    cluster.run("weirctl", "sql", "delete", name)
+
+
+def test_sql_counts_what_arrives_while_its_reader_is_replaced(cluster, admin, name):
+    sent = 0
+
+    def send_and_count_tasks():
+        nonlocal sent
+        for _ in range(20):
+            records = [{"Data": json.dumps({"n": n}), "PartitionKey": f"{sent}{n}"} for n in (1, 2, 0, "text")]
+            assert admin.kinesis.put_records(StreamName=name, Records=records)["FailedRecordCount"] == 0
+            sent += 1
+            time.sleep(0.01)  # within the shards' quota
+        return len(cluster.json("weirctl", "sql", "describe", name)["tasks"])
+
+    cluster.create(name + "-out", 1)
+    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", "2",
+                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS "
+                      "SELECT 6 / n AS q, SUM(n) OVER (PARTITION BY n ROWS UNBOUNDED PRECEDING) AS total FROM t;")
+    wait_for("one reader", 60, lambda: send_and_count_tasks() == 2)
+    cluster.run("weirctl", "sql", "scale", name, "3")
+    wait_for("two readers", 60, lambda: send_and_count_tasks() == 3)
+    expect_counts(cluster, f"sql/{name}", delivered=2 * sent, rejected=2 * sent)
     cluster.run("weirctl", "sql", "delete", name)
 
 

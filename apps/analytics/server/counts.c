@@ -15,6 +15,8 @@ enum {
     TALLY_WAIT_MS = 500,
 };
 
+static const uint64_t reader_lanes = (uint64_t)1 << (32 + TASK_BITS); /* the first of them */
+
 struct tally_moment {
     int64_t time_ms;
     uint64_t records, errors;
@@ -23,7 +25,7 @@ struct tally_moment {
 static void on_task_event(void *context, int64_t time_ms, const char *error)
 {
     struct run_tally *tally = context;
-    if (error == NULL && !tally->counts_records) {
+    if (error == NULL && time_ms < tally->records_from_ms) {
         return;
     }
     bool is_new = tally->count == 0 || tally->moments[tally->count - 1].time_ms != time_ms;
@@ -98,17 +100,24 @@ static bool resend_unconfirmed(struct run *run)
 
 bool tally_begin(struct run *run)
 {
-    const struct layout *layout = &run->runner->view.app.layout;
+    const struct scheduled_app *app = &run->runner->view.app;
+    enum task_stage stage = layout_stage(&app->layout, run->runner->task->index);
     struct run_tally *tally = &run->tally;
     struct task_observer observer = {run->course->options.resume_ms, on_task_event, tally};
-    uint64_t first_lane = (uint64_t)layout->number << TASK_BITS;
-    tally->lane = first_lane + run->runner->task->index;
-    tally->counts_records = layout_stage(layout, run->runner->task->index) != STAGE_COMPUTE;
-    /* In one order, a new layout begins before the end of the one that it replaces. */
-    bool rereads = tally->counts_records && !run->text.is_by_shard;
+    uint64_t first_lane = (uint64_t)app->layout.number << TASK_BITS;
+    tally->lane = (stage == STAGE_READ ? reader_lanes : 0) + first_lane + run->runner->task->index;
+    tally->records_from_ms = stage == STAGE_COMPUTE ? INT64_MAX : 0;
     if (!resend_unconfirmed(run) ||
-        !skip_counted(run, tally->lane, tally->lane, &observer.from_ms) ||
-        (rereads && !skip_counted(run, 0, first_lane - 1, &observer.from_ms))) {
+        !skip_counted(run, tally->lane, tally->lane, &observer.from_ms)) {
+        return false;
+    }
+    /* In one order, a new layout begins before the end of the one that it replaces. Its readers were
+     * ahead, but have left the errors to a single writer. */
+    bool rereads = stage != STAGE_COMPUTE && !run->text.is_by_shard;
+    bool follows_one_writer = stage == STAGE_WHOLE && app->epoch != app->layout.number;
+    int64_t *read_ms = follows_one_writer ? &tally->records_from_ms : &observer.from_ms;
+    if (rereads && (!skip_counted(run, 0, first_lane - 1, &observer.from_ms) ||
+                    !skip_counted(run, reader_lanes, reader_lanes + first_lane - 1, read_ms))) {
         return false;
     }
     if (run->course->options.sender) {
@@ -146,7 +155,8 @@ void tally_store(struct run *run, int64_t position_ms)
 
 void tally_end(struct run *run)
 {
-    if (run->tally.ticket != 0) { /* the task may have no next run */
+    /* The task may have no next run. But after a lost lease, its successor sends a part of these. */
+    if (run->tally.ticket != 0 && run->runner->view.has_lease) {
         send_increment(run, &run->runner->news.status.unconfirmed.next);
     }
     free(run->tally.moments);

@@ -95,7 +95,7 @@ struct migration {
 struct run_tally {
     struct tally_moment *moments;
     size_t count, capacity;
-    bool counts_records; /* else readers do */
+    int64_t records_from_ms; /* readers count the earlier ones */
     const char *last_error;
     uint64_t lane, ticket;
 };

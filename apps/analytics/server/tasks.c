@@ -260,7 +260,12 @@ static bool on_round(void *context)
     tenancy_tend(run);
     sample_load(run);
     follow_schedule(run, false);
-    return is_stopped(run->runner);
+    bool is_over = is_stopped(run->runner);
+    if (is_over && run->course->options.sender) {
+        /* Writers may have its rows up to here, even if this is no position for a checkpoint. */
+        tally_store(run, run->course->last);
+    }
+    return is_over;
 }
 
 static void note_ends(struct run *run)
