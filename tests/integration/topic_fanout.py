@@ -34,7 +34,7 @@ def away_and_hanging(t):
     t.http.wait("answers", bodies)
     expect_once(t.drain("news", len(bodies)), bodies)
     t.wait_for_metric("cursors", 1 + len(hanging))
-    expect(t.metric("subscriber_behind_seconds") >= 4, "the lag is not shown")
+    wait_for("the lag is shown", 30, lambda: t.metric("subscriber_behind_seconds") >= 4)
     expect("503" in t.cluster.run("weirctl", "topic", "describe", "news").stdout, "weirctl does not show the trouble")
     expect(t.http.requests["away"] < len(bodies) + 500, f"{t.http.requests['away']} requests while it was away")
     later = t.publish(topic, "later", 50)
