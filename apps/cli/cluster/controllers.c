@@ -256,12 +256,10 @@ static int write_backup(struct program *program, const char *path, struct weir_b
     errno = 0;
     enum weir_status status = fetch_backup(program, fd, out, &error);
     int code = EXIT_CODE_OK;
-    if (status == WEIR_CANCELLED) {
-        code = program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
-    } else if (status != WEIR_OK) {
+    if (status != WEIR_OK && status != WEIR_CANCELLED) {
         code = program_error(program, &error);
-    } else if (fsync(fd) != 0 || (unnamed >= 0 && !link_unnamed(fd, new)) ||
-               rename(new, path) != 0) {
+    } else if (status == WEIR_CANCELLED || fsync(fd) != 0 ||
+               (unnamed >= 0 && !link_unnamed(fd, new)) || rename(new, path) != 0) {
         code = program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
     }
     (void)close(fd);

@@ -96,7 +96,7 @@ void handle_iam(struct call *call)
 
 /* Pages know users, groups and roles by name, but policies see their paths. Adds those to the denied
  * permissions, and returns whether any has changed. */
-static bool add_paths(struct call *call, struct weir_permission *permissions,
+static bool add_paths(struct call *call, struct weir_permission *permissions, size_t count,
                       const struct weir_identity *identity)
 {
     static const char *const kinds[][2] = {{"user", "User"}, {"group", "Group"}, {"role", "Role"}};
@@ -106,7 +106,7 @@ static bool add_paths(struct call *call, struct weir_permission *permissions,
             call_format(call, "arn:aws:iam::%s:%s/", identity->account, kinds[k][0]);
         size_t size = strlen(prefix);
         const char *last = "", *found = NULL;
-        for (size_t i = 0; i < identity->count; i++) {
+        for (size_t i = 0; i < count && i < identity->count; i++) {
             const char *asked = permissions[i].resource;
             if (identity->allowed[i] || strncmp(asked, prefix, size) != 0 ||
                 strchr(asked + size, '/') != NULL) {
@@ -147,7 +147,7 @@ void handle_may(struct call *call)
     }
     enum weir_status status = weir_identity_get(call->client, permissions, count,
                                                 call_left_ms(call), &identity, &call->error);
-    if (status == WEIR_OK && add_paths(call, permissions, identity)) {
+    if (status == WEIR_OK && add_paths(call, permissions, count, identity)) {
         weir_identity_free(identity);
         identity = NULL;
         status = weir_identity_get(call->client, permissions, count, call_left_ms(call), &identity,

@@ -254,7 +254,7 @@ void task_record_stamp(const struct task_record *record, struct batch *batch)
         batch->columns[places[i]].nulls[row] = texts[i].data == NULL;
     }
     batch->columns[COLUMN_KEY].nulls[row] |=
-        bytes_equal(record->key, bytes_of_string(NULL_PARTITION_KEY));
+        record->key.data != NULL && bytes_equal(record->key, bytes_of_string(NULL_PARTITION_KEY));
 }
 
 static void on_row(void *context)
