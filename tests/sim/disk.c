@@ -290,7 +290,7 @@ bool medium_damage(struct world *w, struct broker *b, uint32_t shard)
         return medium_forgets(w, b, shard);
     }
     ghost_add(w, broker_rid(b), shard, &m->log);
-    uint64_t most = chance(w, 500) ? 6 : 60;
+    uint64_t end = log_end(&m->log), most = chance(w, 500) ? 6 : 60;
     uint64_t lost = draw(w, 1, m->log.count < most ? m->log.count : most);
     while (lost > 1 && log_end(&m->log) - m->log.batch[m->log.count - lost].core.base >
                            log_end(&m->log) - m->log_start) {
@@ -303,6 +303,7 @@ bool medium_damage(struct world *w, struct broker *b, uint32_t shard)
     }
     m->uncertain = true;
     m->uncertain_end = log_end(&m->log);
+    m->commit_before_damage = m->commit_hint < end ? m->commit_hint : end;
     w->count.damages++;
     SEEN(w, DAMAGED_BATCHES);
     TRACE(w, "broker %u shard %u: %llu synced batches unreadable, log ends at %llu", b->id, shard,

@@ -268,6 +268,11 @@ static void carry_uncertain(struct world *w, struct broker *b, uint32_t shard,
     struct replica_view view;
     replica_view(b->replica[shard].core, &view);
     TRACE(w, "broker %u shard %u: uncertain = %d", b->id, shard, e->flag);
+    const struct medium *m = &b->replica[shard].medium;
+    if (!e->flag && log_end(&m->log) < m->commit_before_damage) {
+        violated(w, "R13: broker %u shard %u is certain without the commits that it lost", b->id,
+                 shard);
+    }
     SEEN(w, UNCERTAIN_CLEARED);
     SEEN_IF(w, UNCERTAIN_CLEARED_SAME,
             b->replica[shard].uncertain_epoch == w->metadata.row[shard].epoch);

@@ -115,7 +115,7 @@ struct medium {
     struct log log;
     uint32_t promised;
     bool uncertain;
-    uint64_t uncertain_end, commit_hint, log_start;
+    uint64_t uncertain_end, commit_hint, log_start, commit_before_damage;
 };
 
 struct journal {
