@@ -12,7 +12,7 @@
  *     $BAD_DISK_CONTROL/eio-sync    exists: syncs do, and writes that are synced with it
  *     $BAD_DISK_CONTROL/slow        exists: each sync takes $BAD_DISK_SLOW_MS (200) longer
  *     $BAD_DISK_CONTROL/hang        while it exists, writes and syncs do not return
- *     $BAD_DISK_CONTROL/lies        exists: syncs say that they succeeded and count for nothing
+ *     $BAD_DISK_CONTROL/lies        exists: syncs of data succeed and count for nothing
  *     $BAD_DISK_CONTROL/die-W-C     exists: the process is killed W (before, after) its next call
  * of kind C (write, resize, sync, create, rename, remove)
  *
@@ -422,7 +422,8 @@ static int sync_it(int fd, fd_fn *real, uint32_t kind)
     if (disk.log < 0 || fstat(fd, &st) != 0) {
         return real(fd);
     }
-    if (ordered("lies")) {
+    /* A disk that forgot its stamp would be rejected as an old copy, and so would show no loss. */
+    if (ordered("lies") && !S_ISDIR(st.st_mode) && !strstr(whole(fd, ".", path), "/origin")) {
         return 0;
     }
     (void)pthread_mutex_lock(&disk.lock);
