@@ -214,7 +214,7 @@ static void make_list(const struct controller *c)
 static void on_applied(struct controller *c, const struct db_changes *changes)
 {
     struct escrow_feed *feed = own(c);
-    if (feed->id == 0 || feed->count > feed->first_count + CHANGES_MAX) {
+    if (feed->id == 0 || feed->count > feed->first_count + db_history_bound(c->db, CHANGES_MAX)) {
         feed->id = 0;
         return;
     }

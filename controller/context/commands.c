@@ -6,6 +6,7 @@
 #include "base/formats.h"
 #include "base/trace.h"
 #include "controller/context/engine.h"
+#include "proto/schema/command_version.h"
 
 struct command_call {
     struct pipeline_request request;
@@ -84,6 +85,8 @@ enum status command_submit(struct controller *c, Weir__Command *command, uint32_
         return STATUS_UNAVAILABLE;
     }
     command->time_ms = controller_clock_ms(c);
+    bool divides = c->options.history_divisor > 1 && command_version_is_known(c, COMMAND_VERSION_6);
+    command->history_divisor = divides ? c->options.history_divisor : 0;
     enum status status = pipeline_submit(&c->engine->pipeline, command, weight, request, done);
     if (status == STATUS_OK) {
         controller_wake(c);

@@ -55,6 +55,7 @@ struct controller_options {
     uint32_t election_ms, heartbeat_ms;                          /* 0: of raft.h */
     uint32_t snapshot_entries, snapshot_bytes, trailing_entries; /* ditto */
     uint32_t compare_entries;  /* the controllers compare their states so often; 0: the default */
+    uint32_t history_divisor;  /* for tests: see db_history_bound() */
     uint64_t replace_after_ms; /* replicas of a broker that is dead for so long move; 0: 15 min */
     uint32_t moves_at_once;    /* replicas on their way; 0: the default */
     struct table_limits {

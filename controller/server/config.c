@@ -105,6 +105,9 @@ static const struct config_key keys[] = {
         "scheme and host of the links in topics' messages; default: those of each Subscribe"),
     KEY("compare-entries", CONFIG_U32, compare_entries, "1024",
         "log entries after which the controllers compare their states; the same on all of them"),
+    KEY("test-history-divisor", CONFIG_U32, history_divisor, "1",
+        "for tests only: divides the bounds on past requests, events and deleted resources; "
+        "above 1, retries can apply twice and topics can lose messages"),
     KEY("lease-term", CONFIG_DURATION, lease_term_ms, "10s",
         "lease duration: a worker loses its leases after this long without a heartbeat"),
     KEY("lease-hand-over", CONFIG_DURATION, lease_hand_over_ms, "30s",
@@ -230,6 +233,9 @@ static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "restore-from-archive: needs restore-file, a state from weir-archivist "
                          "fetch-state");
+    }
+    if (c->history_divisor == 0 || c->history_divisor > 1000) {
+        return error_set(error, STATUS_INVALID, "test-history-divisor: must be between 1 and 1000");
     }
     if (c->lease_moves > 1000) {
         return error_set(error, STATUS_INVALID,

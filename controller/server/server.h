@@ -29,6 +29,7 @@ struct server_config {
     uint64_t snapshot_bytes;
     uint64_t lease_term_ms, lease_hand_over_ms;
     uint32_t lease_moves;
+    uint32_t history_divisor;
     uint64_t replace_after_ms;
     uint32_t moves_at_once;
     uint64_t tables_bytes, queues_bytes;

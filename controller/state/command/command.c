@@ -47,6 +47,7 @@ void command_answer(struct db_result *result, const ProtobufCMessage *message)
 static void apply_one(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     db_time_advance(db, command->time_ms);
+    db_history_divide(db, command->history_divisor);
     if (db_is_to_be_renewed(db)) {
         command_renew(db);
     }

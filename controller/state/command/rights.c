@@ -116,7 +116,7 @@ void command_rights(struct db *db, const Weir__Command *command, struct db_resul
         principals_follow(db, settings, &row, result);
         db_rights_put(db, &row);
     }
-    if (db_rights_gone(db) > GONE_MAX) {
+    if (db_rights_gone(db) > db_history_bound(db, GONE_MAX)) {
         db_rights_forget(db);
         settings->rights_since = settings->rights_version;
     }

@@ -225,7 +225,7 @@ uint64_t topic_expiry_ms(struct queue_change *c, const Weir__TopicRow *row, uint
     for (size_t i = 0; i < row->n_places; i++) {
         longest_ms = max_u64(longest_ms, kept_ms(c->db, row->places[i]));
     }
-    return at_ms + longest_ms;
+    return at_ms + db_history_bound(c->db, longest_ms);
 }
 
 void topic_place_drop(struct queue_change *c, Weir__TopicRow *row, size_t index)

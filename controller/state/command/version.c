@@ -78,6 +78,7 @@ static const struct since {
     {&weir__queue_loads__part__descriptor, 14 /* is_closed */, 5},
     {&weir__queue_loads__part__descriptor, 15 /* foreign_keys */, 5},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_FLOWS, 6},
+    {&weir__command__descriptor, 4 /* history_divisor */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_ORIGIN, 6},
     {&weir__cmd_stream_control__descriptor, 2 /* warm_shards */, 6},
     {&weir__table_request__descriptor, 6 /* token */, 6},

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/formats.h"
+#include "base/minmax.h"
 #include "controller/state/db/internal.h"
 
 /* ---- failures ---- */
@@ -202,6 +203,16 @@ enum status db_commit(struct db *db, uint64_t index, uint32_t mix, struct error 
 uint64_t db_next_version(const struct db *db)
 {
     return db->meta.version + (db->changed ? 1 : 0);
+}
+
+uint64_t db_history_bound(const struct db *db, uint64_t usual)
+{
+    return max_u64(usual / max_u64(db->history_divisor, 1), 1);
+}
+
+void db_history_divide(struct db *db, uint32_t divisor)
+{
+    db->history_divisor = divisor;
 }
 
 void db_time_advance(struct db *db, uint64_t time_ms)

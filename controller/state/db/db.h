@@ -120,6 +120,11 @@ struct db_changes *db_changes(struct db *db);
 bool db_changes_any(const struct db_changes *changes);
 void db_changes_clear(struct db_changes *changes);
 
+/* A count or time that bounds what is kept of the past: `usual`, divided by the divisor of the
+ * newest command, and at least 1. Every command sets the divisor, so it is not stored. 0 means 1. */
+uint64_t db_history_bound(const struct db *db, uint64_t usual);
+void db_history_divide(struct db *db, uint32_t divisor);
+
 void db_time_advance(struct db *db, uint64_t time_ms);
 void db_cluster_set(struct db *db, const uint8_t cluster[CLUSTER_ID_BYTES]);
 uint32_t db_stream_id_take(struct db *db);

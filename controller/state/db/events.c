@@ -86,7 +86,7 @@ static void store_open_event(struct db *db)
                     : told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
     DB_RUN(db, DB_EVENT_PUT, often, event.time_ms, told->stream, &event.base);
     if (sqlite3_last_insert_rowid(db->sql) % TRIM_EVERY == 0) {
-        told->kept[often] = EVENTS_MAX;
+        told->kept[often] = (uint32_t)db_history_bound(db, EVENTS_MAX);
     } else if (told->kept[often] != 0) {
         told->kept[often]++;
     }

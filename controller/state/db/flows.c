@@ -160,7 +160,8 @@ void db_flow_lanes_forget(struct db *db, const char *kind, const char *name)
 void db_flow_minute_add(struct db *db, const Weir__FlowIncrement *increment)
 {
     int64_t minute = (int64_t)(db->meta.time_ms / FLOW_MINUTE_MS);
-    DB_RUN(db, DB_FLOW_MINUTES_EXPIRE, increment->owner, minute - FLOW_DAY_MINUTES);
+    int64_t oldest = minute - (int64_t)db_history_bound(db, FLOW_DAY_MINUTES);
+    DB_RUN(db, DB_FLOW_MINUTES_EXPIRE, increment->owner, oldest);
     DB_RUN(db, DB_FLOW_MINUTE_ADD, increment->owner, minute, (uint32_t)increment->destination,
            increment->delivered, increment->filtered, increment->rejected, increment->given_up,
            increment->unconverted);

@@ -72,6 +72,7 @@ struct db {
     struct db_told *told; /* events.c: what the command that is applied has told so far */
     struct error error;   /* the first failure */
     uint32_t wal_pages;
+    uint32_t history_divisor; /* of the newest command */
 };
 
 enum db_use {

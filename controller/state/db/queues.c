@@ -198,7 +198,7 @@ void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms)
     t->bytes += row->deleted ? 0 : weir__queue_row__get_packed_size(row);
     t->tombstones += row->deleted && row->n_dropped == 0;
 
-    if (t->tombstones > DB_QUEUE_TOMBSTONES_MAX) {
+    if (t->tombstones > db_history_bound(db, DB_QUEUE_TOMBSTONES_MAX)) {
         uint64_t oldest = DB_NUMBER(db, DB_QUEUE_OLDEST_GONE);
         DB_RUN(db, DB_QUEUE_FORGET, oldest);
         t->forgotten = max_u64(t->forgotten, oldest);

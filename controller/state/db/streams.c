@@ -142,7 +142,8 @@ void db_request_put(struct db *db, const uint8_t request[DB_REQUEST_BYTES],
     DB_RUN(db, DB_REQUEST_PUT, bytes_of(request, DB_REQUEST_BYTES), db->meta.time_ms,
            result->status, result->text, buf_bytes(&result->body));
 
-    DB_RUN(db, DB_REQUEST_TRIM, DB_REQUESTS_MAX);
+    uint64_t kept = db_history_bound(db, DB_REQUESTS_MAX);
+    DB_RUN(db, DB_REQUEST_TRIM, kept);
     if (db->meta.time_ms > DB_REQUEST_AGE_MS) {
         DB_RUN(db, DB_REQUEST_EXPIRE, db->meta.time_ms - DB_REQUEST_AGE_MS);
     }

@@ -19,12 +19,12 @@ static void forget_oldest(struct history *history)
     history->floor = version;
 }
 
-enum status history_add(struct history *history, struct change change)
+enum status history_add(struct history *history, uint64_t count_max, struct change change)
 {
     if (change.version <= history->floor) {
         return STATUS_OK; /* its version has been forgotten while it was being added */
     }
-    if (history->ring.count == WATCH_HISTORY_MAX) {
+    while (history->ring.count >= count_max) {
         forget_oldest(history);
         if (change.version <= history->floor) {
             return STATUS_OK;

@@ -58,7 +58,9 @@ struct history {
     uint64_t floor; /* changes of later versions are all here */
 };
 
-NODISCARD enum status history_add(struct history *history, struct change change);
+/* Forgets the oldest versions to stay within `count_max` changes, which is at least 1. */
+NODISCARD enum status history_add(struct history *history, uint64_t count_max,
+                                  struct change change);
 /* Forgets everything: changes after `version` will be here. */
 void history_reset(struct history *history, uint64_t version);
 

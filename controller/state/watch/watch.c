@@ -160,7 +160,7 @@ static enum status refresh(struct watch *watch, struct db *db, enum change_kind 
     if (status != STATUS_OK) {
         return status;
     }
-    return history_add(&watch->history,
+    return history_add(&watch->history, db_history_bound(db, WATCH_HISTORY_MAX),
                        (struct change){.version = watch->version, .id = id, .kind = kind});
 }
 

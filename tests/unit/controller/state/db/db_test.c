@@ -237,6 +237,16 @@ TEST_IN(script_set_up, script_tear_down, results_are_kept_up_to_a_number)
     buf_release(&got.body);
 }
 
+TEST_IN(script_set_up, script_tear_down, a_divisor_of_the_history_ends_with_its_command)
+{
+    struct script *script = *state;
+    db_history_divide(script->db, 1000);
+    assert_int_equal(db_history_bound(script->db, DB_REQUESTS_MAX), 65);
+    assert_int_equal(db_history_bound(script->db, 10), 1);
+    (void)script_run(script, "> bootstrap\n");
+    assert_int_equal(db_history_bound(script->db, DB_REQUESTS_MAX), DB_REQUESTS_MAX);
+}
+
 /* Rows that scans of whole tables have read since the last call. */
 static int take_steps(struct db *db)
 {
