@@ -86,7 +86,9 @@ static void store_open_event(struct db *db)
                     : told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
     DB_RUN(db, DB_EVENT_PUT, often, event.time_ms, told->stream, &event.base);
     if (sqlite3_last_insert_rowid(db->sql) % TRIM_EVERY == 0) {
-        told->kept[often] = (uint32_t)db_history_bound(db, EVENTS_MAX);
+        for (int kind = 0; kind < KINDS; kind++) { /* one may never get such a number */
+            told->kept[kind] = (uint32_t)db_history_bound(db, EVENTS_MAX);
+        }
     } else if (told->kept[often] != 0) {
         told->kept[often]++;
     }

@@ -116,7 +116,7 @@ TEST_IN(script_set_up, script_tear_down, events_are_bounded_in_number_and_age)
     assert_in_range(count, 1, 32);
 }
 
-/* Earlier releases trim at every 32nd event, and all controllers must keep the same rows. */
+/* A trim is due at every 32nd event. */
 TEST_IN(script_set_up, script_tear_down, many_events_of_one_command_are_trimmed_as_if_one_by_one)
 {
     struct script *script = *state;

@@ -247,6 +247,28 @@ TEST_IN(script_set_up, script_tear_down, a_divisor_of_the_history_ends_with_its_
     assert_int_equal(db_history_bound(script->db, DB_REQUESTS_MAX), DB_REQUESTS_MAX);
 }
 
+TEST_IN(script_set_up, script_tear_down, alternating_kinds_of_events_are_both_trimmed)
+{
+    struct script *script = *state;
+    (void)script_run(script, "> bootstrap\n");
+    db_begin(script->db);
+    db_history_divide(script->db, 1000); /* five of each kind */
+    for (int i = 0; i < 400; i++) {
+        db_events_begin(script->db, "test");
+        db_event(script->db, i % 2 == 0 ? DB_TOPIC_STREAM : DB_TOPIC_QUEUE, "", "event %d", i);
+        db_events_end(script->db);
+    }
+    assert_int_equal(db_commit(script->db, 2, 0, NULL), STATUS_OK);
+    sqlite3_stmt *count = NULL;
+    assert_int_equal(
+        sqlite3_prepare_v2(script->db->sql, "SELECT count(*) FROM events", -1, &count, NULL),
+        SQLITE_OK);
+    assert_int_equal(sqlite3_step(count), SQLITE_ROW);
+    uint64_t events = (uint64_t)sqlite3_column_int64(count, 0);
+    assert_int_equal(sqlite3_finalize(count), SQLITE_OK);
+    assert_in_range(events, 10, 42);
+}
+
 /* Rows that scans of whole tables have read since the last call. */
 static int take_steps(struct db *db)
 {
