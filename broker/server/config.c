@@ -10,6 +10,7 @@
 #include "broker/server/entrances.h"
 #include "broker/server/quarantine.h"
 #include "broker/server/server.h"
+#include "broker/stream/history/history.h"
 #include "lib/process/config.h"
 #include "lib/process/memory.h"
 #include "proto/net/stream.h"
@@ -53,6 +54,8 @@ static const struct config_key keys[] = {
     KEY("cache-bytes", CONFIG_STRING, cache_bytes, "auto",
         "leader's cache of large batches for lagging readers; auto: 1/16 of memory, at most "
         "256MiB, and 0 with less than 1GiB"),
+    KEY("metrics-history", CONFIG_DURATION, metrics_history_ms, "24h",
+        "how long metrics stay in memory for CloudWatch and the console, from 1m to 24h"),
     KEY("queue-cache-bytes", CONFIG_BYTES, queue_cache_bytes, "64MiB",
         "Cache of decrypted messages for the queues led here; at least 1MiB"),
     KEY("queue-memory", CONFIG_STRING, queue_memory, "auto",
@@ -209,12 +212,25 @@ NODISCARD static enum status check_threads(const struct server_config *c, struct
     return STATUS_OK;
 }
 
+NODISCARD static enum status check_retentions(const struct server_config *c, struct error *error)
+{
+    if (c->metrics_history_ms < HISTORY_MINUTE_MS ||
+        c->metrics_history_ms > (uint64_t)HISTORY_MINUTES * HISTORY_MINUTE_MS) {
+        return error_set(error, STATUS_INVALID, "metrics-history: must be between 1m and 24h");
+    }
+    if (c->quarantine_keep_ms < QUARANTINE_KEEP_MIN_MS) {
+        return error_set(error, STATUS_INVALID, "quarantine-keep: less than 7 days");
+    }
+    return STATUS_OK;
+}
+
 NODISCARD static enum status check(const void *config, struct error *error)
 {
     const struct server_config *c = config;
     enum status status = check_addresses(c, error);
     struct entrances entrances = {0};
     status = status == STATUS_OK ? check_threads(c, error) : status;
+    status = status == STATUS_OK ? check_retentions(c, error) : status;
     status = status == STATUS_OK ? entrances_read(&entrances, c, error) : status;
     if (status != STATUS_OK) {
         return status;
@@ -246,9 +262,6 @@ NODISCARD static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "limit-write-bytes, limit-read-bytes, limit-subscription-bytes: too "
                          "large");
-    }
-    if (c->quarantine_keep_ms < QUARANTINE_KEEP_MIN_MS) {
-        return error_set(error, STATUS_INVALID, "quarantine-keep: less than 7 days");
     }
     if (c->third_copy_wait_ms > THIRD_COPY_MS_MAX) {
         return error_set(error, STATUS_INVALID, "third-copy-wait: more than %d ms",

@@ -113,6 +113,10 @@ static bool open_view(struct server_loop *l)
 NODISCARD static enum status open_parts(struct server_loop *l, struct error *error)
 {
     l->history = history_new(HISTORY_BYTES, net_wall_ms());
+    uint64_t history_ms = l->server->config->metrics_history_ms;
+    if (l->history != NULL && history_ms != 0) {
+        history_keep(l->history, (uint32_t)(history_ms / HISTORY_MINUTE_MS));
+    }
     l->api = api_new(&(struct api_options){.loop = l->net,
                                            .route = l->view.route,
                                            .history = l->history,

@@ -26,6 +26,7 @@ struct server_config {
     uint64_t scrub_period_ms, scrub_rate;
     char *queue_memory, *sqs_url_base, *dev_forward;
     uint64_t queue_cache_bytes;
+    uint64_t metrics_history_ms; /* 0: a day */
     char *cache_bytes, *disk_reserve, *io_backend, *log_level, *log_format, *metrics_listen;
     bool direct_io;
     /* The Kinesis interface; ports 0: not served. */

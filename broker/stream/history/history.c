@@ -56,7 +56,8 @@ static size_t pool_of(uint32_t metric)
 struct history {
     uint64_t now_ms;
     uint32_t minute, next_bucket;
-    size_t bytes_max; /* of each pool */
+    uint32_t kept_minutes; /* without the margin */
+    size_t bytes_max;      /* of each pool */
     struct pool {
         size_t bytes;
         uint64_t complete_since_ms;
@@ -71,6 +72,7 @@ struct history *history_new(size_t bytes_max, uint64_t now_ms)
     struct history *history = calloc(1, sizeof(*history));
     if (history != NULL) {
         history->bytes_max = bytes_max;
+        history->kept_minutes = HISTORY_MINUTES;
         history->pools[POOL_STREAMS].complete_since_ms = now_ms;
         history->pools[POOL_MESSAGES].complete_since_ms = now_ms;
         history->now_ms = now_ms;
@@ -87,6 +89,12 @@ void history_free(struct history *history)
         idmap_free_nodes(&history->holds);
         free(history);
     }
+}
+
+void history_keep(struct history *history, uint32_t minutes)
+{
+    CHECK(minutes > 0 && minutes <= HISTORY_MINUTES);
+    history->kept_minutes = minutes;
 }
 
 size_t history_bytes(const struct history *history)
@@ -335,7 +343,7 @@ static void expire_holds(struct history *history)
 {
     LIST_FOR_EACH_SAFE (link, &history->ended_holds) {
         struct hold *hold = CONTAINER_OF(link, struct hold, link);
-        if (hold->last_ms / HISTORY_MINUTE_MS + HISTORY_MINUTES + MARGIN_MINUTES >=
+        if (hold->last_ms / HISTORY_MINUTE_MS + history->kept_minutes + MARGIN_MINUTES >=
             history->minute) {
             return;
         }
@@ -345,16 +353,16 @@ static void expire_holds(struct history *history)
 
 /* Drops the points that have expired or that a wrong clock put into the future, and merges old
  * minutes into quarters of an hour. */
-static void compact(struct series *s, uint32_t now)
+static void compact(const struct history *history, struct series *s)
 {
-    uint32_t count = s->count;
+    uint32_t now = history->minute, count = s->count;
     s->count = 0;
     for (uint32_t i = 0; i < count && s->points[i].minute <= now + 1; i++) {
         struct point point = s->points[i];
         if (point.minute + HISTORY_FINE_MINUTES + MARGIN_MINUTES < now) {
             point.minute -= point.minute % HISTORY_COARSE_STEP;
         }
-        if (point.minute + HISTORY_MINUTES + MARGIN_MINUTES >= now) {
+        if (point.minute + history->kept_minutes + MARGIN_MINUTES >= now) {
             add_point(s, point);
         }
     }
@@ -380,7 +388,7 @@ void history_tick(struct history *history, uint64_t now_ms)
         while (node != NULL) {
             struct series *s = (struct series *)node;
             node = node->next;
-            compact(s, history->minute);
+            compact(history, s);
             if (s->count == 0) {
                 idmap_remove(&history->series, &s->node);
                 history->pools[pool_of(s->metric)].bytes -= size_for(s->capacity);
@@ -479,7 +487,7 @@ static void read_with_holds(const struct history *history, const struct series *
     }
     qsort(all->points, count, sizeof(struct point), by_minute);
     all->count = (uint16_t)count;
-    compact(all, history->minute);
+    compact(history, all);
     read_series(all, query, arena, out);
     free(all);
 }
@@ -492,6 +500,10 @@ enum status history_read(const struct history *history, const Weir__GetHistory *
     }
     Weir__HistorySeries *all = arena_take(arena, (request->n_queries + 1) * sizeof(*all));
     weir__history__init(out);
+    if (history->kept_minutes < HISTORY_MINUTES) { /* readers expect a day */
+        uint64_t first = history->minute - min_u64(history->minute, history->kept_minutes);
+        out->complete_since_ms = first * HISTORY_MINUTE_MS;
+    }
     out->series = arena_take(arena, (request->n_queries + 1) * sizeof(Weir__HistorySeries *));
     for (size_t i = 0; i < request->n_queries && !arena->failed; i++) {
         const Weir__HistoryQuery *query = request->queries[i];

@@ -53,6 +53,8 @@ struct history;
  * they cannot crowd out streams. NULL when out of memory. */
 struct history *history_new(size_t bytes_max, uint64_t now_ms);
 void history_free(struct history *history); /* NULL is fine */
+/* Keeps only so many minutes, from 1 to HISTORY_MINUTES. Replies report that older ones are missing. */
+void history_keep(struct history *history, uint32_t minutes);
 
 /* Once a second: sets the time of the next samples, and compacts some of the series. */
 void history_tick(struct history *history, uint64_t now_ms);

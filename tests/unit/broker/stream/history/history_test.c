@@ -84,6 +84,23 @@ TEST(a_day_is_kept_in_bounded_memory_and_then_freed)
     finish(history);
 }
 
+TEST(a_shorter_history_is_freed_sooner_and_says_what_is_missing)
+{
+    struct history *history = history_new(HISTORY_BYTES, ms_of(START));
+    history_keep(history, 5);
+    history_record(history, orders, HISTORY_INCOMING_BYTES, 2);
+    assert_true(history_hold_backlog(history, 9, &(struct history_backlog){.visible = 1}));
+    history_end_hold(history, 9);
+    go_to(history, START + 5);
+    assert_int_equal(read_orders(history, START, 1)->sum[0], 2);
+    assert_int_equal(reply.complete_since_ms, ms_of(START));
+    go_to(history, START + 21);
+    assert_int_equal(history_bytes(history), 0);
+    assert_int_equal(read_orders(history, START, 1)->n_minute, 0);
+    assert_int_equal(reply.complete_since_ms, ms_of(START + 16));
+    finish(history);
+}
+
 TEST(samples_beyond_the_memory_limit_are_reported_as_missing)
 {
     struct history *history = history_new(1000, ms_of(START));
