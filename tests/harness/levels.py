@@ -1,6 +1,7 @@
 """Samples what a cluster's processes hold, and decides whether it levels off.
 
 A sample is {"minute": M, "PROCESS: MEASURE": VALUE, ...}. To judge a file of them: cd tests && python3 -m harness.levels FILE"""
+import collections
 import contextlib
 import fnmatch
 import json
@@ -21,36 +22,31 @@ FILLED_MINUTES = 115  # in a run of this length, caches and retentions of an hou
 
 class Allowance(NamedTuple):
     noise: int  # between two quarters of a run
-    kept: int = 0  # for each minute: what outlasts any run by design (docs/reference/resource-use.md, "After a deletion")
     filling: int = 0  # for each minute, in runs shorter than FILLED_MINUTES
 
 
 # For the four rounds a minute of test_soak.py. The first pattern that matches applies, so a new table must level off.
 ALLOWANCES = {
-    "*: rows of request_results": Allowance(50, kept=400),
-    "*: rows of events": Allowance(50, kept=200),
-    "*: rows of rights": Allowance(6, kept=24),
-    "*: rows of queues": Allowance(3, kept=12),
-    "*: rows of topics": Allowance(3, kept=4),
-    "*: rows of subscriptions": Allowance(3, kept=12),
-    "*: rows of flow_counts": Allowance(3, kept=8),  # they go with the subscriptions' rows
-    "*: rows of flow_minutes": Allowance(3, kept=1),
+    "*: rows of request_results": Allowance(50),
+    "*: rows of events": Allowance(50),
+    "*: rows of rights": Allowance(6),
+    "*: rows of queues": Allowance(8),  # these four are kept for a time, so they follow the pace of the rounds
+    "*: rows of topics": Allowance(5),
+    "*: rows of subscriptions": Allowance(10),
+    "*: rows of flow_counts": Allowance(8),
     "*: rows of archive_rows": Allowance(10),
-    "*: state bytes": Allowance(128 * KIB, kept=96 * KIB),
-    "*: snapshot bytes": Allowance(256 * KIB, kept=96 * KIB),
+    "*: state bytes": Allowance(128 * KIB),
+    "*: snapshot bytes": Allowance(256 * KIB),
     "*: log entries": Allowance(400),
     "*: log bytes": Allowance(512 * KIB),
     "*: metric series": Allowance(10, filling=10),
-    "controller-*: memory": Allowance(MIB, kept=128 * KIB, filling=MIB),  # SQLite caches the state
-    "controller-*: disk bytes": Allowance(4 * MIB, kept=384 * KIB),  # the state and its copies
-    "broker-*: memory": Allowance(MIB, kept=64 * KIB, filling=MIB),  # the history of metrics
-    "broker-*: disk bytes": Allowance(2 * MIB, filling=3 * MIB),  # a ledger is trimmed in steps
+    "controller-*: disk bytes": Allowance(4 * MIB),  # SQLite's logs, and copies of the state
+    "broker-*: disk bytes*": Allowance(2 * MIB, filling=3 * MIB),  # a ledger is trimmed in steps
     "broker-*: files": Allowance(30, filling=8),
-    "archive: disk bytes": Allowance(2 * MIB, kept=MIB),  # a dozen copies of the state
+    "archive: disk bytes": Allowance(3 * MIB, filling=MIB),  # between 10 and 20 copies of the state
     "archive: files": Allowance(40, filling=8),
     "archive: directories": Allowance(20),
-    "archivist-*: memory": Allowance(MIB, kept=192 * KIB, filling=MIB),  # it holds a copy of the state for each upload
-    "*: memory": Allowance(MIB, filling=MIB),
+    "*: memory*": Allowance(MIB, filling=MIB),
     "*: disk bytes": Allowance(64 * KIB),
     "*": Allowance(3),
 }
@@ -73,7 +69,7 @@ def grows(samples, name):
     """Whether it rises by more than its allowance from the second quarter to the third, and again to the fourth. So neither the
     warm-up, a peak nor a single step counts."""
     allowance = next(allowance for pattern, allowance in ALLOWANCES.items() if fnmatch.fnmatchcase(name, pattern))
-    rate = allowance.kept + (allowance.filling if samples[-1]["minute"] < FILLED_MINUTES else 0)
+    rate = allowance.filling if samples[-1]["minute"] < FILLED_MINUTES else 0
     levels, minutes = medians(samples, name), medians(samples, "minute")
     return all(levels[i] - levels[i - 1] > allowance.noise + rate * (minutes[i] - minutes[i - 1]) for i in (2, 3))
 
@@ -86,7 +82,7 @@ def report(samples):
     """The medians of the measures that have changed."""
     rows = {name: medians(samples, name) for name in ("minute", *measures(samples))}
     found = growing(samples)
-    return "\n".join(f"{name:44}" + "".join(f"{level:14,.0f}" for level in levels) + ("  GROWS" if name in found else "")
+    return "\n".join(f"{name:64}" + "".join(f"{level:14,.0f}" for level in levels) + ("  GROWS" if name in found else "")
                      for name, levels in rows.items() if len(set(levels)) > 1)
 
 
@@ -112,9 +108,25 @@ def of_files(home):
     return found
 
 
+def bytes_by_kind(data, streams):
+    """Of a broker's files. A kind is a path without its numbers. Shards go by the names in `streams`, which is keyed by ID."""
+    found = collections.Counter()
+    for folder, _, names in os.walk(data):
+        for path in (os.path.join(folder, name) for name in names):
+            kind = re.sub(r"^group-\d+/", "", os.path.relpath(path, data))
+            kind = re.sub(r"^shards/(\d+)-\d+", lambda shard: "shards/" + streams.get(int(shard[1]), "deleted"), kind)
+            with contextlib.suppress(FileNotFoundError):
+                found["disk bytes in " + re.sub(r"[0-9a-f]{8,}|\d+", "N", kind)] += os.stat(path).st_blocks * 512
+    return dict(found)
+
+
+def open_database(path):
+    return contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=patient(60)))
+
+
 def read_database(path):
     """Its bytes, and the number of rows of each table."""
-    with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=patient(60))) as db:
+    with open_database(path) as db:
         tables = db.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
         size = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchall()[0][0]
         return size, {table: db.execute(f'SELECT count(*) FROM "{table}"').fetchall()[0][0] for table, in tables}
@@ -125,19 +137,25 @@ def of_state(data):
     return {"state bytes": state_bytes, "log bytes": log_bytes, "log entries": raft["log"], **{f"rows of {table}": rows for table, rows in state.items()}}
 
 
-def count_series(url):
+def of_metrics(url):
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=patient(60)) as page:
-        return sum(not line.startswith(b"#") for line in page.read().splitlines())
+        series = [line for line in page.read().splitlines() if not line.startswith(b"#")]
+    history = sum(float(line.split()[-1]) for line in series if line.startswith(b"weir_history_bytes"))
+    return {"metric series": len(series), "memory for past metrics": history}
 
 
 def take_sample(cluster, store, minute):
     sample, urls = {"minute": round(minute, 3)}, dict(zip(cluster.names(), cluster.env["WEIR_METRICS"].split(",")))
+    with open_database(pathlib.Path(cluster.dir, "controller-1", "data", "state.db")) as db:
+        streams = dict(db.execute("SELECT id, name FROM streams").fetchall())
     for home in sorted(path.parent for path in pathlib.Path(cluster.dir).glob("*-*/pid")):
         found = of_process(cluster.pid(home.name)) | of_files(home)
         if home.name in urls:
-            found["metric series"] = count_series(urls[home.name])
+            found |= of_metrics(urls[home.name])
         if home.name.startswith("controller-"):
             found |= of_state(home / "data")
+        if home.name.startswith("broker-"):
+            found |= bytes_by_kind(home / "data", streams)
         sample |= {f"{home.name}: {measure}": value for measure, value in found.items() if value}
     return sample | {f"archive: {measure}": value for measure, value in of_files(store).items()}
 

@@ -5,7 +5,7 @@ import sqlite3
 
 import pytest
 
-from harness.levels import KIB, MIB, growing, of_files, of_process, read_database, report
+from harness.levels import KIB, MIB, bytes_by_kind, growing, of_files, of_process, read_database, report
 
 SHORT, LONG = 24, 480  # rounds
 
@@ -21,8 +21,11 @@ SHORT, LONG = 24, 480  # rounds
     (LONG, "broker-1: disk bytes", lambda n: n * 20 * KIB, True),
     (LONG, "broker-1: disk bytes", lambda n: min(n, 260) * 20 * KIB, False),
     (SHORT, "broker-1: disk bytes", lambda n: n * 20 * KIB, False),
-    (LONG, "controller-1: rows of topics", lambda n: n, False),
-    (LONG, "controller-1: rows of topics", lambda n: 2 * n, True),
+    (LONG, "controller-1: rows of topics", lambda n: min(n, 60), False),
+    (LONG, "controller-1: rows of topics", lambda n: n // 10, True),
+    (SHORT, "controller-1: rows of topics", lambda n: min(n, 13), False),
+    (SHORT, "controller-1: rows of topics", lambda n: n, True),
+    (LONG, "broker-1: memory", lambda n: n * 10 * KIB, True),
     (LONG, "controller-1: log entries", lambda n: 100 + 70 * n % 400, False),
     (LONG, "controller-1: log entries", lambda n: 70 * n, True),
 ])
@@ -30,6 +33,15 @@ def test_rule(rounds, name, value, is_leak):
     samples = [{"minute": n / 4, "broker-2: files": 50, name: value(n)} for n in range(rounds)]
     assert growing(samples) == ([name] if is_leak else [])
     assert ("GROWS" in report(samples)) == is_leak
+
+
+def test_files_are_added_up_by_kind(tmp_path):
+    for name in "shards/7-0/001.log", "group-1/shards/8-1/002.log", "shards/9-0/001.log", "escrow":
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(os.urandom(64 * KIB))
+    size = (tmp_path / "escrow").stat().st_blocks * 512
+    assert bytes_by_kind(tmp_path, {7: "orders1", 8: "orders22"}) == {
+        "disk bytes in shards/ordersN/N.log": 2 * size, "disk bytes in shards/deleted/N.log": size, "disk bytes in escrow": size}
 
 
 def test_real_leaks_are_sampled(tmp_path):

@@ -9,16 +9,20 @@ import traceback
 import pytest
 
 from harness import levels
-from harness.lifetimes import WAIT_S, Lifetimes, produce
+from harness.lifetimes import TIMEOUT, WAIT_S, Lifetimes, persist, produce
 from harness.load import Load
 
 MINUTES = float(os.environ.get("WEIR_TEST_MINUTES") or 6)
 ROUND_S = 15  # at least
 SAMPLES_MIN = 24  # so that a leak of one in each round exceeds the noise
 FAILED_ROUNDS_MAX = max(5, MINUTES / 4)  # each may leave resources behind
+TRIM_ROUNDS = 4
+# The longest of the controllers' bounds, two days for a deleted topic, becomes 14 or 3 minutes.
+DIVISOR, KEEP = (200, "10m") if MINUTES >= levels.FILLED_MINUTES else (1000, "1m")
 # Small buffers and short retentions, which are full early in the run.
-SETTINGS = "segment-bytes=256KiB", "journal-file-bytes=4MiB", "journal-files=4", "ring-bytes=4MiB", "block-bytes=512KiB", "queue-cache-bytes=1MiB"
-CONTROLLER_SETTINGS = "snapshot-entries=400", "trailing-entries=100", "topic-shards=2", "topic-retention=1h"
+SETTINGS = ("segment-bytes=256KiB", "journal-file-bytes=4MiB", "journal-files=4", "ring-bytes=4MiB", "block-bytes=512KiB", "queue-cache-bytes=1MiB",
+            f"metrics-history={KEEP}")
+CONTROLLER_SETTINGS = "snapshot-entries=400", "trailing-entries=100", "topic-shards=2", "topic-retention=1h", f"test-history-divisor={DIVISOR}"
 
 
 @contextlib.contextmanager
@@ -75,6 +79,13 @@ def run_round(new, number, sample):
     return failures
 
 
+def trim(new):
+    """Topics keep delivered messages for at least two hours, and queues of the SQS API keep deleted ones for one."""
+    for log in persist(new.cluster.json, "weirctl", "space", *TIMEOUT)["logs"]:
+        if noun := {"topics": "topic", "ledger": "queue"}.get(log["kind"]):
+            new.ctl(noun, "trim", log["name"], "--keep", KEEP)
+
+
 @pytest.mark.cluster(deliveries=1, analysts=1, archivists=1, console=True, settings=SETTINGS, controller_settings=CONTROLLER_SETTINGS)
 def test_everything_levels_off(own_admin):
     def sample():
@@ -102,6 +113,9 @@ def test_everything_levels_off(own_admin):
             if found := run_round(brokers[number % len(brokers)], number, sample):
                 failures.extend(f"round {number}: {failure}" for failure in found)
                 failed_rounds += 1
+            if number % TRIM_ROUNDS == 1:
+                with noting(failures):
+                    trim(brokers[0])
 
     if len(samples) >= SAMPLES_MIN:
         print(levels.report(samples))
