@@ -1,7 +1,10 @@
 """Writes whose responses are lost, so that the SDK retries them, are stored once."""
+import copy
 import json
 import os
 import random
+import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ConnectionClosedError
@@ -99,6 +102,28 @@ def test_random_reshards_losses_sizes_and_keys(admin, seed):
             latest[key] = label
     assert len(acknowledged) > len(uncertain)
     assert {label: number for label, number in stored.items() if label not in uncertain} == acknowledged
+
+
+def test_a_retry_is_recognized_after_its_token_has_left_memory(admin):
+    kinesis, name, requests, threads, each = admin.client("kinesis"), unique("busy"), [], 32, 1900
+    kinesis.create_stream(StreamName=name, ShardCount=1)
+    wait_active(kinesis, name)
+    admin.run("weirctl", "stream", "limits", name, "--write-records", "100000")
+    kinesis.meta.events.register("before-send", lambda request, **_: requests.append(request))
+    kinesis.put_record(StreamName=name, PartitionKey="k", Data=b"other")
+
+    def repeat(_):  # faster than boto3, which does not sign the ID
+        request, session = copy.deepcopy(requests[0]), URLLib3Session(verify=admin.cluster.env["AWS_CA_BUNDLE"])
+        for _ in range(each):
+            request.headers["amz-sdk-invocation-id"] = str(uuid.uuid4())
+            assert session.send(request).status_code == 200
+
+    with ThreadPoolExecutor(threads) as pool:
+        late = lossy(admin, "kinesis", [lambda: list(pool.map(repeat, range(threads)))])
+        number = late.put_record(StreamName=name, PartitionKey="k", Data=b"once")["SequenceNumber"]
+    stored = list(read_all(admin.kinesis, name))
+    assert len(stored) == threads * each + 2
+    assert (stored[1]["Data"], stored[1]["SequenceNumber"]) == (b"once", number)
 
 
 def test_firehose_recognizes_a_retry_after_a_reshard(admin, tmp_path):

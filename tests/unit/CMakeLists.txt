@@ -126,7 +126,7 @@ endfunction()
 set(threaded
     apps/cli/.* client/.* lib/http/.* lib/process/.* proto/net/.* broker/stream/api/.* broker/storage/journal/.* broker/storage/log/.*
     broker/stream/shard/shard.* controller/raft/backup controller/raft/node.* controller/raft/store.* controller/rpc/.*
-    controller/server/.* apps/topics/push/.*)
+    broker/stream/shard/spill controller/server/.* apps/topics/push/.*)
 # One at a time: a link that redials a port which its test has given back would disturb whoever was
 # given that port next.
 set(listening lib/http/server.* lib/process/.* proto/net/.* controller/raft/node.* controller/rpc/.* client/handle/.*

@@ -232,10 +232,13 @@ NODISCARD static enum status find_original(const struct shard *shard, struct ser
     }
     struct batch_header h = {.count = BATCH_RECORDS_MAX};
     memcpy(h.dedup_token, token, sizeof(h.dedup_token));
-    if (producer_table_check(shard->producers, &h, shard->commit, &c->core.original_offset) ==
-        STATUS_EXISTS) {
-        c->core.original_count = producer_table_original(shard->producers, &h).count;
+    struct token_batch original;
+    enum status status = shard_find_original(shard, &h, &original);
+    if (status != STATUS_EXISTS) {
+        return status;
     }
+    c->core.original_offset = original.base;
+    c->core.original_count = original.count;
     return STATUS_OK;
 }
 
@@ -276,6 +279,7 @@ NODISCARD static enum status check(struct leadership *l, struct served_call *c)
         return l->shard == NULL ? STATUS_NOT_LEADER : status;
     }
     status = l->shard->is_stalled ? STATUS_NO_QUORUM : find_original(l->shard, c);
+    l->set->is_blocked |= status == STATUS_BUSY; /* until the store has read the tokens */
     return status == STATUS_OK ? check_space(l, c) : status;
 }
 

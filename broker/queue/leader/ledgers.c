@@ -218,6 +218,8 @@ void ledgers_resume(struct ledgers *set)
         if (host->leadership != NULL && host->leadership->outbox.blocked == STATUS_BUSY) {
             outbox_flush(host->leadership);
             host_wake(host);
+        } else if (host->leadership != NULL && !list_empty(&host->leadership->waiting)) {
+            host_wake(host);
         }
     }
 }

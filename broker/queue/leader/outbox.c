@@ -52,8 +52,9 @@ static void name_batch(const struct shard *shard, struct outgoing_batch *batch)
 {
     struct batch_header *h = &batch->header;
     struct producer_newest newest;
+    struct token_batch original;
     memcpy(h->dedup_token, batch->token, sizeof(batch->token));
-    if (h->producer_id == 0 && shard_has(shard, h) > 0) {
+    if (h->producer_id == 0 && shard_find_original(shard, h, &original) != STATUS_OK) {
         memset(h->dedup_token, 0, sizeof(h->dedup_token));
     } else if (h->producer_id != 0 &&
                producer_table_newest(shard->producers, h->producer_id, &newest)) {

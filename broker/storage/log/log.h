@@ -435,6 +435,9 @@ struct task {
  * on a disk that may hang. What has not begun when the store is closed is done without being run.
  */
 void store_submit(struct store *store, struct task *task);
+/* For such tasks: a file without a name on store_disk(), or a negated errno. Any thread; blocks. */
+int store_open_scratch(const struct store *store);
+const struct disk *store_disk(const struct store *store);
 
 /* Writes what another replica has over a damaged piece, in place and synced, if it is exactly what
  * belongs there: whole batches with good checksums whose chain begins with what lies before and

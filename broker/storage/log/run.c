@@ -1,4 +1,5 @@
 /* The store's part in the caller's loop. */
+#include <fcntl.h>
 #include <sys/eventfd.h>
 
 #include "base/check.h"
@@ -46,6 +47,16 @@ void store_submit(struct store *store, struct task *task)
 {
     CHECK_HOME(store->home);
     disk_worker_submit(&store->syncer, task);
+}
+
+int store_open_scratch(const struct store *store)
+{
+    return store->disk->open(store->disk->context, store->dir, O_TMPFILE | O_RDWR);
+}
+
+const struct disk *store_disk(const struct store *store)
+{
+    return store->disk;
 }
 
 void store_settle(struct store *store)

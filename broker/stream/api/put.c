@@ -116,12 +116,13 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
     if (status != STATUS_OK || h.count > LIMITS_RECORDS_MAX) {
         return STATUS_INVALID;
     }
-    uint32_t known = shard_has(shard, &h);
-    if (known > 0) {
-        refuse_from(p, known, h.count);
+    struct token_batch original;
+    status = shard_find_original(shard, &h, &original);
+    if (status == STATUS_EXISTS) {
+        refuse_from(p, original.count, h.count);
         return STATUS_OK; /* a retry takes nothing more */
     }
-    if (shard->sealed || shard->seal_end != 0 || !shard->producers_built) {
+    if (shard->sealed || shard->seal_end != 0 || !shard->producers_built || status == STATUS_BUSY) {
         return STATUS_OK; /* shard_put() decides: "throttled" would deny an earlier attempt */
     }
     struct bytes payload = bytes_of(batch->data + BATCH_HEADER_BYTES, h.payload_bytes);
@@ -158,9 +159,13 @@ static bool may_be_retry(const struct shard *shard, struct bytes batch)
 {
     static const uint8_t no_token[CALL_TOKEN_BYTES];
     struct batch_header h;
-    return batch_header_decode(batch, &h) == STATUS_OK &&
-           memcmp(h.dedup_token, no_token, sizeof(no_token)) != 0 &&
-           (!shard->producers_built || shard_has(shard, &h) > 0);
+    if (batch_header_decode(batch, &h) != STATUS_OK ||
+        memcmp(h.dedup_token, no_token, sizeof(no_token)) == 0) {
+        return false;
+    }
+    struct token_batch original;
+    enum status status = shard_find_original(shard, &h, &original);
+    return status == STATUS_EXISTS || status == STATUS_BUSY;
 }
 
 void api_append(struct api *api, struct session_call *call, const struct put_request *request)

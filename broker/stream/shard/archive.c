@@ -5,6 +5,7 @@
 
 #include "base/gaps.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 #include "lib/archive/local.h"
 
 static bool is_current(const struct shard *shard, uint64_t since_ms)
@@ -51,6 +52,7 @@ static uint64_t find_copy_start(const struct shard *shard)
     uint64_t limit = min_u64(shard_archive_limit(shard), end - 1);
     uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
     limit = min_u64(limit, producer_table_copy_limit(shard->producers, wall_ms));
+    limit = min_u64(limit, spill_copy_limit(shard, wall_ms));
     struct log_segment segment;
     return shard->producers_built && limit > 0 &&
                    shard_log_segment_near(shard->log, limit, &segment) && segment.base <= limit &&

@@ -11,6 +11,7 @@
  *     move.c            learners, leaders that hand over, installed copies
  *     archive.c         what a leader is told of the archive
  *     resume.c          grants that make a log begin at the archived end
+ *     spill.c           the older call tokens of a busy replica, in a file
  *     rebuild.c         the producer table of a log that was found on the disk */
 #pragma once
 
@@ -185,6 +186,8 @@ void rebuild_pump(struct shards *set); /* starts what waits */
  * seen to it, so that a grant must not wait. */
 bool rebuild_awaits_repair(const struct shard *shard);
 void rebuild_give_grant(struct shard *shard); /* the one that waits, if any */
+/* Takes the batches above `end` out of the table, and out of the spilled tokens. */
+void producers_cut(struct shard *shard, uint64_t end);
 /* The log has these batches now, or ends at `end`. */
 void producers_wrote(struct shard *shard, const struct batch_header *h, bool rolled);
 void producers_truncated(struct shard *shard, uint64_t end);

@@ -1,5 +1,5 @@
-/* The rows of a producer table, for the two files that know them: producer_table.c, and
- * producer_snapshot.c, which makes bytes of them. */
+/* The rows of a producer table, for the files that know them: producer_table.c; producer_snapshot.c,
+ * which makes bytes of them; and spill.c, which moves tokens out. */
 #pragma once
 
 #include <string.h>
@@ -8,6 +8,11 @@
 #include "base/ring.h"
 #include "broker/stream/shard/producer_table.h"
 #include "broker/stream/shard/token_table.h"
+
+enum {
+    STAMPS_ENCODED_MAX = 16384, /* at least one for each producer */
+    TOKENS_ENCODED_MIN = TOKENS_ENCODED_MAX - STAMPS_ENCODED_MAX, /* fit into every snapshot */
+};
 
 /* What a batch is known by, beside its number: its token, or without one the checksum of what it
  * holds. Zero: unknown, as of encrypted batches without a token. */
@@ -61,3 +66,8 @@ NODISCARD enum status producers_new(struct producer_table *table, uint64_t id,
 NODISCARD enum status producer_ring_room(struct producer *p);
 /* It has written, at this time. */
 void producers_heard(struct producer_table *table, struct producer *p, uint64_t append_ms);
+
+/* Makes of `snapshot` what producer_table_encode_segment() would have given if the table had also
+ * held the `older` tokens, and empties those. After an error the snapshot is as before. */
+NODISCARD enum status producer_snapshot_extend(struct buf *snapshot, struct token_table *older,
+                                               uint64_t base, uint64_t end);

@@ -9,8 +9,6 @@ enum {
     /* id, last_ms, count; then each batch */
     PRODUCER_ENCODED_BYTES = 8 + 8 + 4,
     ENTRY_ENCODED_BYTES = 8 + 8 + 4 + 2 + 2,
-    STAMPS_ENCODED_MAX = 16384, /* at least one for each producer */
-    TOKENS_ENCODED_MIN = TOKENS_ENCODED_MAX - STAMPS_ENCODED_MAX, /* fit into every snapshot */
 };
 static_assert((int)STAMPS_ENCODED_MAX >= (int)PRODUCERS_MAX, "each has its newest stamp");
 
@@ -243,6 +241,33 @@ enum status producer_snapshot_shorten(struct buf *snapshot)
         snapshot->size = 0;
         status = producer_table_encode(&only_tokens, UINT64_MAX, snapshot);
     }
+    producer_table_free(table);
+    return status;
+}
+
+enum status producer_snapshot_extend(struct buf *snapshot, struct token_table *older, uint64_t base,
+                                     uint64_t end)
+{
+    struct buf extended = {0};
+    struct producer_table *table = producer_table_new();
+    enum status status =
+        table == NULL ? STATUS_NO_MEMORY : producer_table_decode(table, buf_bytes(snapshot));
+    if (status == STATUS_OK) {
+        status = token_table_append(older, &table->tokens, end);
+    }
+    if (status == STATUS_OK) {
+        token_table_clear(&table->tokens);
+        table->tokens = *older;
+        *older = (struct token_table){0};
+        status = producer_table_encode_segment(table, base, end, &extended);
+    }
+    if (status == STATUS_OK) {
+        buf_release(snapshot);
+        *snapshot = extended;
+    } else {
+        buf_release(&extended);
+    }
+    token_table_clear(older);
     producer_table_free(table);
     return status;
 }

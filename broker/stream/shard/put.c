@@ -7,6 +7,7 @@
 #include "base/trace.h"
 #include "broker/storage/crypt/crypt.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 #include "broker/stream/shard/token_table.h"
 
 static uint64_t append_time(const struct shard *shard)
@@ -132,34 +133,53 @@ NODISCARD static enum status check_payload(struct coder *coder, const struct bat
     return status;
 }
 
-/* OK: append it. EXISTS: *out_original. */
-NODISCARD static enum status check_producer(struct shard *shard, const struct batch_header *h,
-                                            uint64_t *out_original, struct error *error)
+enum status shard_find_original(const struct shard *shard, const struct batch_header *h,
+                                struct token_batch *out)
 {
+    *out = (struct token_batch){0};
     if (h->producer_id == 0 && !token_is_set(h)) {
         return STATUS_OK;
     }
     if (!shard->producers_built) {
-        rebuild_queue(shard, true);
-        return error_set(error, STATUS_BUSY,
-                         "the shard is still reading what it knows of its producers; retry");
+        return STATUS_BUSY;
     }
-    enum status status = producer_table_check(shard->producers, h, shard->commit, out_original);
+    if (h->producer_id == 0) {
+        return spill_find(shard, h, out);
+    }
+    enum status status = producer_table_check(shard->producers, h, shard->commit, &out->base);
+    if (status == STATUS_EXISTS) {
+        const struct producer_original known = producer_table_original(shard->producers, h);
+        out->append_ms = known.append_ms;
+        out->count = known.count;
+    }
+    return status;
+}
+
+/* OK: append it. EXISTS: *out_original. */
+NODISCARD static enum status check_producer(struct shard *shard, const struct batch_header *h,
+                                            struct token_batch *out_original, struct error *error)
+{
+    enum status status = shard_find_original(shard, h, out_original);
     if (status == STATUS_OK || status == STATUS_EXISTS) {
         return status;
+    }
+    if (!shard->producers_built) {
+        rebuild_queue(shard, true);
+    }
+    if (!shard->producers_built || h->producer_id == 0) {
+        return error_set(error, STATUS_BUSY,
+                         "the shard is still reading what it knows of its producers; retry");
     }
     return error_set(error, status, "producer %llu epoch %u sequence %u: %s",
                      (unsigned long long)h->producer_id, h->producer_epoch, h->producer_seq,
                      status_text(status));
 }
 
-static void answer_duplicate(struct shard *shard, const struct batch_header *h, uint64_t original,
-                             struct shard_put *put)
+static void answer_duplicate(struct shard *shard, struct token_batch known, struct shard_put *put)
 {
-    const struct producer_original known = producer_table_original(shard->producers, h);
-    put->base_offset = original;
-    put->end = original + known.count;
-    if (original < shard->lineage_base) { /* it keeps the number that it was given */
+    put->base_offset = known.base;
+    put->end = known.base + known.count;
+    if (known.base < shard->lineage_base) { /* it keeps the number that it was given */
         put->generation = shard->generation_before;
     }
     put->append_ms = known.append_ms;
@@ -341,10 +361,10 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
     put->generation = shard->generation;
     put->count = h.count;
     put->records = (struct bytes){0};
-    uint64_t original;
+    struct token_batch original;
     status = check_producer(shard, &h, &original, error);
     if (status == STATUS_EXISTS) {
-        answer_duplicate(shard, &h, original, put);
+        answer_duplicate(shard, original, put);
         return STATUS_OK;
     }
     if (status == STATUS_OK) {
@@ -361,10 +381,8 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
 
 uint32_t shard_has(const struct shard *shard, const struct batch_header *h)
 {
-    uint64_t original;
-    bool known = shard->producers_built && producer_table_check(shard->producers, h, shard->commit,
-                                                                &original) == STATUS_EXISTS;
-    return known ? producer_table_original(shard->producers, h).count : 0;
+    struct token_batch original;
+    return shard_find_original(shard, h, &original) == STATUS_EXISTS ? original.count : 0;
 }
 
 enum status shard_producer(struct shard *shard, uint64_t id, struct producer_newest *out)

@@ -8,6 +8,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 #include "broker/stream/shard/token_table.h"
 #include "proto/wire/filler.h"
 
@@ -30,8 +31,9 @@ static void snapshot(struct shard *shard, uint64_t base)
     struct buf table = {0};
     struct log_segment before;
     bool has_before = base > 0 && shard_log_segment_near(shard->log, base - 1, &before);
-    if (producer_table_encode_segment(shard->producers, has_before ? before.base : base, base,
-                                      &table) == STATUS_OK) {
+    uint64_t from = has_before ? before.base : base;
+    if (producer_table_encode_segment(shard->producers, from, base, &table) == STATUS_OK &&
+        !spill_put_snapshot(shard, from, base, &table)) {
         status_ignore(shard_log_put_producers(shard->log, base, buf_bytes(&table)),
                       "without it the next start reads more of the log");
     }
@@ -58,11 +60,18 @@ void producers_wrote(struct shard *shard, const struct batch_header *h, bool rol
         snapshot(shard, h->base_offset);
     }
     add(shard, h);
+    spill_advance(shard);
+}
+
+void producers_cut(struct shard *shard, uint64_t end)
+{
+    producer_table_truncate(shard->producers, end);
+    spill_truncate(shard, end);
 }
 
 void producers_truncated(struct shard *shard, uint64_t end)
 {
-    producer_table_truncate(shard->producers, end);
+    producers_cut(shard, end);
     if (shard->producers_upto > end) {
         shard->producers_upto = end;
     }
@@ -84,7 +93,7 @@ void producers_begin_at(struct shard *shard, uint64_t start)
 void producers_installed(struct shard *shard, uint64_t start, struct bytes table)
 {
     /* Who wrote last before it, and is unknown here, is told so and begins anew. */
-    producer_table_truncate(shard->producers, 0);
+    producers_cut(shard, 0);
     if (table.size > 0 && producer_table_decode(shard->producers, table) != STATUS_OK) {
         trace(TRACE_WARNING, "shards",
               "shard %s: the producer table of the installed copy cannot be decoded",
@@ -128,7 +137,7 @@ static void give_up(struct shard *shard, enum status status)
           "shard %s: cannot rebuild the producer state at offset %llu: %s; producers must start a "
           "new epoch",
           SHARD_NAME(shard->id), (unsigned long long)shard->producers_upto, status_text(status));
-    producer_table_truncate(shard->producers, 0);
+    producers_cut(shard, 0);
     shard->is_last_ms_known = shard->producers_built = true;
     guess_last_ms(shard);
     shard->producers_upto = shard->end;
@@ -318,6 +327,7 @@ static bool read_more(struct rebuild *rebuild)
         take_tail(shard);
         if (shard->producers_upto >= shard->end) {
             shard->producers_built = true;
+            spill_advance(shard);
             return false;
         }
         read->offset = shard->producers_upto;

@@ -5,6 +5,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 
 bool resume_needs_producers(const struct shard *shard, const struct shard_resume *resume)
 {
@@ -32,7 +33,7 @@ static void add_producers(struct shard *shard, const struct shard_resume *resume
 
 void resume_installed(struct shard *shard, const struct shard_resume *resume)
 {
-    producer_table_truncate(shard->producers, resume->producers.size > 0 ? 0 : shard->commit);
+    producers_cut(shard, resume->producers.size > 0 ? 0 : shard->commit);
     add_producers(shard, resume);
     producers_begin_at(shard, resume->point.end);
     shard->lineage_base = 0;
@@ -83,7 +84,6 @@ enum status shard_producers_at(struct shard *shard, uint64_t base, struct buf *o
             return status;
         }
     }
-    out->size = 0;
-    status = producer_table_encode(shard->producers, base, out);
+    status = spill_encode(shard, base, out);
     return status == STATUS_OK ? producer_snapshot_shorten(out) : status;
 }

@@ -18,6 +18,7 @@
 #include "broker/replica/replica.h"
 #include "broker/storage/log/log.h"
 #include "broker/stream/shard/producer_table.h"
+#include "broker/stream/shard/token_table.h"
 #include "proto/wire/batch.h"
 
 enum {
@@ -157,6 +158,7 @@ struct shard {
 
     /* Right up to `producers_upto`; the rest of the log is still being read until it is built. */
     struct producer_table *producers;
+    struct spill *spill; /* its older tokens; NULL: none */
     bool producers_built, is_rebuilding;
     bool is_refusing_retries; /* leads, and part of the log cannot be read: since … */
     uint64_t refusing_since_ms;
@@ -410,6 +412,11 @@ struct shard_put {
  *     OUT_OF_ORDER, PRODUCER_FENCED, UNKNOWN_PRODUCER    docs/internals/replication.md, "Retries" */
 NODISCARD enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
                                 struct error *error);
+
+/* Whether the batch is a retry. OK: it is new. EXISTS: *out is its original. BUSY: that is not known
+ * yet; ask again. Other errors as of producer_table_check(). */
+NODISCARD enum status shard_find_original(const struct shard *shard, const struct batch_header *h,
+                                          struct token_batch *out);
 
 /* How many records of the batch the log has, when this is a retry: the first ones, if the rest was
  * refused. 0: it is new, as far as is known. */

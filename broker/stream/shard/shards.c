@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 
 static void shard_release(struct shard *shard)
 {
@@ -14,6 +15,7 @@ static void shard_release(struct shard *shard)
     due_remove(shard);
     list_remove(&shard->job);
     replica_free(shard->replica);
+    spill_close(shard);
     producer_table_free(shard->producers);
     free(shard->waiting_grant);
     archive_forget(shard);

@@ -13,9 +13,6 @@ enum {
     UNSEARCHED_MAX = 1024, /* after so many new entries, the replica no longer leads */
     BACK_MAX = (1 << 19) - 1,
     TAG_MAX = (1 << 13) - 1,
-    /* How many calls of one id are looked at: a client that has one id for everything costs no
-     * more. What is sent again as it was comes back within seconds. */
-    ALIKE_MAX = 64,
 };
 
 static_assert(BATCH_RECORDS_MAX <= UINT16_MAX && TOKENS_MAX - 1 <= BACK_MAX, "they fit their bits");
@@ -150,6 +147,13 @@ struct token_batch token_table_at(const struct token_table *table, uint32_t inde
     return (struct token_batch){cursor.base, cursor.append_ms, cursor.count};
 }
 
+struct log_time token_table_time_at(const struct token_table *table, uint32_t index)
+{
+    CHECK(index < table->count);
+    const struct token_cursor cursor = cursor_at(table, index);
+    return (struct log_time){cursor.append_ms, cursor.passed_ms};
+}
+
 static uint64_t token_batch_end(struct token_batch batch)
 {
     return batch.base + batch.count;
@@ -238,40 +242,57 @@ static void token_at(const struct token_table *table, uint32_t index, uint8_t ou
     restore_token(hashes_at(table, index), &cursor, out);
 }
 
-/* UINT32_MAX: none. */
-static uint32_t find_original(const struct token_table *table, const uint8_t *token)
+struct token_match {
+    uint32_t alike; /* entries of the same call so far */
+    uint32_t index; /* of the last of them, in `table` */
+    const struct token_table *table;
+};
+
+/* Newest first. True: it stopped at the very same token. */
+static bool find_alike(const struct token_table *table, const uint8_t *token,
+                       struct token_match *match)
 {
     const uint8_t *signature = call_token_attempt(token).signature;
     uint8_t stored[CALL_TOKEN_BYTES];
-    uint32_t alike = 0, found = 0;
     uint32_t i = table->index == NULL ? table->count - 1 : *bucket_of(table, token) - table->first;
-    for (; i < table->count && alike < ALIKE_MAX; i = index_before(table, i)) {
+    for (; i < table->count && match->alike < TOKENS_ALIKE_MAX; i = index_before(table, i)) {
         if ((table->index != NULL && link_at(table, i)->tag != tag_of(token)) ||
             !call_token_is_alike(hashes_at(table, i)->call, token)) {
             continue;
         }
-        alike++;
-        found = i;
+        *match = (struct token_match){match->alike + 1, i, table};
         if (memcmp(hashes_at(table, i)->signature, signature, CALL_SIGNATURE_BYTES) == 0) {
             token_at(table, i, stored);
             if (memcmp(stored, token, CALL_TOKEN_BYTES) == 0) {
-                return i;
+                return true;
             }
         }
     }
-    if (alike != 1) {
-        return UINT32_MAX;
+    return false;
+}
+
+struct token_batch token_table_find_with(const struct token_table *table,
+                                         const struct token_table *older,
+                                         const struct batch_header *h)
+{
+    const struct token_batch none = {0};
+    struct token_match match = {0};
+    bool is_same = find_alike(table, h->dedup_token, &match) ||
+                   (older != NULL && find_alike(older, h->dedup_token, &match));
+    if (!is_same && match.alike != 1) {
+        return none;
     }
-    token_at(table, found, stored);
-    return call_token_is_retry(stored, token) ? found : UINT32_MAX;
+    uint8_t stored[CALL_TOKEN_BYTES];
+    const struct token_cursor cursor = cursor_at(match.table, match.index);
+    restore_token(hashes_at(match.table, match.index), &cursor, stored);
+    return call_token_is_retry(stored, h->dedup_token) && cursor.count <= h->count
+               ? (struct token_batch){cursor.base, cursor.append_ms, cursor.count}
+               : none;
 }
 
 struct token_batch token_table_find(const struct token_table *table, const struct batch_header *h)
 {
-    const struct token_batch none = {0};
-    uint32_t index = find_original(table, h->dedup_token);
-    const struct token_batch original = index == UINT32_MAX ? none : token_table_at(table, index);
-    return original.count <= h->count ? original : none;
+    return token_table_find_with(table, NULL, h);
 }
 
 /* ---- changes ---- */
@@ -304,6 +325,17 @@ static void drop_first(struct token_table *table)
     table->first++;
     table->count--;
     cursor_advance(table, 0, &table->oldest);
+}
+
+void token_table_drop(struct token_table *table, uint32_t count)
+{
+    CHECK(count <= table->count);
+    for (uint32_t i = 0; i < count; i++) {
+        drop_first(table);
+    }
+    if (table->index != NULL && table->count < table->index->capacity / 2) {
+        free_index(table);
+    }
 }
 
 /* A full block moves to memory of its exact size, and the next one takes over its room. */

@@ -8,7 +8,8 @@
  * else comes under that id is new, so that nothing is lost.
  *
  * Remembers TOKEN_EXPIRY_MS of log time (log_time.h), and TOKENS_MAX batches at most. Each takes
- * about 17 bytes in a busy shard, and 6 more in the index, which only leaders need. Pure. */
+ * about 17 bytes in a busy shard, and 6 more in the index, which only leaders need. A broker moves
+ * the older ones to a file (spill.h). Pure. */
 #pragma once
 
 #include <stdint.h>
@@ -23,6 +24,9 @@ enum {
     TOKENS_MAX = 524288,
     TOKENS_ENCODED_MAX = 65536, /* in a snapshot that release 1.0 can read */
     TOKEN_EXPIRY_MS = CALL_TOKEN_LIFE_MS,
+    /* How many calls of one id are looked at: a client that has one id for everything costs no
+     * more. What is sent again as it was comes back within seconds. */
+    TOKENS_ALIKE_MAX = 64,
 };
 
 /* An entry without its random bytes. The next one is stored as its differences from this. */
@@ -59,6 +63,10 @@ void token_table_index(struct token_table *table);
 /* The original of such a batch; count 0: it is not in the log. It may have fewer records: the rest of
  * them was refused (broker/stream/api/put.c). */
 struct token_batch token_table_find(const struct token_table *table, const struct batch_header *h);
+/* The same, as if the entries of `older`, which may be NULL, came before the table's. */
+struct token_batch token_table_find_with(const struct token_table *table,
+                                         const struct token_table *older,
+                                         const struct batch_header *h);
 
 /* The batch is in the log now. NO_MEMORY: the table is as before. */
 NODISCARD enum status token_table_add(struct token_table *table, const struct batch_header *h);
@@ -72,7 +80,10 @@ NODISCARD enum status token_table_append(struct token_table *table, const struct
 uint32_t token_table_count_below(const struct token_table *table, uint64_t end);
 /* `index` counts from the oldest, and must be below table->count. */
 struct token_batch token_table_at(const struct token_table *table, uint32_t index);
+struct log_time token_table_time_at(const struct token_table *table, uint32_t index);
 
+/* Forgets the oldest `count` entries. */
+void token_table_drop(struct token_table *table, uint32_t count);
 /* The log ends at `end` now. */
 void token_table_truncate(struct token_table *table, uint64_t end);
 void token_table_clear(struct token_table *table);

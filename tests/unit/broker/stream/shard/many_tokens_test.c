@@ -3,6 +3,7 @@
 
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/spill.h"
 #include "broker/stream/shard/token_table.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/stream/shard/world.h"
@@ -32,10 +33,27 @@ static void put_many_calls(struct world *w, uint32_t calls_per_segment)
         assert_int_equal(put[i % AT_ONCE].refused, STATUS_OK);
         if ((i + 1) % AT_ONCE == 0) {
             world_settle(w);
+            world_await_spill(world_shard(w, 1));
+            world_await_spill(world_shard(w, 2));
             assert_int_equal(store_sync(w->broker[1].store, true), STATUS_OK);
             assert_int_equal(store_sync(w->broker[2].store, true), STATUS_OK);
         }
     }
+}
+
+static void assert_calls_are_in(struct buf *snapshot, uint32_t first, uint64_t end)
+{
+    struct producer_table *table = producer_table_new();
+    assert_int_equal(producer_table_decode(table, buf_bytes(snapshot)), STATUS_OK);
+    for (uint32_t i = first; i < end; i++) {
+        struct batch_header h;
+        uint64_t original;
+        (void)batch_of_call(i, &h);
+        assert_int_equal(producer_table_check(table, &h, 0, &original), STATUS_EXISTS);
+        assert_int_equal(original, i + 1);
+    }
+    producer_table_free(table);
+    buf_release(snapshot);
 }
 
 static void restart_after_many_calls(uint32_t calls_per_segment)
@@ -49,10 +67,27 @@ static void restart_after_many_calls(uint32_t calls_per_segment)
     while (!shard->producers_built) {
         world_settle(&w);
     }
-    for (uint32_t i = 0; i <= CALLS; i++) {
-        (void)batch_of_call(i, &h);
-        assert_int_equal(shard_has(shard, &h), i < CALLS);
+    world_await_spill(shard);
+    /* A search for each call would read a chunk for each. */
+    for (uint32_t end = CALLS; end > 0; end -= TOKENS_ENCODED_MAX / 4) {
+        struct buf known = {0};
+        enum status status = spill_encode(shard, end + 1, &known);
+        world_await_spill(shard);
+        assert_int_equal(status == STATUS_BUSY ? spill_encode(shard, end + 1, &known) : status,
+                         STATUS_OK);
+        assert_calls_are_in(&known, end - TOKENS_ENCODED_MAX / 4, end);
     }
+    (void)batch_of_call(CALLS, &h);
+    assert_int_equal(shard_has(shard, &h), 0);
+
+    struct world_put retry;
+    world_put(&w, 2, batch_of_call(7, &h), &retry);
+    assert_int_equal(retry.refused, STATUS_BUSY);
+    world_await_spill(shard);
+    world_put(&w, 2, batch_of_call(7, &h), &retry);
+    world_settle(&w);
+    assert_true(retry.done == 1 && retry.put.duplicate);
+    assert_int_equal(retry.put.base_offset, 8);
 
     struct log_segment last;
     struct buf sent = {0}; /* to a new replica, which may run release 1.0 */
@@ -73,21 +108,6 @@ TEST(a_restart_remembers_a_segment_of_more_tokens_than_a_snapshot_usually_has)
     restart_after_many_calls(TOKENS_ENCODED_MAX + 4096);
 }
 
-static void assert_calls_are_in(struct buf *snapshot, uint64_t calls)
-{
-    struct producer_table *table = producer_table_new();
-    assert_int_equal(producer_table_decode(table, buf_bytes(snapshot)), STATUS_OK);
-    for (uint32_t i = 0; i < calls; i++) {
-        struct batch_header h;
-        uint64_t original;
-        (void)batch_of_call(i, &h);
-        assert_int_equal(producer_table_check(table, &h, 0, &original), STATUS_EXISTS);
-        assert_int_equal(original, i + 1);
-    }
-    producer_table_free(table);
-    buf_release(snapshot);
-}
-
 TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
 {
     struct world w = {0};
@@ -103,13 +123,15 @@ TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
     assert_true(start > 20000);
     struct buf sent = {0};
     assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
-    assert_calls_are_in(&sent, start - 1);
+    assert_calls_are_in(&sent, 0, start - 1);
 
     char command[160]; /* as a power cut may */
     (void)snprintf(command, sizeof(command), "rm %s/shards/*/*.producers", w.broker[1].dir);
     assert_int_equal(system(command), 0);
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_BUSY);
+    world_await_spill(leader);
     assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
-    assert_calls_are_in(&sent, start - 1);
+    assert_calls_are_in(&sent, 0, start - 1);
 
     w.wall_ms += TOKEN_EXPIRY_MS;
     shard_archive_refresh(leader);
@@ -121,8 +143,9 @@ TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
     while (!leader->producers_built) {
         world_settle(&w);
     }
+    assert_int_equal(store_sync(w.broker[1].store, true), STATUS_OK); /* the new snapshots */
     assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
-    assert_calls_are_in(&sent, start - 1);
+    assert_calls_are_in(&sent, 0, start - 1);
     world_close(&w);
 }
 
@@ -143,6 +166,6 @@ TEST(a_table_that_is_too_large_to_send_keeps_its_tokens)
     assert_true(sent.size > PRODUCER_SNAPSHOT_SENT_MAX);
     assert_int_equal(producer_snapshot_shorten(&sent), STATUS_OK);
     assert_true(sent.size <= PRODUCER_SNAPSHOT_SENT_MAX);
-    assert_calls_are_in(&sent, TOKENS);
+    assert_calls_are_in(&sent, 0, TOKENS);
     producer_table_free(table);
 }

@@ -295,7 +295,7 @@ static size_t allocated_kib(void)
     return (info.uordblks + info.hblkhd) / 1024;
 }
 
-TEST(a_replica_at_the_quota_takes_about_8_mib_and_3_more_while_it_leads)
+TEST(a_full_table_takes_about_8_mib_and_3_more_with_its_index)
 {
     struct token_table t = {0};
     size_t before = allocated_kib();

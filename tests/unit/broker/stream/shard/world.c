@@ -1,4 +1,5 @@
 #include "tests/unit/broker/stream/shard/world.h"
+#include "broker/stream/shard/spill.h"
 #include "tests/support/test.h"
 
 #include <poll.h>
@@ -255,6 +256,15 @@ static void poll_disk(struct world_broker *b, int wait_ms)
     struct pollfd fd = {.fd = store_event_fd(b->store), .events = POLLIN};
     if (poll(&fd, 1, wait_ms) > 0) {
         shards_poll(b->shards);
+    }
+}
+
+void world_await_spill(struct shard *shard)
+{
+    while (!spill_is_idle(shard)) {
+        struct pollfd fd = {.fd = store_event_fd(shards_store(shard->set)), .events = POLLIN};
+        assert_int_equal(poll(&fd, 1, 60000), 1);
+        shards_poll(shard->set);
     }
 }
 

@@ -57,6 +57,8 @@ void world_settle(struct world *w);
 void world_commit(struct world *w, uint32_t broker, uint64_t commit);
 /* Polls and turns one broker, delivering nothing. */
 void world_turn(struct world *w, uint32_t broker);
+/* Polls its store until its spilled tokens are read or written. */
+void world_await_spill(struct shard *shard);
 
 struct shard *world_shard(struct world *w, uint32_t broker);
 
