@@ -1,5 +1,6 @@
 """How long a shard acknowledges nothing when its leader goes: from the fault to the first acknowledgement of what was sent
 after it, over all shards that the victim led."""
+import datetime
 import signal
 import time
 
@@ -7,6 +8,7 @@ import workloads
 from harness.base import Failed, expect
 
 SHARDS, RATE, HOLD = 8, 800, 2.0
+SLOW_KILL = 0.1
 
 
 def kill(world, name):
@@ -41,7 +43,9 @@ def one_round(world, producer, fault):
     victim = rows[producer.round % len(rows)]["leader"]
     led = {s["id"] for s in rows if s["leader"] == victim}
     at, known = time.monotonic(), len(producer.history)
+    began = datetime.datetime.now(datetime.timezone.utc)
     after = fault(world, victim)
+    took = time.monotonic() - at
     end = at + 60
     while True:
         first = first_after(producer.history[max(0, known - 10):], at, led)
@@ -49,6 +53,9 @@ def one_round(world, producer, fault):
             break
         expect(time.monotonic() < end, f"no acknowledgement in {led - set(first)} for 60 s")
         time.sleep(0.02)
+    if fault is kill and max(first.values()) - at > SLOW_KILL:  # sockets close only when the last thread has left its disk call
+        print(f"slow: {victim} was killed at {began:%H:%M:%S.%f} and gone after {1000 * took:.0f} ms; ms by shard:",
+              {shard: round(1000 * (moment - at)) for shard, moment in first.items()})
     time.sleep(max(0, at + HOLD - time.monotonic()))
     after()
     world.wait_serving()
