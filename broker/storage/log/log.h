@@ -435,7 +435,11 @@ struct task {
  * on a disk that may hang. What has not begun when the store is closed is done without being run.
  */
 void store_submit(struct store *store, struct task *task);
-/* For such tasks: a file without a name on store_disk(), or a negated errno. Any thread; blocks. */
+/* The same on the thread that reads, for what a client waits for. Even when the store is being
+ * closed, its `done` may call store_submit(). */
+void store_submit_read(struct store *store, struct task *task);
+/* For such tasks: a file without a name on store_disk(), or a negated errno. -EMFILE: a quarter of
+ * the process's descriptors is in use; logs and connections need the rest. Any thread; blocks. */
 int store_open_scratch(const struct store *store);
 const struct disk *store_disk(const struct store *store);
 

@@ -1,6 +1,8 @@
 /* The store's part in the caller's loop. */
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 
 #include "base/check.h"
 #include "broker/storage/log/epochs.h"
@@ -49,9 +51,22 @@ void store_submit(struct store *store, struct task *task)
     disk_worker_submit(&store->syncer, task);
 }
 
+void store_submit_read(struct store *store, struct task *task)
+{
+    CHECK_HOME(store->home);
+    disk_worker_submit(&store->reader, task);
+}
+
 int store_open_scratch(const struct store *store)
 {
-    return store->disk->open(store->disk->context, store->dir, O_TMPFILE | O_RDWR);
+    int fd = store->disk->open(store->disk->context, store->dir, O_TMPFILE | O_RDWR);
+    struct rlimit limit;
+    /* It is the lowest free number, so all below it are in use. */
+    if (fd >= 0 && getrlimit(RLIMIT_NOFILE, &limit) == 0 && (rlim_t)fd >= limit.rlim_cur / 4) {
+        (void)store->disk->close(store->disk->context, fd);
+        return -EMFILE;
+    }
+    return fd;
 }
 
 const struct disk *store_disk(const struct store *store)

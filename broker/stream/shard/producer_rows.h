@@ -58,6 +58,7 @@ static inline bool token_is_zero(const uint8_t token[BATCH_TOKEN_BYTES])
     return memcmp(token, none, sizeof(none)) == 0;
 }
 
+bool producers_have_named(const struct producer_table *table);
 void producers_clear(struct producer_table *table);
 struct producer *producers_find(const struct producer_table *table, uint64_t id); /* NULL: none */
 NODISCARD enum status producers_new(struct producer_table *table, uint64_t id,

@@ -58,6 +58,16 @@ static uint8_t *encode_stamps(const struct producer_table *table, uint64_t end, 
     return at;
 }
 
+bool producers_have_named(const struct producer_table *table)
+{
+    LIST_FOR_EACH (node, &table->lru) {
+        if ((CONTAINER_OF(node, struct producer, lru)->id & PRODUCER_NAMED) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum status producer_table_encode(const struct producer_table *table, uint64_t end, struct buf *out)
 {
     return producer_table_encode_segment(table, end, end, out);
@@ -67,12 +77,10 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
                                           uint64_t end, struct buf *out)
 {
     size_t size = 4, entries = 0;
-    bool has_named = false; /* release 1.0 would lose their marks with a snapshot that it rejects */
     LIST_FOR_EACH (node, &table->lru) {
         uint32_t count = CONTAINER_OF(node, struct producer, lru)->ring.count;
         size += PRODUCER_ENCODED_BYTES + (size_t)count * ENTRY_ENCODED_BYTES;
         entries += count;
-        has_named |= (CONTAINER_OF(node, struct producer, lru)->id & PRODUCER_NAMED) != 0;
     }
     uint32_t each = table->count == 0 ? 0 : STAMPS_ENCODED_MAX / table->count;
     size_t stamps = entries < STAMPS_ENCODED_MAX ? entries : STAMPS_ENCODED_MAX;
@@ -97,7 +105,8 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
     at = encode_stamps(table, end, each, &stamped, at + 4);
     out->size += (size_t)(at - start);
     uint32_t most = TOKENS_ENCODED_MAX - stamped;
-    if (!has_named && table->tokens.count > most) {
+    /* Release 1.0 would lose the marks of named producers with a snapshot that it rejects. */
+    if (table->tokens.count > most && !producers_have_named(table)) {
         uint32_t in_segment = token_table_count_below(&table->tokens, end) -
                               token_table_count_below(&table->tokens, base);
         most = (uint32_t)max_u64(in_segment, most);

@@ -18,6 +18,7 @@ enum {
     CHUNK_BYTES = CHUNK_TOKENS * TOKEN_ENCODED_BYTES,
     CHUNKS_MAX = (TOKENS_MAX - RESIDENT_TOKENS) / CHUNK_TOKENS,
     SEARCHES_MAX = 256,
+    RESULT_HOLD_MS = 1000,  /* longer than a broker's pause before it sends a put again */
     RESULT_AGE_MAX = 8,     /* a result is kept until so many chunks have come or gone */
     SPILL_RETRY_MS = 10000, /* of log time, after a failed write */
 };
@@ -29,13 +30,14 @@ struct spill_chunk {
     uint32_t slot, crc;
 };
 
-/* The store runs and completes tasks in order. So a slot is read before it is used again, and this
- * struct, which its last task frees, outlives all jobs. */
+/* Searches run on the store's reading thread, and other jobs on the one that syncs. Each completes
+ * its tasks in order, and `closing` passes through both, so this struct outlives all jobs. A search
+ * whose slot was used again meanwhile fails by the checksum, and is repeated. */
 struct spill {
     struct task closing;
     struct shard *shard;
     struct store *store;
-    int fd; /* belongs to the store's thread; negative: none */
+    int fd; /* set by the first write, before any read; negative: none */
     struct token_filter *filter;
     struct spill_chunk chunks[TOKEN_FILTER_SLOTS]; /* a ring */
     uint32_t first, count;
@@ -55,6 +57,7 @@ struct spill_job {
     enum status status;
     bool is_done, is_cancelled;
     uint32_t age;
+    uint64_t held_until_ms;              /* SEARCH: its call has not come back for the result */
     uint64_t base, end;                  /* a truncation below `end` cancels the job */
     struct buf bytes;                    /* the chunk to write, or a snapshot */
     uint64_t kept;                       /* WRITE: the slots that stay in the filter */
@@ -65,7 +68,7 @@ struct spill_job {
     struct spill_chunk chunks[]; /* oldest first */
 };
 
-/* ---- on the store's thread ---- */
+/* ---- on the store's threads ---- */
 
 NODISCARD static enum status write_chunk(struct spill_job *job)
 {
@@ -148,6 +151,12 @@ static struct spill_chunk *chunk_at(struct spill *spill, uint32_t index)
     return &spill->chunks[(spill->first + index) % TOKEN_FILTER_SLOTS];
 }
 
+static uint64_t spill_now_ms(const struct spill *spill)
+{
+    const struct shards_hooks *hooks = &spill->shard->set->hooks;
+    return hooks->now_ms(hooks->context);
+}
+
 /* One that is under way is freed when it is done. */
 static void spill_job_drop(struct spill_job *job)
 {
@@ -222,6 +231,7 @@ static void spill_job_done(struct task *task)
         put_extended_snapshot(spill->shard, job);
     }
     job->is_done = true;
+    job->held_until_ms = spill_now_ms(spill) + RESULT_HOLD_MS;
     bool has_result =
         job->type == SPILL_ENCODE || (job->type == SPILL_SEARCH && job->status == STATUS_OK);
     if (!has_result) {
@@ -256,7 +266,11 @@ static void spill_job_submit(struct spill_job *job, uint64_t end)
     job->end = end;
     job->spill->pending++;
     list_push(&job->spill->jobs, &job->node);
-    store_submit(job->spill->store, &job->task);
+    if (job->type == SPILL_SEARCH) {
+        store_submit_read(job->spill->store, &job->task);
+    } else {
+        store_submit(job->spill->store, &job->task);
+    }
 }
 
 bool spill_is_idle(const struct shard *shard)
@@ -369,32 +383,47 @@ static void spill_closed(struct task *task)
     free(spill);
 }
 
+static void follow_searches(struct task *task)
+{
+    (void)task;
+}
+
+static void searches_ended(struct task *task)
+{
+    struct spill *spill = CONTAINER_OF(task, struct spill, closing);
+    spill->closing = (struct task){.run = close_spill_file, .done = spill_closed};
+    store_submit(spill->store, &spill->closing);
+}
+
 void spill_close(struct shard *shard)
 {
     struct spill *spill = shard->spill;
     if (spill != NULL) {
         drop_jobs_above(spill, 0);
         shard->spill = NULL;
-        spill->closing = (struct task){.run = close_spill_file, .done = spill_closed};
-        store_submit(spill->store, &spill->closing);
+        spill->closing = (struct task){.run = follow_searches, .done = searches_ended};
+        store_submit_read(spill->store, &spill->closing);
     }
 }
 
 /* ---- searching ---- */
 
-/* False: too many searches are under way. */
+/* False: there are too many searches. If new ones displaced results that are still awaited, a
+ * storm of retries would never get one. */
 static bool make_search_room(struct spill *spill)
 {
-    struct spill_job *oldest = NULL;
+    struct spill_job *spare = NULL;
+    uint64_t now_ms = spill_now_ms(spill);
     uint32_t count = 0;
     LIST_FOR_EACH (node, &spill->jobs) {
         struct spill_job *job = CONTAINER_OF(node, struct spill_job, node);
-        if (job->type == SPILL_SEARCH && count++ == 0) {
-            oldest = job;
+        if (job->type == SPILL_SEARCH) {
+            count++;
+            spare = spare == NULL && job->is_done && job->held_until_ms <= now_ms ? job : spare;
         }
     }
-    if (count == SEARCHES_MAX && oldest != NULL && oldest->is_done) {
-        spill_job_drop(oldest);
+    if (count == SEARCHES_MAX && spare != NULL) {
+        spill_job_drop(spare);
         count--;
     }
     return count < SEARCHES_MAX;
@@ -415,8 +444,9 @@ NODISCARD static enum status recall(const struct shard *shard, const uint8_t *to
         return STATUS_OK;
     }
     LIST_FOR_EACH (node, &spill->jobs) {
-        const struct spill_job *job = CONTAINER_OF(node, struct spill_job, node);
+        struct spill_job *job = CONTAINER_OF(node, struct spill_job, node);
         if (job->type == SPILL_SEARCH && job->end == end && call_token_is_alike(job->call, token)) {
+            job->held_until_ms = 0;
             *out = job->is_done ? &job->tokens : NULL;
             return job->is_done ? STATUS_OK : STATUS_BUSY;
         }
@@ -482,7 +512,11 @@ static bool begin_snapshot(struct shard *shard, enum spill_job_type type, uint64
 
 bool spill_put_snapshot(struct shard *shard, uint64_t base, uint64_t end, struct buf *snapshot)
 {
-    return begin_snapshot(shard, SPILL_SNAPSHOT, base, end, snapshot);
+    /* The marks of named producers must be stored before the previous segment can be trimmed. Their
+     * snapshots have room for few more tokens anyway. */
+    bool is_urgent = producers_have_named(shard->producers) &&
+                     token_table_count_below(&shard->producers->tokens, end) >= RESIDENT_TOKENS;
+    return !is_urgent && begin_snapshot(shard, SPILL_SNAPSHOT, base, end, snapshot);
 }
 
 enum status spill_encode(struct shard *shard, uint64_t end, struct buf *out)

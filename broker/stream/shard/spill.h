@@ -1,6 +1,6 @@
 /* Moves the older call tokens of a busy replica from its producer table to a file without a name
  * (docs/decisions/0136-spilled-tokens.md). Snapshots and the log still have them all, so the file is
- * never synced and ends with the process. Only a thread of the store touches it.
+ * never synced and ends with the process. Only threads of the store touch it.
  *
  * Private to this folder. All functions are for the shard's home thread, and none blocks. */
 #pragma once

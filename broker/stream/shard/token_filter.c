@@ -11,14 +11,20 @@ struct token_filter {
     uint32_t entries[];                 /* 26 more bits of the hash, above the slot */
 };
 
+/* 40 bits. A token is a hash, but queues choose the shard by it, so some of its bits are fixed. */
+static uint64_t filter_hash(const uint8_t *token)
+{
+    return get_u64(token) * UINT64_C(0x9e3779b97f4a7c15) >> 24;
+}
+
 static uint32_t filter_bucket(const uint8_t *token)
 {
-    return get_u32(token) % FILTER_BUCKETS;
+    return (uint32_t)(filter_hash(token) % FILTER_BUCKETS);
 }
 
 static uint32_t filter_entry(const uint8_t *token, uint32_t slot)
 {
-    return get_u32(token + 4) / TOKEN_FILTER_SLOTS * TOKEN_FILTER_SLOTS + slot;
+    return (uint32_t)(filter_hash(token) / FILTER_BUCKETS) * TOKEN_FILTER_SLOTS + slot;
 }
 
 static int compare_filter_keys(const void *a, const void *b)

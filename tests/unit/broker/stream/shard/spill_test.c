@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <malloc.h>
+#include <semaphore.h>
 #include <stdatomic.h>
+#include <sys/resource.h>
 
 #include "base/rng.h"
 #include "broker/stream/shard/internal.h"
@@ -129,6 +131,74 @@ TEST(spilling_changes_no_result_with_reused_ids_and_truncations)
         }
     }
     token_table_clear(&all);
+    world_close(&w);
+}
+
+TEST(a_storm_of_late_retries_ends)
+{
+    enum { RETRIES = 1024, AT_ONCE = 64 };
+    struct world w = {0};
+    struct shard *shard = open_shard(&w);
+    add_calls(shard, 0, 60000);
+    bool is_found[RETRIES] = {false};
+    for (uint32_t attempt = 0; attempt < 10 * RETRIES; attempt++) {
+        uint32_t i = attempt % RETRIES;
+        const struct batch_header h = call_at(i, 2, i);
+        is_found[i] = is_found[i] || shard_has(shard, &h) > 0;
+        if (attempt % AT_ONCE == 0) {
+            world_await_spill(shard);
+        }
+    }
+    for (uint32_t i = 0; i < RETRIES; i++) {
+        assert_true(is_found[i]);
+    }
+    world_close(&w);
+}
+
+static sem_t sync_may_end;
+
+static void sync_slowly(struct task *task)
+{
+    (void)task;
+    (void)sem_wait(&sync_may_end);
+}
+
+static void slow_sync_ended(struct task *task)
+{
+    (void)task;
+    (void)sem_destroy(&sync_may_end);
+}
+
+TEST(a_search_does_not_wait_for_a_sync)
+{
+    struct world w = {0};
+    struct shard *shard = open_shard(&w);
+    add_calls(shard, 0, 60000);
+    assert_int_equal(sem_init(&sync_may_end, 0, 0), 0);
+    struct task slow = {.run = sync_slowly, .done = slow_sync_ended};
+    store_submit(w.broker[1].store, &slow);
+    assert_int_equal(original_of(shard, call_at(5, 2, 5)), 5);
+    assert_int_equal(sem_post(&sync_may_end), 0);
+    world_close(&w);
+}
+
+TEST(tokens_stay_in_memory_while_descriptors_are_scarce)
+{
+    struct world w = {0};
+    struct shard *shard = open_shard(&w);
+    struct store *store = w.broker[1].store;
+    assert_int_equal(store_sync(store, true), STATUS_OK);
+    int next = store_open_scratch(store);
+    assert_true(next > 0);
+    assert_int_equal(store_disk(store)->close(store_disk(store)->context, next), 0);
+    struct rlimit limit;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    const struct rlimit low = {2 * (rlim_t)next, limit.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &low), 0);
+    add_calls(shard, 0, 60000);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    const struct batch_header oldest = call_at(0, 2, 0);
+    assert_int_equal(shard_has(shard, &oldest), 1);
     world_close(&w);
 }
 
