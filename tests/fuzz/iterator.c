@@ -40,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(&in.shard, data + 4, 4);
     memcpy(&in.at, data + 8, 8);
     memcpy(&in.issued_ms, data + 16, 8);
+    in.issued_ms >>= 64 - ITERATOR_ISSUED_BITS;
     char text[ITERATOR_TEXT_BYTES];
     CHECK(iterator_seal(&keys, &in, text) == STATUS_OK);
     CHECK(iterator_open(&keys, bytes_of_string(text), &out) == STATUS_OK);

@@ -1,4 +1,4 @@
-"""SQL applications, queues and subscriptions after a start from snapshots."""
+"""Kinesis readers, SQL applications, queues and subscriptions after a start from snapshots."""
 import json
 import shutil
 import time
@@ -8,6 +8,7 @@ from test_counts import crash, finding
 from test_identity import BROKERS, SERVERS, data, each, snapshot, swap
 
 from harness import wait_for, wait_until
+from harness.clients import client
 
 RESTART_S = 2  # machines take longer than this to start from snapshots
 
@@ -52,6 +53,38 @@ def test_a_running_application_skips_nothing(own_cluster):
     roll_back(c)
     wait_rows(c, backlog)
     wait_rows(c, put(c, "e", "after", 30))
+
+
+@pytest.mark.cluster(controllers=1)
+@pytest.mark.parametrize("count", [2, 30])  # the new log ends below the old positions, or above them
+def test_kinesis_positions_skip_nothing(own_cluster, count):
+    def iterator(kind, **more):
+        return kinesis.get_shard_iterator(StreamName="e", ShardId="shardId-000000000000", ShardIteratorType=kind, **more)["ShardIterator"]
+
+    def after(number):
+        return iterator("AFTER_SEQUENCE_NUMBER", StartingSequenceNumber=number)
+
+    def expect(records):
+        c.wait_in_sync("e")
+        for position in page["NextShardIterator"], latest, after(last):
+            assert [record["Data"].decode() for record in kinesis.get_records(ShardIterator=position)["Records"]] == records
+
+    c, kinesis = own_cluster, client(own_cluster, "kinesis")
+    c.create("e", 1)
+    put(c, "e", "before", 1)
+    iterator("LATEST")  # the snapshots have the key of iterators
+    time.sleep(RESTART_S)  # leaves the second of the shard's creation
+    snapshot(c, SERVERS)
+    put(c, "e", "undone", 10)
+    page, latest = kinesis.get_records(ShardIterator=iterator("TRIM_HORIZON")), iterator("LATEST")
+    last = page["Records"][10]["SequenceNumber"]
+    crash(c, *BROKERS)  # which is no rollback
+    expect(put(c, "e", "restarted", 1))
+    roll_back(c)
+    expect(put(c, "e", "after", count))
+    first = kinesis.list_shards(StreamName="e")["Shards"][0]["SequenceNumberRange"]["StartingSequenceNumber"]
+    with pytest.raises(kinesis.exceptions.InvalidArgumentException, match="beyond the end"):
+        after(str(int(first) + (1000 << 80)))  # offset 1000, without a time
 
 
 def roll_back_brokers(c, brokers):

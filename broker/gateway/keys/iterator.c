@@ -111,6 +111,28 @@ enum status token_open(const struct token_keys *keys, const char *purpose, struc
 
 /* ---- shard iterators ---- */
 
+/* Release 1.0 accepts no longer payload. So the bits above the time of issue hold the distance of
+ * `newest_s` from it, plus NEWEST_BIAS_S; or 0. */
+#define ISSUED_MASK   ((UINT64_C(1) << ITERATOR_ISSUED_BITS) - 1)
+#define NEWEST_BIAS_S (UINT64_C(1) << (63 - ITERATOR_ISSUED_BITS))
+
+static uint64_t pack_times(const struct iterator *iterator)
+{
+    uint64_t issued_ms = iterator->issued_ms & ISSUED_MASK, issued_s = issued_ms / 1000;
+    if (iterator->newest_s == 0 || iterator->newest_s >= issued_s + NEWEST_BIAS_S) {
+        return issued_ms;
+    }
+    uint64_t biased_s = iterator->newest_s + NEWEST_BIAS_S;
+    uint64_t distance = biased_s > issued_s ? biased_s - issued_s : 1;
+    return distance << ITERATOR_ISSUED_BITS | issued_ms;
+}
+
+static uint64_t unpack_newest_s(uint64_t times)
+{
+    uint64_t distance = times >> ITERATOR_ISSUED_BITS;
+    return distance == 0 ? 0 : (times & ISSUED_MASK) / 1000 + distance - NEWEST_BIAS_S;
+}
+
 enum status iterator_seal(const struct token_keys *keys, const struct iterator *iterator,
                           char out[ITERATOR_TEXT_BYTES])
 {
@@ -120,7 +142,7 @@ enum status iterator_seal(const struct token_keys *keys, const struct iterator *
     payload[8] = (uint8_t)iterator->position;
     put_big(payload + 9, iterator->at, 8);
     char text[TOKEN_TEXT_BYTES];
-    enum status status = token_seal(keys, iterator_purpose, iterator->issued_ms,
+    enum status status = token_seal(keys, iterator_purpose, pack_times(iterator),
                                     bytes_of(payload, sizeof payload), text);
     if (status == STATUS_OK) {
         memcpy(out, text, strlen(text) + 1);
@@ -148,7 +170,8 @@ enum status iterator_open(const struct token_keys *keys, struct bytes text, stru
                              .shard = (uint32_t)get_big(payload + 4, 4),
                              .position = (enum iterator_position)payload[8],
                              .at = get_big(payload + 9, 8),
-                             .issued_ms = get_big(token + 12, 8)};
+                             .issued_ms = get_big(token + 12, 8) & ISSUED_MASK,
+                             .newest_s = unpack_newest_s(get_big(token + 12, 8))};
     return STATUS_OK;
 }
 

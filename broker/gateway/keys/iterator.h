@@ -12,6 +12,7 @@ enum {
     TOKEN_KEY_BYTES = 32,
     ITERATOR_TEXT_BYTES = 128, /* with its zero; clients allow 512 */
     ITERATOR_LIFE_MS = 300 * 1000,
+    ITERATOR_ISSUED_BITS = 44,
     TOKEN_PAYLOAD_MAX = 2048,
     TOKEN_TEXT_BYTES = 2816, /* of the largest payload, with its zero */
 };
@@ -37,7 +38,10 @@ struct iterator {
     uint32_t shard;  /* its number */
     enum iterator_position position;
     uint64_t at;
-    uint64_t issued_ms; /* the cluster's time */
+    uint64_t issued_ms; /* the cluster's time; ITERATOR_ISSUED_BITS of it are kept */
+    /* All records below `at` had arrived by this second; 0: unknown. Sealing raises it to six days
+     * before the issue, and forgets it if it is more than six days after. */
+    uint64_t newest_s;
 };
 
 /* Base64, a different text at each time of issue. NO_MEMORY. */

@@ -9,6 +9,7 @@ enum {
     FEW_RECORDS = 100,
     ANSWER_BYTES = 10 * 1024 * 1024,
     ENOUGH_BYTES = 9 * 1024 * 1024, /* not worth another read */
+    TRUST_MS = 10000,               /* an older iterator is checked for a rollback */
     RECORDS_DEFAULT = 10000,
     DECISION_MS = 250, /* an older decision is made again */
     SEEK_MS = 1000,    /* then it goes on without */
@@ -54,6 +55,7 @@ static void finish(struct gateway_request *r, struct get *get, uint64_t behind_m
                                   .shard = (uint32_t)get->records.shard,
                                   .position = ITERATOR_OFFSET,
                                   .at = get->records.offset,
+                                  .newest_s = get->records.newest_s,
                                   .issued_ms = gateway_wall_ms(r->gateway)};
     if (!ended || !add_children(r, get->output, get->records.shard)) {
         char text[ITERATOR_TEXT_BYTES];
@@ -314,6 +316,35 @@ static void release_page(struct gateway_request *r)
     buf_release(&get->page.out);
 }
 
+static void on_iterator_checked(struct gateway_request *r, const struct position_check *check)
+{
+    struct get *get = check->owner;
+    get->records.offset = check->offset;
+    read_more(r, get);
+}
+
+static void check_and_read(struct gateway_request *r, struct get *get, uint64_t issued_ms)
+{
+    struct kinesis *kinesis = kinesis_of(r);
+    uint64_t now_ms = gateway_wall_ms(r->gateway);
+    if (kinesis->first_get_ms == 0) {
+        kinesis->first_get_ms = now_ms;
+    }
+    if (issued_ms > kinesis->first_get_ms && issued_ms + TRUST_MS > now_ms) {
+        read_more(r, get);
+        return;
+    }
+    struct position_check *check = gateway_take(r, sizeof(*check));
+    if (check != NULL) {
+        *check = (struct position_check){.shard = get->records.shard,
+                                         .offset = get->records.offset,
+                                         .newest_s = get->records.newest_s,
+                                         .done = on_iterator_checked,
+                                         .owner = get};
+        position_check_start(r, check);
+    }
+}
+
 void handle_get_records(struct gateway_request *r)
 {
     struct iterator iterator;
@@ -351,8 +382,9 @@ void handle_get_records(struct gateway_request *r)
         .created_s = shard->created_s,
         .oldest_ms = oldest_kept_ms(r, stream),
         .offset = iterator.position == ITERATOR_OFFSET ? iterator.at : 0,
+        .newest_s = iterator.newest_s,
         .count_max = (uint32_t)value_int(r->input, "Limit", RECORDS_DEFAULT),
         .bytes_max = ANSWER_BYTES,
     };
-    read_more(r, get);
+    check_and_read(r, get, iterator.issued_ms);
 }

@@ -38,9 +38,10 @@ struct kinesis {
     struct list subscriptions; /* subscription.node */
     struct kinesis *first;     /* of the first loop, whose next three count for the broker */
     struct lock lock;
-    struct calls calls; /* of operations, lately */
-    uint64_t calls_ms;  /* the latest of the loops' clocks */
-    struct coder coder; /* of compressed batches that are read */
+    struct calls calls;    /* of operations, lately */
+    uint64_t calls_ms;     /* the latest of the loops' clocks */
+    uint64_t first_get_ms; /* by the wall clock; 0: no GetRecords yet */
+    struct coder coder;    /* of compressed batches that are read */
     struct stats stats;
     struct channel_count channels;
 };
@@ -199,11 +200,32 @@ void subscriptions_end(void *kinesis);
 /* The same for those whose callers may not read any more. */
 void subscriptions_check_permissions(void *kinesis);
 
+/* ---- rollback.c ---- */
+
+/* It must live as long as its request. */
+struct position_check {
+    uint64_t shard;
+    uint64_t offset;   /* the next one wanted; lowered if the shard was rolled back */
+    uint64_t newest_s; /* by the log's times, all below it had arrived by then; 0: to be learnt */
+    bool is_fresh;     /* the leader has just named the offset, so only the time is wanted */
+    void (*done)(struct gateway_request *r, const struct position_check *check);
+    void *owner;
+
+    /* Private. */
+    struct leader_call call;
+    Weir__Read read;
+    Weir__Resolve resolve;
+};
+/* `done` comes, perhaps at once, or the request is answered. */
+void position_check_start(struct gateway_request *r, struct position_check *check);
+
 /* ---- position.c ---- */
 
-/* The `record_s` of a ContinuationSequenceNumber. No record arrives that late, so the number lies
- * between the record at its offset and the next, and reading at it or after it is the same. */
-#define CONTINUATION_S ((UINT64_C(1) << 36) - 1)
+/* Added to `newest_s`, this is the `record_s` of a ContinuationSequenceNumber. No record arrives
+ * that late, so the number lies between the record at its offset and the next, and reading at it or
+ * after it is the same. */
+#define CONTINUATION_S     (UINT64_C(1) << 35)
+#define CONTINUATION_1_0_S ((UINT64_C(1) << 36) - 1) /* has no time */
 
 /* Where a shard is to be read from, as GetShardIterator and SubscribeToShard say it. */
 struct position {
@@ -212,7 +234,8 @@ struct position {
     const char *type;      /* "LATEST" ... */
     struct bytes sequence; /* {NULL, 0}: none */
     const struct value *timestamp;
-    bool limited; /* it is still to be counted, by the shard's leader */
+    struct position_check check; /* `done` finds the time of the position here */
+    bool limited;                /* it is still to be counted, by the shard's leader */
     void (*done)(struct gateway_request *r, enum iterator_position position, uint64_t at);
 };
 /* Checks it, and asks the leader where it must; `done` comes with the answer, or the request is
@@ -229,6 +252,7 @@ struct records {
     uint64_t shard, created_s;
     uint64_t oldest_ms; /* of oldest_kept_ms(): what arrived earlier is skipped */
     uint64_t offset;    /* the next one wanted; moves on */
+    uint64_t newest_s;  /* as in struct position_check; moves on */
     uint32_t count, count_max;
     size_t bytes, bytes_max; /* data and keys */
     bool full;               /* the next one did not fit */

@@ -10,7 +10,22 @@ static bool is_type(const struct position *p, const char *type)
     return strcmp(p->type, type) == 0;
 }
 
+static void on_position_checked(struct gateway_request *r, const struct position_check *check)
+{
+    const struct position *p = check->owner;
+    p->done(r, ITERATOR_OFFSET, check->offset);
+}
+
 /* ---- sequence numbers ---- */
+
+/* 0: it has none. Numbers that are built from an offset have the shard's creation, or 0. */
+static uint64_t arrival_s_of(const struct seqnum *seqnum)
+{
+    if (seqnum->record_s >= CONTINUATION_S) {
+        return seqnum->record_s == CONTINUATION_1_0_S ? 0 : seqnum->record_s - CONTINUATION_S;
+    }
+    return seqnum->record_s == seqnum->created_s ? 0 : seqnum->record_s;
+}
 
 static void from_sequence(struct gateway_request *r, struct position *p,
                           const struct route_shard *shard)
@@ -35,12 +50,18 @@ static void from_sequence(struct gateway_request *r, struct position *p,
                        PRINT_BYTES(bytes_of_string(p->stream)), gateway_account(r->gateway));
         return;
     }
-    bool is_after = is_type(p, "AFTER_SEQUENCE_NUMBER") || seqnum.record_s == CONTINUATION_S;
+    bool is_after = is_type(p, "AFTER_SEQUENCE_NUMBER") || seqnum.record_s >= CONTINUATION_S;
     uint64_t at = seqnum.offset + (is_after ? 1 : 0);
     if (shard->final_offset != 0 && at > shard->final_offset) {
         at = shard->final_offset; /* the number with which a closed shard ends */
     }
-    p->done(r, ITERATOR_OFFSET, at);
+    if (seqnum.offset == seqnum_closing(0, 0, 0).offset) {
+        p->done(r, ITERATOR_OFFSET, at); /* its time is not from the log */
+        return;
+    }
+    p->check.offset = at;
+    p->check.newest_s = arrival_s_of(&seqnum);
+    position_check_start(r, &p->check);
 }
 
 /* ---- what only the leader knows ---- */
@@ -59,7 +80,9 @@ static void resolved(struct leader_call *call, const struct leader_reply *reply)
         gateway_reject_status(r, status, status == STATUS_NOT_FOUND ? reply->text : NULL);
         return;
     }
-    p->done(r, ITERATOR_OFFSET, offset);
+    p->check.offset = offset;
+    p->check.is_fresh = true;
+    position_check_start(r, &p->check);
 }
 
 static void ask(struct gateway_request *r, struct position *p, Weir__PositionType type,
@@ -104,6 +127,7 @@ void position_resolve(struct gateway_request *r, struct position *p,
     bool by_number = is_type(p, "AT_SEQUENCE_NUMBER") || is_type(p, "AFTER_SEQUENCE_NUMBER");
     bool by_time = is_type(p, "AT_TIMESTAMP");
     p->shard = shard->shard;
+    p->check = (struct position_check){.shard = p->shard, .done = on_position_checked, .owner = p};
     if (!by_time && by_number != (p->sequence.size > 0)) {
         gateway_reject(r, TEXT_ITERATOR_NUMBER, p->type,
                        by_number ? "no StartingSequenceNumber" : "also a StartingSequenceNumber");
@@ -140,6 +164,7 @@ static void give_iterator(struct gateway_request *r, enum iterator_position posi
                                       .shard = (uint32_t)p->shard,
                                       .position = position,
                                       .at = at,
+                                      .newest_s = p->check.newest_s,
                                       .issued_ms = gateway_wall_ms(r->gateway)};
     char text[ITERATOR_TEXT_BYTES];
     enum status status = keys == NULL ? STATUS_UNAVAILABLE : iterator_seal(keys, &iterator, text);

@@ -86,6 +86,7 @@ NODISCARD static enum status take_pieces(struct records *records, const struct b
             last_ms = h.append_ms;
             size_t size = batch_bytes(&h);
             if (!records->full && batch_end(&h) > records->offset) {
+                records->newest_s = max_u64(records->newest_s, h.append_ms / 1000);
                 status = take_batch(records, &h,
                                     bytes_of(data.data + BATCH_HEADER_BYTES, h.payload_bytes));
                 if (status != STATUS_OK) {

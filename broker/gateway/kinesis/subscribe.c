@@ -279,11 +279,12 @@ static enum exception exception_of(enum status status)
 
 static void add_continuation(struct subscription *s, struct value *event)
 {
-    const struct seqnum seqnum = {.created_s = s->created_s,
-                                  .shard_number = (uint32_t)s->shard,
-                                  .generation = s->generation,
-                                  .offset = s->offset == 0 ? 0 : s->offset - 1,
-                                  .record_s = s->offset == 0 ? s->created_s : CONTINUATION_S};
+    const struct seqnum seqnum = {
+        .created_s = s->created_s,
+        .shard_number = (uint32_t)s->shard,
+        .generation = s->generation,
+        .offset = s->offset == 0 ? 0 : s->offset - 1,
+        .record_s = s->offset == 0 ? s->created_s : CONTINUATION_S + s->position.check.newest_s};
     char text[SEQNUM_DECIMAL_BYTES];
     seqnum_to_decimal(&seqnum, text);
     value_add_text(&s->arena, event, "ContinuationSequenceNumber", text);
@@ -303,6 +304,7 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
                               .created_s = s->created_s,
                               .oldest_ms = stream == NULL ? 0 : oldest_kept_ms(r, stream),
                               .offset = s->offset,
+                              .newest_s = s->position.check.newest_s,
                               .count_max = EVENT_RECORDS,
                               .bytes_max = EVENT_BYTES};
     struct error error;
@@ -316,6 +318,7 @@ static void make_event(struct subscription *s, const Weir__ReadReply *reply,
     }
     s->sought = s->sought && records.count == 0;
     s->offset = records.offset;
+    s->position.check.newest_s = records.newest_s;
     s->credit -= (int64_t)records.bytes * 1000;
     uint64_t behind_ms = 0;
     if (records.full || reply->behind_ms > 0 || !reply->tip) {

@@ -17,6 +17,27 @@ static const struct iterator example = {.stream = 9,
                                         .at = 1234567890123,
                                         .issued_ms = 1700000000000};
 
+TEST(an_arrival_time_never_comes_back_earlier)
+{
+    enum { NOW_S = 1800000000, RANGE_S = (1 << 19) - 1 };
+    const uint64_t cases[][2] = {{0, 0},
+                                 {1, NOW_S - RANGE_S},
+                                 {NOW_S - RANGE_S, NOW_S - RANGE_S},
+                                 {NOW_S, NOW_S},
+                                 {NOW_S + RANGE_S, NOW_S + RANGE_S},
+                                 {NOW_S + RANGE_S + 1, 0}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct iterator in = example, out;
+        char text[ITERATOR_TEXT_BYTES];
+        in.issued_ms = NOW_S * UINT64_C(1000) + 999;
+        in.newest_s = cases[i][0];
+        assert_int_equal(iterator_seal(&keys, &in, text), STATUS_OK);
+        assert_int_equal(iterator_open(&keys, bytes_of_string(text), &out), STATUS_OK);
+        assert_int_equal(out.issued_ms, in.issued_ms);
+        assert_int_equal(out.newest_s, cases[i][1]);
+    }
+}
+
 TEST(iterators_come_back_as_they_were)
 {
     struct rng rng;
@@ -26,7 +47,7 @@ TEST(iterators_come_back_as_they_were)
                               .shard = (uint32_t)rng_next(&rng),
                               .position = (enum iterator_position)rng_between(&rng, 1, 3),
                               .at = rng_next(&rng),
-                              .issued_ms = rng_next(&rng)};
+                              .issued_ms = rng_next(&rng) >> (64 - ITERATOR_ISSUED_BITS)};
         char text[ITERATOR_TEXT_BYTES];
         struct iterator out;
         assert_int_equal(iterator_seal(&keys, &in, text), STATUS_OK);
