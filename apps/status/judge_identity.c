@@ -81,6 +81,13 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
         }
     }
     judge_displaced_disks(judge, metrics);
+    if (prom_max(metrics, "weir_controller_uneven_snapshots") > 0) {
+        judge_add(
+            judge, ABOUT("uneven_snapshots", "controller", name), WARNING,
+            "if brokers started from snapshots, create queues over streams and subscriptions again, and replay the topics. Then: weirctl acknowledge disks/snapshots",
+            "%s has forgotten writes that a broker reported: after snapshots of different moments, queues and subscriptions may skip messages",
+            name);
+    }
     if (prom_max(metrics, "weir_controller_stamps_unstored_seconds") > STAMPS_GRACE_S) {
         judge_add(
             judge, ABOUT("stamps_not_stored", "controller", name), WARNING,

@@ -12,6 +12,8 @@
 
 enum {
     STAMP_STARTS = 8,
+    STAMP_LAG_MAX = 8, /* reported, but not stored before a crash or a silent outage */
+    SNAPSHOTS_KEY = 1, /* the row of no broker whose `displaced` reports uneven snapshots */
     STAMP_HINT_BYTES = 48,
     STAMP_ID_BYTES = sizeof("disks/broker-4294967295")
 };
@@ -114,7 +116,8 @@ static bool is_displaced_as(const struct stamp_row *row, const char *id)
 {
     char name[STAMP_ID_BYTES];
     (void)snprintf(name, sizeof(name), "disks/broker-%u", (uint32_t)(row->key >> 32));
-    return is_displaced(row) && strcmp(name, id) == 0;
+    return is_displaced(row) &&
+           strcmp(row->key == SNAPSHOTS_KEY ? "disks/snapshots" : name, id) == 0;
 }
 
 static void set_displaced(struct controller *c, uint64_t key, bool displaced)
@@ -227,7 +230,7 @@ static void finish_acknowledgement(struct controller *c, bool is_stored)
     Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
     reply.ids = &id;
     reply.n_ids = 1;
-    command_note(c, "the displaced %s were given up", id);
+    command_note(c, "the possible loss on %s was acknowledged", id);
     reply_message(call, &reply.base);
 }
 
@@ -359,6 +362,14 @@ bool stamps_reject_displaced(struct controller *c, struct session_call *call,
     return displaced != 0;
 }
 
+/* The controllers' directories are older than that disk (docs/decisions/0129-uneven-snapshots.md). */
+static bool has_forgotten_reports(const struct stamp_row *row, const Weir__RegisterBroker *in,
+                                  size_t i)
+{
+    return i < in->n_reported_stamps && in->stamps[i] != 0 && row->stamp != 0 &&
+           in->reported_stamps[i] > row->stamp + STAMP_LAG_MAX;
+}
+
 /* The stamp 0 stands for `accept-copy`, or for the loss of the file, after which it begins anew. */
 bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in)
 {
@@ -373,6 +384,9 @@ bool stamps_reject(struct controller *c, struct session_call *call, const Weir__
                 in->stamps[i] != 0 && row.start[0].boot >= disk.boot && in->stamps[i] < row.stamp;
             copies |= has_gone_back ? 1ULL << i : 0;
             starting[i] = row.key;
+            if (row.start[0].boot >= disk.boot && has_forgotten_reports(&row, in, i)) {
+                set_displaced(c, SNAPSHOTS_KEY, true);
+            }
         }
     }
     if (copies != 0) {
@@ -402,10 +416,14 @@ void stamps_write_metrics(const struct controller *c, struct metrics *m)
     metrics_one(m, "weir_controller_stamps_unstored_seconds", METRIC_GAUGE,
                 "For how long writes of the file stamps have failed or hung.",
                 since_ms == 0 ? 0 : (double)(net_now_ms(c->options.loop) - since_ms) / 1000);
+    const struct stamp_row snapshots = get_stamp(c, SNAPSHOTS_KEY);
+    metrics_one(m, "weir_controller_uneven_snapshots", METRIC_GAUGE,
+                "1: a broker started on a disk that is newer than the controllers' directories.",
+                c->active && is_displaced(&snapshots) ? 1 : 0);
     metrics_family(m, "weir_controller_displaced_disk", METRIC_GAUGE,
                    "1: that disk was rejected because an older copy of it has run in its place.");
     IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
-        if (c->active && is_displaced(stamp_row_at(node))) {
+        if (c->active && node->key != SNAPSHOTS_KEY && is_displaced(stamp_row_at(node))) {
             char peer[NODE_NAME_BYTES], disk[sizeof("4294967295")];
             (void)snprintf(peer, sizeof(peer), "broker-%u", (uint32_t)(node->key >> 32));
             (void)snprintf(disk, sizeof(disk), "%u", (uint32_t)node->key);

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from harness import wait_for, wait_until
-from test_identity import ask, data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
+from test_identity import SERVERS, ask, data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
 
 pytestmark = pytest.mark.cluster(controllers=1)
 
@@ -82,3 +82,33 @@ def test_an_unnoticed_copy_and_a_lagging_replica_lose_no_record(c):
     each(c, "start", ["broker-2", "broker-3", "controller-1"])
     c.wait_in_sync("kept")
     assert c.run("weir", "get", "kept").stdout.split() == ["record", "copied", "forgotten"]
+
+
+def raise_stamp(c, by):
+    def has_risen():
+        c.run("weir", "put", "busy", stdin="more\n")
+        return stamps(c)[1, 1] > before + by
+
+    before = wait_for("the disk has a stamp", 30, lambda: stamps(c).get((1, 1)))
+    wait_until(has_risen, 60, "the stamp does not rise", every=0.5)
+
+
+def test_health_reports_disks_that_are_newer_than_the_controllers(c):
+    c.create("busy", 1)
+    raise_stamp(c, 1)
+    file = data(c, "controller-1") / "stamps"
+    old = file.read_bytes()
+    raise_stamp(c, 11)
+    each(c, "kill", SERVERS)
+    file.write_bytes(old)  # as in a snapshot with the same metadata
+    each(c, "start", SERVERS)
+    c.wait_in_sync("kept")
+    wait_finding(c, "uneven_snapshots")
+    c.local("term", "controller-1")
+    c.local("start", "controller-1")
+    wait_finding(c, "uneven_snapshots")
+    c.run("weirctl", "acknowledge", "disks/snapshots")
+    each(c, "kill", SERVERS)  # a power cut is not reported
+    each(c, "start", SERVERS)
+    c.wait_in_sync("kept")
+    wait_whole(c)

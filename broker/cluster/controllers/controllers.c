@@ -103,6 +103,7 @@ bool controllers_ask_keys(struct controllers *c)
 static void on_timer(struct net_timer *timer)
 {
     struct controllers *c = CONTAINER_OF(timer, struct controllers, timer);
+    c->seen.is_reporting = c->active != NULL;
     seen_flush(&c->seen);
     if (c->active == NULL) {
         addresses_recall(c);

@@ -92,6 +92,7 @@ enum status seen_open(struct seen *seen, struct net_loop *loop, struct disks *di
         }
         struct origin origin = origin_from_message(stored->origin);
         disks->disk[i].stamp = stored->stamp;
+        disks->disk[i].reported_stamp = stored->reported_stamp;
         if (origin_equal(seen->origin, origin) ? stored->version > seen->version
                                                : origin_accepts(seen->origin, origin)) {
             take_stored(seen, stored);
@@ -140,7 +141,8 @@ static void on_file_written(uv_work_t *work, int code)
     net_loop_release(write->loop);
 }
 
-static size_t pack(struct seen *seen, uint64_t stamp, uint8_t file[SEEN_FILE_BYTES])
+static size_t pack(struct seen *seen, uint64_t stamp, uint64_t reported_stamp,
+                   uint8_t file[SEEN_FILE_BYTES])
 {
     Weir__Origin origin = origin_to_message(seen->origin);
     Weir__Address address[SEEN_CONTROLLERS_MAX], *addresses[SEEN_CONTROLLERS_MAX];
@@ -152,6 +154,7 @@ static size_t pack(struct seen *seen, uint64_t stamp, uint8_t file[SEEN_FILE_BYT
     }
     Weir__SeenMetadata message = WEIR__SEEN_METADATA__INIT;
     message.stamp = stamp;
+    message.reported_stamp = reported_stamp;
     message.origin = &origin;
     message.version = seen->version;
     message.format = FORMAT_ORIGIN;
@@ -182,7 +185,11 @@ void seen_flush(struct seen *seen)
         /* It begins at the time, so that it stays above old copies after the loss of the file. */
         uint64_t raised = *write->stamp == 0 ? clock_unix_ms() : *write->stamp + 1;
         write->next_stamp = seen->was_registered ? raised : *write->stamp;
-        write->size = pack(seen, write->next_stamp, write->file);
+        if (seen->is_reporting) {
+            seen->disks->disk[i].reported_stamp = *write->stamp;
+        }
+        write->size =
+            pack(seen, write->next_stamp, seen->disks->disk[i].reported_stamp, write->file);
         write->is_dirty = false;
         write->is_writing = true;
         write->begun_ms = net_now_ms(seen->loop);

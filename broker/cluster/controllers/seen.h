@@ -30,6 +30,7 @@ struct seen {
     struct net_loop *loop;
     struct disks *disks;
     bool was_registered;
+    bool is_reporting;  /* heartbeats go to an active controller; set by the owner */
     struct seen_write { /* one for each disk, so that a hanging one holds up no other */
         struct net_loop *loop;
         bool is_dirty, is_writing, is_failing;

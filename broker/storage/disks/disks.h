@@ -21,11 +21,12 @@ struct disks_options {
 
 struct group_disk {
     char path[DISK_PATH_BYTES];
-    struct store *store;    /* the caller closes it */
-    uint32_t disk_gen;      /* before the registration that of its replicas, or 0 */
-    uint64_t previous_boot; /* 0: it was empty */
-    uint64_t stamp;         /* as in DiskStatus; kept by the link to the controllers */
-    uint64_t synced;        /* store_synced() at the last heartbeat; set by the caller */
+    struct store *store;     /* the caller closes it */
+    uint32_t disk_gen;       /* before the registration that of its replicas, or 0 */
+    uint64_t previous_boot;  /* 0: it was empty */
+    uint64_t stamp;          /* as in DiskStatus; kept by the link to the controllers */
+    uint64_t reported_stamp; /* the last one while a controller was active */
+    uint64_t synced;         /* store_synced() at the last heartbeat; set by the caller */
 
     /* Private. */
     uint8_t id[DISK_ID_BYTES];
@@ -47,7 +48,7 @@ struct disks {
     /* Private. */
     const struct disk *files;
     Weir__RegisteredDisk *registered[DISKS_MAX];
-    uint64_t stamps[DISKS_MAX];
+    uint64_t stamps[DISKS_MAX], reported_stamps[DISKS_MAX];
     Weir__DiskStatus *statuses[DISKS_MAX];
 };
 

@@ -27,11 +27,14 @@ void disks_fill_registration(struct disks *disks, Weir__RegisterBroker *message)
         disk->registered.disk_gen = disk->disk_gen;
         disks->registered[i] = &disk->registered;
         disks->stamps[i] = disk->is_accepted_copy ? 0 : disk->stamp;
+        disks->reported_stamps[i] = disk->reported_stamp;
         message->has_replicas |= disks->highest_stream != 0 || disk->beat.replicas > 0;
     }
     message->boot = disks->boot;
     message->stamps = disks->stamps;
     message->n_stamps = disks->count;
+    message->reported_stamps = disks->reported_stamps;
+    message->n_reported_stamps = disks->count;
     message->knows_groups = true;
     message->knows_archive = true;
     message->disk = disks->disk[0].registered.id;
