@@ -112,3 +112,16 @@ def test_health_reports_disks_that_are_newer_than_the_controllers(c):
     each(c, "start", SERVERS)
     c.wait_in_sync("kept")
     wait_whole(c)
+
+
+def test_a_disk_that_forgets_synced_stamps_is_rejected(c):
+    c.create("busy", 1)
+    raise_stamp(c, 1)
+    old = {file: file.read_bytes() for file in data(c, "broker-1").rglob("origin")}
+    raise_stamp(c, 3)
+    c.local("kill", "broker-1")
+    for file, content in old.items():
+        file.write_bytes(content)  # as after a power cut, if the disk lied about its syncs
+    for _ in "by the controller", "by its mark":
+        assert "restored from a copy" in c.run(*like(c, "broker-1"), check=False, timeout=30).stderr
+    assert c.run("weir", "get", "kept").stdout == "record\n"
