@@ -9,6 +9,7 @@
 #include "base/random.h"
 #include "base/text.h"
 #include "client/producer/producer.h"
+#include "client/producer/strict.h"
 
 void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard,
                const struct route_shard *row)
@@ -30,6 +31,11 @@ void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard
     delivery_init(&lane->delivery, producer->options.in_flight,
                   cluster_rng(producer->client->cluster));
     lane->delivery.strict = producer->has_identity;
+}
+
+void producer_make_strict(struct weir_producer *producer)
+{
+    producer->is_strict = true;
 }
 
 bool lane_is_quiet(const struct lane *lane)
@@ -426,6 +432,7 @@ void lane_pump(struct lane *lane)
     uint64_t early_at = lane_expire(lane, now);
     uint64_t more_at;
     bool was_idle;
+    lane->delivery.strict |= lane->producer->is_strict;
     do { /* again when all of the queue ran out of time: what was gathered behind it is next */
         was_idle = delivery_idle(&lane->delivery);
         more_at = lane->delivery.sealed && !lane->delivery.strict ? take_late(lane, now)

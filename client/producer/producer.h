@@ -102,6 +102,7 @@ struct weir_producer {
     uint32_t stream;
     uint64_t id; /* the brokers' name for us */
     bool has_identity;
+    _Atomic bool is_strict; /* see strict.h */
     uint32_t mark_count;
     struct mark_row *marks;
     struct weir_mark highest; /* of those */

@@ -35,7 +35,8 @@ def roll_back(c):
 
 
 @pytest.mark.cluster(controllers=1, analysts=1)
-def test_a_running_application_skips_nothing(own_cluster):
+@pytest.mark.parametrize("outage", ["noticed", "short", "suspended"])
+def test_a_running_application_skips_nothing(own_cluster, outage):
     c = own_cluster
     for name in "eo":
         c.create(name, 1)
@@ -49,8 +50,12 @@ def test_a_running_application_skips_nothing(own_cluster):
     time.sleep(RESTART_S)  # for a checkpoint
     each(c, "stop", SERVERS)
     seen = len(c.log("analyst-1"))
-    wait_for("the worker notices the outage", 60, lambda: "the log of tasks is unavailable" in c.log("analyst-1")[seen:])
+    if outage == "noticed":
+        wait_for("the worker notices the outage", 60, lambda: "the log of tasks is unavailable" in c.log("analyst-1")[seen:])
+    elif outage == "suspended":
+        c.local("stop", "analyst-1")
     roll_back(c)
+    c.local("cont", "analyst-1")
     wait_rows(c, backlog)
     wait_rows(c, put(c, "e", "after", 30))
 

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "client/producer/strict.h"
 
 enum { CALL_MS = 5000, RETENTION_HOURS = 8760, RECORD_OVERHEAD_BYTES = 256 };
 
@@ -129,6 +130,8 @@ static enum weir_status read_generation(struct schedule_log *log, uint32_t gener
         weir_reader_open(log->client, name, 0, &from, CALL_MS, &log->reader, error) != WEIR_OK) {
         return error->status;
     }
+    /* A checkpoint must not enter a log that was rolled back, together with the rows before it. */
+    producer_make_strict(log->producer);
     return log_append(log, record, error);
 }
 
