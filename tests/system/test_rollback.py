@@ -168,3 +168,18 @@ def test_a_subscriber_beyond_the_end(own_cluster, own_admin, subscriber):
     c.local("start", "delivery-1")
     publish("last")
     assert not finding(c, "flow_dropping", "news")
+
+
+@pytest.mark.cluster(controllers=1, brokers=4)
+def test_an_iterator_by_number_needs_no_replica(own_cluster):
+    c, kinesis = own_cluster, client(own_cluster, "kinesis")
+    for name in "abcdefgh":
+        c.create(name, 1)
+    name = next(name for name in "abcdefgh" if "broker-1" not in brokers_of(c, name))
+    brokers, stored = brokers_of(c, name), kinesis.put_record(StreamName=name, PartitionKey="k", Data=b"kept")
+    each(c, "kill", brokers)
+    iterator = kinesis.get_shard_iterator(StreamName=name, ShardId=stored["ShardId"], ShardIteratorType="AT_SEQUENCE_NUMBER",
+                                          StartingSequenceNumber=stored["SequenceNumber"])["ShardIterator"]
+    each(c, "start", brokers)
+    c.wait_in_sync(name)
+    assert [record["Data"] for record in kinesis.get_records(ShardIterator=iterator)["Records"]] == [b"kept"]

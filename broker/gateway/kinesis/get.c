@@ -9,7 +9,6 @@ enum {
     FEW_RECORDS = 100,
     ANSWER_BYTES = 10 * 1024 * 1024,
     ENOUGH_BYTES = 9 * 1024 * 1024, /* not worth another read */
-    TRUST_MS = 10000,               /* an older iterator is checked for a rollback */
     RECORDS_DEFAULT = 10000,
     DECISION_MS = 250, /* an older decision is made again */
     SEEK_MS = 1000,    /* then it goes on without */
@@ -330,7 +329,7 @@ static void check_and_read(struct gateway_request *r, struct get *get, uint64_t 
     if (kinesis->first_get_ms == 0) {
         kinesis->first_get_ms = now_ms;
     }
-    if (issued_ms > kinesis->first_get_ms && issued_ms + TRUST_MS > now_ms) {
+    if (issued_ms > kinesis->first_get_ms && issued_ms + ITERATOR_TRUST_MS > now_ms) {
         read_more(r, get);
         return;
     }

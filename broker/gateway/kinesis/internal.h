@@ -202,12 +202,16 @@ void subscriptions_check_permissions(void *kinesis);
 
 /* ---- rollback.c ---- */
 
+enum { ITERATOR_TRUST_MS = 10000 }; /* GetRecords checks an older iterator */
+
 /* It must live as long as its request. */
 struct position_check {
     uint64_t shard;
     uint64_t offset;   /* the next one wanted; lowered if the shard was rolled back */
     uint64_t newest_s; /* by the log's times, all below it had arrived by then; 0: to be learnt */
     bool is_fresh;     /* the leader has just named the offset, so only the time is wanted */
+    bool may_defer;    /* an outage does not fail the request ... */
+    bool is_deferred;  /* ... but sets this: the position is still to be checked */
     void (*done)(struct gateway_request *r, const struct position_check *check);
     void *owner;
 
@@ -234,6 +238,7 @@ struct position {
     const char *type;      /* "LATEST" ... */
     struct bytes sequence; /* {NULL, 0}: none */
     const struct value *timestamp;
+    bool may_defer;              /* as in the check */
     struct position_check check; /* `done` finds the time of the position here */
     bool limited;                /* it is still to be counted, by the shard's leader */
     void (*done)(struct gateway_request *r, enum iterator_position position, uint64_t at);

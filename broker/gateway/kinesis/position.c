@@ -127,7 +127,8 @@ void position_resolve(struct gateway_request *r, struct position *p,
     bool by_number = is_type(p, "AT_SEQUENCE_NUMBER") || is_type(p, "AFTER_SEQUENCE_NUMBER");
     bool by_time = is_type(p, "AT_TIMESTAMP");
     p->shard = shard->shard;
-    p->check = (struct position_check){.shard = p->shard, .done = on_position_checked, .owner = p};
+    p->check = (struct position_check){
+        .shard = p->shard, .may_defer = p->may_defer, .done = on_position_checked, .owner = p};
     if (!by_time && by_number != (p->sequence.size > 0)) {
         gateway_reject(r, TEXT_ITERATOR_NUMBER, p->type,
                        by_number ? "no StartingSequenceNumber" : "also a StartingSequenceNumber");
@@ -160,12 +161,13 @@ static void give_iterator(struct gateway_request *r, enum iterator_position posi
 {
     const struct position *p = r->state;
     const struct token_keys *keys = r->options->token_keys(r->options->context);
+    uint64_t age_ms = p->check.is_deferred ? ITERATOR_TRUST_MS : 0; /* so GetRecords checks it */
     const struct iterator iterator = {.stream = (uint32_t)(p->shard >> 32),
                                       .shard = (uint32_t)p->shard,
                                       .position = position,
                                       .at = at,
                                       .newest_s = p->check.newest_s,
-                                      .issued_ms = gateway_wall_ms(r->gateway)};
+                                      .issued_ms = gateway_wall_ms(r->gateway) - age_ms};
     char text[ITERATOR_TEXT_BYTES];
     enum status status = keys == NULL ? STATUS_UNAVAILABLE : iterator_seal(keys, &iterator, text);
     if (status != STATUS_OK) {
@@ -232,6 +234,7 @@ void handle_get_shard_iterator(struct gateway_request *r)
     p->sequence = value_bytes(r->input, "StartingSequenceNumber");
     p->timestamp = value_get(r->input, "Timestamp");
     p->limited = api_limits_of(r->options->api, shard->shard).iterator_calls != 0;
+    p->may_defer = true;
     p->done = found;
     r->state = p;
     position_resolve(r, p, shard);

@@ -12,12 +12,13 @@ enum { LEARN_MS = 500 };
 static void prepare_call(struct gateway_request *r, struct position_check *check,
                          void (*done)(struct leader_call *, const struct leader_reply *))
 {
-    check->call = (struct leader_call){
-        .r = r,
-        .shard = check->shard,
-        .deadline_ms = check->is_fresh ? gateway_now_ms(r->gateway) + LEARN_MS : 0,
-        .done = done,
-        .owner = check};
+    check->call = (struct leader_call){.r = r,
+                                       .shard = check->shard,
+                                       .deadline_ms = check->is_fresh || check->may_defer
+                                                          ? gateway_now_ms(r->gateway) + LEARN_MS
+                                                          : 0,
+                                       .done = done,
+                                       .owner = check};
 }
 
 static void send_read(struct gateway_request *r, struct position_check *check, uint64_t offset,
@@ -34,6 +35,17 @@ static void send_read(struct gateway_request *r, struct position_check *check, u
     gateway_call_leader(&check->call, &check->read.base, (struct bytes){0});
 }
 
+static void defer_or_reject(struct gateway_request *r, struct position_check *check,
+                            enum status status)
+{
+    if (check->may_defer) {
+        check->is_deferred = true;
+        check->done(r, check);
+    } else {
+        gateway_reject_status(r, status, NULL);
+    }
+}
+
 /* A record that can no longer be read must not block those after it. */
 static void on_read_failed(struct gateway_request *r, struct position_check *check,
                            enum status status)
@@ -43,7 +55,7 @@ static void on_read_failed(struct gateway_request *r, struct position_check *che
         (status_is_of_key(status) && status != STATUS_KEY_UNAVAILABLE)) {
         check->done(r, check);
     } else {
-        gateway_reject_status(r, status, NULL);
+        defer_or_reject(r, check, status);
     }
 }
 
@@ -58,7 +70,7 @@ static void on_first_newer(struct leader_call *call, const struct leader_reply *
                        "back. Read again from a timestamp.",
                        (uint32_t)check->shard);
     } else if (status != STATUS_OK) {
-        gateway_reject_status(call->r, status, NULL);
+        defer_or_reject(call->r, check, status);
     } else {
         check->offset = min_u64(check->offset, offset);
         check->done(call->r, check);
