@@ -5,6 +5,7 @@ import time
 import pytest
 
 from harness import wait_for, wait_until
+from harness.clients import client
 from test_identity import SERVERS, ask, data, each, like, snapshot, stamps, swap, wait_finding, wait_whole
 
 pytestmark = pytest.mark.cluster(controllers=1)
@@ -125,3 +126,18 @@ def test_a_disk_that_forgets_synced_stamps_is_rejected(c):
     for _ in "by the controller", "by its mark":
         assert "restored from a copy" in c.run(*like(c, "broker-1"), check=False, timeout=30).stderr
     assert c.run("weir", "get", "kept").stdout == "record\n"
+
+
+def test_a_frozen_controller_is_no_uneven_snapshot(c):
+    kinesis = client(c, "kinesis")
+    c.create("busy", 1)
+    raise_stamp(c, 1)
+    kinesis.put_record(StreamName="busy", PartitionKey="k", Data=b"more")
+    c.local("stop", "controller-1")
+    for _ in range(50):  # a dozen stamps
+        kinesis.put_record(StreamName="busy", PartitionKey="k", Data=b"more")
+        time.sleep(0.5)
+    each(c, "kill", SERVERS)
+    each(c, "start", SERVERS)
+    c.wait_in_sync("kept")
+    wait_whole(c)

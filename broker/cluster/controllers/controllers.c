@@ -22,11 +22,17 @@ static void watch(struct controllers *c);
 
 /* ---- beats ---- */
 
+static bool hears_active_controller(const struct controllers *c)
+{
+    enum { SILENT_MS = 2500 };
+    return c->active != NULL && !c->none_is_active && now(c) <= c->heard_ms + SILENT_MS;
+}
+
 /* Restarted controllers cannot know for how long none of them was active: brokers tell them. */
 static void measure_controller_gap(struct controllers *c)
 {
-    enum { GAP_TOLD_MS = 5000, SILENT_MS = 2500 };
-    if (c->none_is_active || now(c) > c->heard_ms + SILENT_MS) {
+    enum { GAP_TOLD_MS = 5000 };
+    if (!hears_active_controller(c)) {
         return;
     }
     uint64_t gap_ms = c->active_seen_ms == 0 ? 0 : now(c) - c->active_seen_ms;
@@ -103,7 +109,7 @@ bool controllers_ask_keys(struct controllers *c)
 static void on_timer(struct net_timer *timer)
 {
     struct controllers *c = CONTAINER_OF(timer, struct controllers, timer);
-    c->seen.is_reporting = c->active != NULL;
+    c->seen.is_reporting = hears_active_controller(c);
     seen_flush(&c->seen);
     if (c->active == NULL) {
         addresses_recall(c);
