@@ -39,7 +39,8 @@
  * Fillers, snapshots of producers, window notes, SQL's rules and Iceberg's marks have no macro here.
  * docs/internals/formats.md says what other releases do with them.
  *
- * Ledger 2 marks tentative receives, which release 1.0 takes for plain ones, so records still say 1.
+ * Ledger 2 marks tentative receives, which release 1.0 takes for plain ones, and adds the times of
+ * marks and cursors where 1.0 ignores them. So records still say 1.
  * The rows and values that only command 6 writes into the state belong to that version.
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version

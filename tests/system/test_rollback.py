@@ -143,7 +143,8 @@ def test_a_stream_that_went_back_alone(own_cluster):
 
 
 @pytest.mark.cluster(controllers=1, deliveries=1)
-def test_a_subscriber_beyond_the_end(own_cluster, own_admin, subscriber):
+@pytest.mark.parametrize("count", [0, 80])  # the shard ends below the cursor, or has grown past it
+def test_a_subscriber_from_before_a_rollback(own_cluster, own_admin, subscriber, count):
     def publish(*messages):
         for message in messages:
             own_admin.sns.publish(TopicArn=topic, Message=message)
@@ -157,7 +158,11 @@ def test_a_subscriber_beyond_the_end(own_cluster, own_admin, subscriber):
     publish(*(f"undone-{i}" for i in range(60)))
     c.local("term", "delivery-1")  # which stores the cursors
     roll_back_brokers(c, BROKERS)
+    early = {f"early-{i}" for i in range(count)}
+    for message in early:
+        own_admin.sns.publish(TopicArn=topic, Message=message)
     c.local("start", "delivery-1")
+    wait_for("the early messages", 60, lambda: early <= {request.body.decode() for request in subscriber.requests})
     loss = wait_loss(c, "news")
     assert "rolled back" in loss and "weirctl topic replay" in loss
     publish(*(f"after-{i}" for i in range(10)))
@@ -183,3 +188,22 @@ def test_an_iterator_by_number_needs_no_replica(own_cluster):
     each(c, "start", brokers)
     c.wait_in_sync(name)
     assert [record["Data"] for record in kinesis.get_records(ShardIterator=iterator)["Records"]] == [b"kept"]
+
+
+@pytest.mark.cluster(controllers=1, brokers=6)
+def test_a_stream_that_has_grown_past_the_cursor_of_a_queue(own_cluster):
+    c = own_cluster
+    c.create("e", 1)
+    c.run("weir", "queue", "create", "e/q", "--from", "trim-horizon")
+    brokers = brokers_of(c, "e")
+    others = {f"broker-{i}" for i in range(1, 7)} - brokers
+    assert all(brokers_of(c, ledger["name"]) == others for ledger in c.json("weirctl", "queue", "ledgers")["ledgers"])
+    put(c, "e", "before", 1)
+    snapshot(c, brokers)
+    put(c, "e", "undone", 20)
+    c.run("weir", "queue", "receive", "e/q", "--count", "21", "--wait", "1m")
+    each(c, "kill", others)
+    roll_back_brokers(c, brokers)
+    put(c, "e", "after", 30)
+    each(c, "start", others)
+    assert "create the queue again" in wait_loss(c, "e/q")

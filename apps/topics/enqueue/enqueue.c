@@ -195,6 +195,7 @@ static size_t fill_entry(struct arena *arena, const struct enqueue_message *mess
     metadata.trace_header = unconst(message->trace_header);
     weir__queue_send__entry__init(entry);
     entry->number = message->number;
+    entry->logged_ms = message->arrival_ms;
     entry->body = (ProtobufCBinaryData){message->body.size, unconst(message->body.data)};
     entry->group = unconst(message->group);
     entry->deduplication_id = unconst(message->deduplication_id);

@@ -20,7 +20,8 @@ struct enqueuer *enqueuer_open(struct cluster *cluster);
 void enqueuer_close(struct enqueuer *e);
 
 struct enqueue_message {
-    uint64_t number; /* rises within its source */
+    uint64_t number;     /* rises within its source */
+    uint64_t arrival_ms; /* in the source's shard. With a later one, a used number is new */
     struct bytes body;
     Weir__QueueAttribute **attributes;
     size_t attribute_count;

@@ -138,13 +138,14 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
     source->from_ms = row->from_ms;
     source->until_ms = row->until_ms;
     source->oldest_ms = row->oldest_ms;
-    fanout_restore(
-        &source->core, net_now_ms(pass->slice->topics->loop),
-        (struct fanout_cursor){row->offset, row->open, row->n_open, cursor_state_read(row).detail});
+    const struct cursor_state state = cursor_state_read(row);
+    fanout_restore(&source->core, net_now_ms(pass->slice->topics->loop),
+                   (struct fanout_cursor){row->offset, row->open, row->n_open, state.detail});
     if (row->replay != 0 || log != &pass->own) {
         fanout_detach(&source->core);
-    } else {
-        rollback_note_cursor(source);
+    }
+    if (log == &pass->own) {
+        rollback_note_cursor(source, &state);
     }
     return true;
 }
@@ -210,10 +211,12 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     if (change == FANOUT_PUT) {
         row->open = &call->open[call->open_count];
         const struct fanout_parked *parked = &source->core.parked;
-        const struct cursor_state state = {.revision = source->subscription->versions->since,
-                                           .retried = fanout_retried(&source->core),
-                                           .accepts_others =
-                                               parked->accepted_ms >= parked->since_ms};
+        struct cursor_state state = {.revision = source->subscription->versions->since,
+                                     .retried = fanout_retried(&source->core),
+                                     .accepts_others = parked->accepted_ms >= parked->since_ms};
+        if (source->log == &call->pass->own) {
+            rollback_stamp_cursor(call->pass, &state);
+        }
         CHECK(cursor_state_begin(state, &write->state) == STATUS_OK); /* a restart loses nothing */
         size_t head_size = write->state.size;
         struct fanout_cursor cursor = fanout_cursor(

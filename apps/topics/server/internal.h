@@ -6,7 +6,7 @@
  *     slice.c          an application of leases
  *     pass.c           a lease: reading, matching, checkpoints
  *     cursors.c        its cursors at the controllers
- *     rollback.c       those that lie beyond the end of the shard
+ *     rollback.c       those that a rollback of the shard has overtaken
  *     catch_up.c       reading for those who are behind
  *     matcher.c        their filters; slow ones run on another thread
  *     message.c        decoded records, their envelopes and signatures
@@ -32,6 +32,7 @@
 #include "base/idmap.h"
 #include "client/handle/handle.h"
 #include "lib/topics/index.h"
+#include "proto/schema/cursor_state.h"
 #include "proto/schema/history.pb-c.h"
 #include "proto/schema/topic.pb-c.h"
 
@@ -227,8 +228,10 @@ struct pass {
     bool must_list, is_listing;
 
     struct {
-        uint64_t start; /* the checkpoint at which the lease began */
-        uint64_t end;   /* of the shard since then, as its leader has confirmed; 0: not known */
+        uint64_t start;               /* the checkpoint at which the lease began */
+        uint64_t read_end, newest_ms; /* of the restored cursor that knew most of the shard */
+        uint64_t end;                 /* of what the shard still has of that, if it is known */
+        bool knows_end;
         bool is_due, is_asking;
     } rollback;
 };
@@ -255,7 +258,7 @@ struct source {
     uint64_t replay, from_ms, until_ms; /* as in TopicCursor */
     uint64_t oldest_ms;                 /* arrival of what it has lacked longest, as far as known */
     uint64_t used_ms, reported_ms;
-    uint64_t restored; /* its cursor's offset, if that was ahead of the pass; else 0 */
+    uint64_t restored; /* its cursor's offset, if that had a time; else 0 */
     uint32_t charge;
     uint64_t dead_letters_ms; /* its dead-letter queue counts as blocked until then */
     struct http_link *http;
@@ -349,8 +352,10 @@ void cursors_write(struct pass *pass);
 void cursors_cancel(struct pass *pass);
 
 /* rollback.c */
-void rollback_note_cursor(struct source *source); /* a restored one that gets offers */
-void rollback_check(struct pass *pass);           /* may replace sources */
+/* For cursors in the lease's own shard: a restored one, and one that is to be written. */
+void rollback_note_cursor(struct source *source, const struct cursor_state *state);
+void rollback_stamp_cursor(const struct pass *pass, struct cursor_state *state);
+void rollback_check(struct pass *pass); /* may replace sources */
 
 /* catch_up.c */
 void catch_up(struct source *source);

@@ -357,7 +357,8 @@ void source_sweep(struct source *source)
     struct pass *pass = source->log->pass;
     uint64_t linger_ms = source->link != NULL ? LINGER_STREAM_MS : LINGER_MS;
     if (fanout_is_idle(&source->core)) {
-        if (net_now_ms(topics_of(source)->loop) > source->used_ms + linger_ms) {
+        bool awaits_check = source->restored != 0 && pass->rollback.is_due;
+        if (!awaits_check && net_now_ms(topics_of(source)->loop) > source->used_ms + linger_ms) {
             source_free(source);
         }
         return;

@@ -108,11 +108,12 @@ static void add_replayed(struct queue_attempt *attempt, struct enqueue_message *
 static const char *dead_letter_id(struct queue_attempt *attempt, const struct message *message)
 {
     const struct source *source = attempt->send->source;
-    uint8_t name[SUBSCRIPTION_ID_BYTES + 24], digest[SHA256_BYTES];
+    uint8_t name[SUBSCRIPTION_ID_BYTES + 32], digest[SHA256_BYTES];
     memcpy(name, source->subscription->id, SUBSCRIPTION_ID_BYTES);
     put_u64(name + SUBSCRIPTION_ID_BYTES, source->log->shard);
     put_u64(name + SUBSCRIPTION_ID_BYTES + 8, message->node.key);
     put_u64(name + SUBSCRIPTION_ID_BYTES + 16, source->replay);
+    put_u64(name + SUBSCRIPTION_ID_BYTES + 24, message->arrival_ms); /* offsets can be reused */
     sha256_of(bytes_of(name, sizeof(name)), digest);
     char *text = arena_take(&attempt->arena, UUID_TEXT_BYTES);
     if (text != NULL) {
@@ -127,6 +128,7 @@ static bool add_message(struct queue_attempt *attempt, struct message *message, 
     const Weir__TopicRecord *record = message->record;
     struct enqueue_message *to = &attempt->messages[attempt->batch.count++];
     *to = (struct enqueue_message){.number = message->node.key + 1,
+                                   .arrival_ms = message->arrival_ms,
                                    .group = record->group,
                                    .deduplication_id = record->deduplication_id,
                                    .trace_header = record->trace_header};

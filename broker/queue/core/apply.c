@@ -46,6 +46,7 @@ static bool remove_source(struct part *part, const struct source *source)
             return false;
         }
         cursor->offset = ref->location + 1;
+        cursor->newest_ms = ref->sent_ms;
         return true;
     }
     struct line *line = line_of_source(part, source);
@@ -102,13 +103,15 @@ static bool apply_send(struct entry *e)
             return false;
         }
     }
-    if (head.from != NULL && !part_set_mark(part, head.from, head.number, head.arrived_ms)) {
+    if (head.from != NULL && !part_set_mark(part, head.from, head.number, head.arrived_ms,
+                                            part_mark_time_at(part, e->offset))) {
         return false;
     }
     if (part->extras->foreign_key_count > 0 && part->messages == 0) {
         keys_forget(part->extras);
     }
     if (head.from != NULL) {
+        part->extras->timed_offset += part->extras->timed_offset == e->offset;
         keys_on_transfer(part, content);
     }
     return head.ref.due_ms == 0 || is_fifo(part) ? line_push(&part->main, &head.ref)
@@ -264,8 +267,17 @@ static bool apply_dedup_page(struct entry *e)
 
 static bool apply_forget(struct entry *e)
 {
-    dedup_forget(e->part, take(&e->from, U48));
-    part_forget_marks(e->part, take(&e->from, U48));
+    uint64_t dedup_ms = take(&e->from, U48);
+    uint64_t marks_ms = take(&e->from, U48);
+    dedup_forget(e->part, dedup_ms);
+    part_forget_marks(e->part, marks_ms);
+    if ((dedup_ms | marks_ms) >> HALF_TIME_BITS == 0) { /* see emit_mark_time() */
+        if (!part_extend(e->part)) {
+            return false;
+        }
+        e->part->extras->timed_offset = e->offset + 1;
+        e->part->extras->timed_ms = dedup_ms << HALF_TIME_BITS | marks_ms;
+    }
     return true;
 }
 

@@ -99,6 +99,8 @@ void emit_gone(struct part *part, const struct source *source, enum gone_reason 
 void emit_aside(struct part *part, const struct source *source, enum place to);
 void emit_leave(struct part *part, const struct source *source, const struct aim *aim);
 void emit_visible(struct part *part, uint64_t id, uint64_t until_ms, bool undoes_receive);
+/* Before the SEND of a transfer. Consecutive ones with the same time share one record. */
+void emit_mark_time(struct part *part, uint64_t newest_ms);
 void emit_cursor(struct part *part, struct ledger_cursor cursor, bool has_ended);
 /* emit_ref() for each reference and emit_finish() follow. */
 void emit_page_begin(struct line *line, uint64_t replaces);

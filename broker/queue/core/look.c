@@ -200,6 +200,7 @@ static bool walk_lines(struct walk *w, const struct idmap *map)
 
 static bool walk_shard(struct walk *w, struct ledger_cursor cursor, struct range offsets)
 {
+    cursor.newest_ms = 0; /* this copy moves on without it */
     for (;;) {
         struct ref ref;
         uint64_t lost;

@@ -191,7 +191,13 @@ struct mark *part_find_mark(const struct part *part, const uint8_t *from)
     return found ? &extras->marks[at] : NULL;
 }
 
-bool part_set_mark(struct part *part, const uint8_t *from, uint64_t number, uint64_t arrived_ms)
+uint64_t part_mark_time_at(const struct part *part, uint64_t offset)
+{
+    return offset == part->extras->timed_offset ? part->extras->timed_ms : 0;
+}
+
+bool part_set_mark(struct part *part, const uint8_t *from, uint64_t number, uint64_t arrived_ms,
+                   uint64_t newest_ms)
 {
     if (!part_extend(part)) {
         return false;
@@ -209,6 +215,7 @@ bool part_set_mark(struct part *part, const uint8_t *from, uint64_t number, uint
         memcpy(mark->from, from, SOURCE_NAME_BYTES);
     }
     mark->number = number;
+    mark->newest_ms = newest_ms;
     mark->arrived_ms = arrived_ms;
     extras->oldest_mark_ms =
         extras->mark_count == 1 ? arrived_ms : min_u64(extras->oldest_mark_ms, arrived_ms);

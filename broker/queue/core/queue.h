@@ -100,7 +100,8 @@ struct ledger_position {
     uint64_t part; /* that asks */
     uint32_t stream, shard;
     uint64_t offset;
-    bool is_reread; /* of a message that the cursor has passed: `skips_expired` is not set */
+    uint64_t newest_ms; /* of a read at a cursor: as in struct ledger_cursor */
+    bool is_reread;     /* of a message that the cursor has passed: `skips_expired` is not set */
 };
 
 struct ledger_stream_record {
@@ -244,6 +245,7 @@ void ledger_redrive(struct ledger *ledger, uint64_t now_ms, uint64_t queue, uint
 struct ledger_cursor {
     uint32_t shard;
     uint64_t offset;
+    uint64_t newest_ms; /* arrival of the record before it; 0: not known. Set by the ledger */
 };
 /* All existing shards that belong to a part of a queue over a stream, by rising number. Those
  * above every shard that it ever had get a cursor at `offset`. Repeating it is harmless. */

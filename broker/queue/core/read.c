@@ -77,6 +77,7 @@ NODISCARD static enum status read_stream(struct part *part, uint32_t stream,
                                              .stream = stream,
                                              .shard = cursor.shard,
                                              .offset = cursor.offset,
+                                             .newest_ms = cursor.newest_ms,
                                              .is_reread = is_reread};
     *out = (struct ledger_stream_record){0};
     return hooks->read_stream(hooks->context, &position, out);

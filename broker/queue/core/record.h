@@ -25,6 +25,7 @@ enum {
     SOURCE_NAME_BYTES = 16,
     FIELDS_BYTES_MAX = 80,
     TRANSFER_INDEX_BITS = 16, /* of a transfer's number, below the offset of its LEAVE */
+    HALF_TIME_BITS = 24,      /* a FORGET with numbers this short holds the halves of a time */
     SHORT_DELAY_MS = 15 * 60 * 1000,
 };
 

@@ -95,7 +95,28 @@ static uint64_t due_ms_of(const struct part *part, uint64_t delay_ms)
     return due_ms > now_ms ? due_ms : 0;
 }
 
-static void send_one(struct run *run, const Weir__QueueSend *send,
+/* A source that was rolled back uses its numbers again, with later times. */
+static bool mark_covers(const struct mark *mark, const Weir__QueueSend__Entry *entry)
+{
+    return mark != NULL && entry->number <= mark->number &&
+           (mark->newest_ms == 0 || entry->logged_ms <= mark->newest_ms);
+}
+
+/* The time of the mark after this send. The times of dead letters may fall, so it is the latest. */
+static uint64_t next_mark_time(const struct part *part, const Weir__QueueSend *send)
+{
+    if (send->source.len == 0 || send->entries[0]->logged_ms == 0) {
+        return 0;
+    }
+    const struct mark *mark = part_find_mark(part, send->source.data);
+    uint64_t newest_ms = max_u64(send->newest_ms, mark == NULL ? 0 : mark->newest_ms);
+    for (size_t i = 0; i < send->n_entries; i++) {
+        newest_ms = max_u64(newest_ms, send->entries[i]->logged_ms);
+    }
+    return newest_ms;
+}
+
+static void send_one(struct run *run, const Weir__QueueSend *send, uint64_t mark_ms,
                      const Weir__QueueSend__Entry *entry, Weir__QueueSendReply__Result *result)
 {
     struct ledger *ledger = run->ledger;
@@ -106,7 +127,7 @@ static void send_one(struct run *run, const Weir__QueueSend *send,
                              .ref.due_ms = due_ms_of(part, entry->delay_ms)};
     if (send->source.len != 0) {
         const struct mark *mark = part_find_mark(part, send->source.data);
-        result->duplicate = mark != NULL && entry->number <= mark->number && !MUTANT(NO_MARK);
+        result->duplicate = mark_covers(mark, entry) && !MUTANT(NO_MARK);
         head.from = send->source.data;
         head.number = entry->number;
         head.arrived_ms = ledger->now_ms;
@@ -128,6 +149,9 @@ static void send_one(struct run *run, const Weir__QueueSend *send,
     if (result->duplicate || part->closed_ms != 0) {
         result->status = result->duplicate ? STATUS_OK : STATUS_SEALED;
         return;
+    }
+    if (head.from != NULL) {
+        emit_mark_time(part, mark_ms);
     }
     struct fields first = {0};
     send_head_encode(&first, &head);
@@ -190,12 +214,13 @@ enum status handle_queue_send(struct run *run)
         ledger->hooks.begin_call(ledger->hooks.context, send->token.data,
                                  (uint32_t)send->n_entries);
     }
+    uint64_t mark_ms = next_mark_time(part, send);
     for (size_t i = 0; i < send->n_entries && !has_failed(ledger); i++) {
         if (is_retry) {
             reply->results[i]->id = call->original_offset + i;
             reply->results[i]->duplicate = true;
         } else {
-            send_one(run, send, send->entries[i], reply->results[i]);
+            send_one(run, send, mark_ms, send->entries[i], reply->results[i]);
         }
     }
     return STATUS_OK;

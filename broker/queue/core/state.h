@@ -120,6 +120,7 @@ struct dedup {
 struct mark {
     uint8_t from[SOURCE_NAME_BYTES];
     uint64_t number, arrived_ms;
+    uint64_t newest_ms; /* by the source's log, no number up to this is later; 0: not known */
 };
 
 struct parent;
@@ -139,6 +140,7 @@ struct extras {
     struct line dead;
     struct dedup dedup;
     struct redrive redrive;
+    uint64_t timed_offset, timed_ms; /* derived: a SEND at that offset gives its mark this time */
 
     /* Leader. */
     char **foreign_keys; /* of the messages that have arrived since it was empty */
@@ -148,6 +150,7 @@ struct extras {
     bool parents_wanted;
     struct outbound *outbound;  /* a list */
     uint64_t attended_transfer; /* the targets of all up to this offset are in that list */
+    uint64_t shipped_ms;        /* QueueSend.newest_ms */
     uint64_t redrive_next_us;
     uint64_t oldest_mark_ms; /* at or before it */
 };
@@ -380,7 +383,10 @@ void part_count_out(struct part *part, uint64_t messages, uint64_t bytes);
 void part_expire(struct part *part, uint64_t before_ms);
 bool part_describe(struct part *part, struct reader *from);
 struct mark *part_find_mark(const struct part *part, const uint8_t *from);
-bool part_set_mark(struct part *part, const uint8_t *from, uint64_t number, uint64_t arrived_ms);
+bool part_set_mark(struct part *part, const uint8_t *from, uint64_t number, uint64_t arrived_ms,
+                   uint64_t newest_ms);
+/* The `newest_ms` that a SEND at this offset gives its mark. */
+uint64_t part_mark_time_at(const struct part *part, uint64_t offset);
 void part_forget_marks(struct part *part, uint64_t before_ms);
 struct ledger_cursor *part_find_cursor(const struct part *part, uint64_t shard);
 bool part_add_cursor(struct part *part, struct ledger_cursor cursor);

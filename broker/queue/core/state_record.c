@@ -139,6 +139,36 @@ static void encode_transfer(struct state_sink *sink, struct transfer *transfer)
     }
 }
 
+/* Release 1.0 rejects new tags, but ignores the key of the main line while that line is empty. */
+static void encode_position_time(struct state_sink *sink, uint64_t newest_ms)
+{
+    if (newest_ms != 0) {
+        struct fields entry = tagged(TAG_LINE);
+        add(&entry, PLACE_MAIN, U8);
+        add(&entry, newest_ms, U64);
+        emit(sink, &entry);
+    }
+}
+
+static void encode_positions(struct state_sink *sink, const struct extras *extras)
+{
+    for (uint32_t i = 0; i < extras->mark_count; i++) {
+        struct fields entry = tagged(TAG_MARK);
+        add_bytes(&entry, extras->marks[i].from, SOURCE_NAME_BYTES);
+        add(&entry, extras->marks[i].number, U64);
+        add(&entry, extras->marks[i].arrived_ms, U48);
+        emit(sink, &entry);
+        encode_position_time(sink, extras->marks[i].newest_ms);
+    }
+    for (uint32_t i = 0; i < extras->cursor_count; i++) {
+        struct fields entry = tagged(TAG_CURSOR);
+        add(&entry, extras->cursors[i].shard, U32);
+        add(&entry, extras->cursors[i].offset, U48);
+        emit(sink, &entry);
+        encode_position_time(sink, extras->cursors[i].newest_ms);
+    }
+}
+
 static void encode_extras(struct state_sink *sink, const struct extras *extras)
 {
     struct fields entry;
@@ -160,19 +190,6 @@ static void encode_extras(struct state_sink *sink, const struct extras *extras)
         add_bytes(&entry, dedup_back(&extras->dedup, i), DEDUP_BYTES);
         emit(sink, &entry);
     }
-    for (uint32_t i = 0; i < extras->mark_count; i++) {
-        entry = tagged(TAG_MARK);
-        add_bytes(&entry, extras->marks[i].from, SOURCE_NAME_BYTES);
-        add(&entry, extras->marks[i].number, U64);
-        add(&entry, extras->marks[i].arrived_ms, U48);
-        emit(sink, &entry);
-    }
-    for (uint32_t i = 0; i < extras->cursor_count; i++) {
-        entry = tagged(TAG_CURSOR);
-        add(&entry, extras->cursors[i].shard, U32);
-        add(&entry, extras->cursors[i].offset, U48);
-        emit(sink, &entry);
-    }
     if (extras->redrive.task != 0) {
         entry = tagged(TAG_REDRIVE);
         redrive_encode(&entry, &extras->redrive);
@@ -186,6 +203,7 @@ void state_encode_part(struct state_sink *sink)
     struct fields entry = tagged(TAG_PART);
     description_encode(&entry, part, part->retention_s);
     sink->entry(sink, fields_bytes(&entry), bytes_of_string(part->name));
+    encode_positions(sink, part->extras);
     encode_line(sink, &part->main.node);
     encode_sorted(sink, &part->groups, encode_line);
     encode_extras(sink, part->extras);
@@ -207,10 +225,23 @@ static struct range take_range(struct reader *from, size_t bytes)
     return (struct range){.low = low, .high = take(from, bytes)};
 }
 
+static void set_last_position_time(struct extras *extras, uint64_t newest_ms)
+{
+    if (extras->cursor_count > 0) {
+        extras->cursors[extras->cursor_count - 1].newest_ms = newest_ms;
+    } else if (extras->mark_count > 0) {
+        extras->marks[extras->mark_count - 1].newest_ms = newest_ms;
+    }
+}
+
 static bool decode_line(struct part *part, struct reader *from)
 {
     enum place place = (enum place)take(from, U8);
-    struct line *line = line_ensure(part, place, take(from, U64));
+    uint64_t key = take(from, U64);
+    if (place == PLACE_MAIN && key != 0) {
+        set_last_position_time(part->extras, key);
+    }
+    struct line *line = line_ensure(part, place, key);
     part->ledger->load.line = line;
     return line != NULL && line->count == 0;
 }
@@ -266,7 +297,7 @@ static bool decode_mark(struct part *part, struct reader *from)
 {
     struct bytes source = take_bytes(from, SOURCE_NAME_BYTES);
     uint64_t number = take(from, U64);
-    return !from->failed && part_set_mark(part, source.data, number, take(from, U48));
+    return !from->failed && part_set_mark(part, source.data, number, take(from, U48), 0);
 }
 
 static bool decode_cursor(struct part *part, struct reader *from)

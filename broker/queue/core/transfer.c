@@ -103,6 +103,8 @@ static bool add_message(struct shipment *s, const struct message *message, const
     entry->group = arena_text_of(&s->arena, content.group);
     entry->deduplication_id = arena_text_of(&s->arena, content.deduplication_id);
     entry->number = number_of(message);
+    entry->logged_ms = aim->since_ms;
+    s->part->extras->shipped_ms = max_u64(s->part->extras->shipped_ms, aim->since_ms);
     if (!aim->redrive) {
         describe_dead_letter(s->part, message, &content, origin);
         entry->origin = origin;
@@ -157,6 +159,7 @@ static void request(struct shipment *s, const struct aim *aim)
     target.row_version = aim->row_version;
     Weir__QueueSend send = s->send;
     send.target = &target;
+    send.newest_ms = s->part->extras->shipped_ms;
     send.source = (ProtobufCBinaryData){.len = sizeof(source), .data = source};
     s->outbound->cookie = ++ledger->cookies;
     s->outbound->count = send.n_entries;

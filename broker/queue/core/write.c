@@ -145,6 +145,19 @@ void emit_visible(struct part *part, uint64_t id, uint64_t until_ms, bool undoes
     emit_entry(part, KIND_VISIBLE, &no_fields, &entry);
 }
 
+/* Release 1.0 rejects new kinds and fields. To it, this forgets the first hours of 1970. */
+void emit_mark_time(struct part *part, uint64_t newest_ms)
+{
+    const uint64_t half = UINT64_C(1) << HALF_TIME_BITS;
+    uint64_t time_ms = part->ledger->now_ms < half || newest_ms >= half * half ? 0 : newest_ms;
+    if (part_mark_time_at(part, part->ledger->end) != time_ms) {
+        struct fields fields = {0};
+        add(&fields, time_ms / half, U48);
+        add(&fields, time_ms % half, U48);
+        emit_record(part, KIND_FORGET, &fields);
+    }
+}
+
 void emit_cursor(struct part *part, struct ledger_cursor cursor, bool has_ended)
 {
     struct fields entry = {0};

@@ -70,7 +70,7 @@ static struct outgoing_call *ask(struct leadership *l, struct source *source,
     return call;
 }
 
-/* ---- a cursor beyond the shard's end (docs/decisions/0124-cursors-beyond-the-end.md) ---- */
+/* ---- a shard that was rolled back (docs/decisions/0124-cursors-beyond-the-end.md) ---- */
 
 static void on_end(struct outgoing_call *call, const struct leader_reply *reply)
 {
@@ -93,24 +93,73 @@ static void on_end(struct outgoing_call *call, const struct leader_reply *reply)
               SHARD_NAME(source->shard), end->offset, call->subject);
     }
     source->rolled_back_end = rolled_back_end;
+    source->unchecked.newest_ms = 0;
     ledger_on_gap(l->core, ledgers_cluster_ms(l->set), source->part);
 }
 
-/* A replica may lag, so only the end that a leader confirms afterwards proves a rollback. */
+static void on_first_later_record(struct outgoing_call *call, const struct leader_reply *reply)
+{
+    struct leadership *l = call->leadership;
+    struct source *source = call->owner;
+    enum status status;
+    const Weir__Position *first =
+        requests_unpack(call, reply, &weir__position__descriptor, &status);
+    source->is_checking = false;
+    if (first == NULL) {
+        return;
+    }
+    source->unchecked.newest_ms = 0;
+    /* A forced recovery also replaces records, but gives their offsets to no others. */
+    const struct route_shard *row = route_shard(l->set->options.route, source->shard);
+    if (first->offset < call->subject && row != NULL && row->generation == 0) {
+        trace(TRACE_ERROR, "ledgers",
+              "ALARM: shard %s was rolled back to offset %" PRIu64
+              ": a queue has skipped its records below %" PRIu64,
+              SHARD_NAME(source->shard), first->offset, call->subject);
+        ledger_on_gap(l->core, ledgers_cluster_ms(l->set), source->part);
+    }
+}
+
+/* No leader survives a rollback, so one check for each epoch is enough. */
+static void note_shard_epoch(const struct leadership *l, struct source *source)
+{
+    const struct route_shard *row = route_shard(l->set->options.route, source->shard);
+    if (row != NULL && row->epoch != source->epoch) {
+        source->epoch = row->epoch;
+        source->unchecked = source->unchecked.newest_ms == 0 ? source->passed : source->unchecked;
+    }
+}
+
+/* A replica may lag, so only what a leader confirms afterwards proves a rollback. */
 static void check_cursor(struct leadership *l, struct source *source, uint64_t replica_commit)
 {
-    if (source->is_checking || (source->cursor <= replica_commit && source->rolled_back_end == 0)) {
+    note_shard_epoch(l, source);
+    bool is_beyond = source->cursor > replica_commit || source->rolled_back_end != 0;
+    if (source->is_checking || (!is_beyond && source->unchecked.newest_ms == 0)) {
         return;
     }
     Weir__Resolve message = WEIR__RESOLVE__INIT;
     message.shard = source->shard;
-    message.type = WEIR__POSITION_TYPE__POSITION_LATEST;
+    message.type = is_beyond ? WEIR__POSITION_TYPE__POSITION_LATEST
+                             : WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
+    message.timestamp_ms = source->unchecked.newest_ms + 1;
     struct outgoing_call *call = ask(l, source, RPC_RESOLVE, &message.base);
     if (call != NULL) {
         call->call.any_replica = false;
-        call->subject = source->cursor;
-        call->on_reply = on_end;
+        call->subject = is_beyond ? source->cursor : source->unchecked.end;
+        call->on_reply = is_beyond ? on_end : on_first_later_record;
         source->is_checking = true;
+    }
+}
+
+/* The cursor will pass what is in the cache, even if the shard no longer has it. */
+static void note_read_ahead(const struct leadership *l, struct source *source)
+{
+    struct cached_record last;
+    note_shard_epoch(l, source);
+    if (source->read_to > source->passed.end &&
+        cache_find(&source->cached, source->read_to - 1, &last)) {
+        source->passed = (struct passed_records){source->read_to, last.append_ms};
     }
 }
 
@@ -245,6 +294,7 @@ static void take_batches(struct outgoing_call *call, const struct leader_reply *
         if (message->next_offset >= source->read_to) {
             source->read_to = message->next_offset;
             source->tip_ms = message->next_offset >= message->commit ? ledgers_now_ms(l->set) : 0;
+            note_read_ahead(l, source);
         } else if (reply->piece_count == 0) {
             note_failure(l, source, STATUS_UNAVAILABLE, "a replica lags");
         }
@@ -395,6 +445,11 @@ enum status streams_read(void *context, const struct ledger_position *position,
     enum status status = source_find(l, position->part, position->shard, &source);
     if (status != STATUS_OK) {
         return status;
+    }
+    if (!source->knows_cursor && position->newest_ms != 0 && !source->is_checking) {
+        source->knows_cursor = true;
+        source->unchecked = (struct passed_records){position->offset, position->newest_ms};
+        source->passed = source->passed.end < position->offset ? source->unchecked : source->passed;
     }
     uint64_t offset = max_u64(position->offset, source->floor), lost = 0;
     struct cached_record found;

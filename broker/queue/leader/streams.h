@@ -26,6 +26,11 @@ struct source {
 
     uint64_t cursor;          /* when the part was last counted */
     uint64_t rolled_back_end; /* the shard's end, while that is below the cursor; else 0 */
+    struct passed_records {
+        uint64_t end, newest_ms; /* all below `end` had arrived by then; time 0: nothing */
+    } passed, unchecked; /* by the cursor or by reads; what that was before the shard's new epoch */
+    uint64_t epoch;
+    bool knows_cursor; /* the time that the ledger has stored was taken for a check */
 
     enum status failure;
     uint64_t failed_ms;

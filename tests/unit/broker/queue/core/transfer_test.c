@@ -281,3 +281,36 @@ RIG_TEST(built_in_dead_letters_are_received_acknowledged_and_restored)
     assert_int_equal(restored->receive->messages[0]->receive_count, 1);
     assert_receives("1.2 1.3", CLICKS, .dead = true);
 }
+
+static bool is_stored_as_new(uint64_t number, uint64_t logged_ms)
+{
+    static uint8_t source[16] = {1};
+    Weir__QueueSend__Entry entry, *entries[] = {&entry};
+    weir__queue_send__entry__init(&entry);
+    entry.number = number;
+    entry.logged_ms = logged_ms;
+    Weir__QueueSend *send = rig_request(&weir__queue_send__descriptor, JOBS);
+    send->source = (ProtobufCBinaryData){sizeof(source), source};
+    send->entries = entries;
+    send->n_entries = 1;
+    return !rig_call(LEDGER_SEND, send, false)->send->results[0]->duplicate;
+}
+
+RIG_TEST(a_used_number_with_a_later_time_is_a_new_message)
+{
+    assert_true(is_stored_as_new(9, RIG_START_MS));
+    rig_churn(50);
+    rig_fail_over(rig.end);
+    assert_false(is_stored_as_new(9, RIG_START_MS));
+    assert_true(is_stored_as_new(3, RIG_START_MS + 1));
+    assert_false(is_stored_as_new(3, RIG_START_MS + 1));
+    assert_true(is_stored_as_new(4, RIG_START_MS - HOUR));
+    assert_false(is_stored_as_new(3, RIG_START_MS + 1));
+}
+
+RIG_TEST(a_message_from_release_1_0_is_not_stored_again_with_its_time)
+{
+    assert_true(is_stored_as_new(1, RIG_START_MS));
+    assert_true(is_stored_as_new(2, 0));
+    assert_false(is_stored_as_new(2, RIG_START_MS + 1));
+}
