@@ -60,3 +60,25 @@ enum status clocks_start(struct controllers *c)
     return net_timer_start(c->options.loop, &c->clock_timer,
                            net_now_ms(c->options.loop) + CLUSTER_CLOCK_EVERY_MS, clock_fired);
 }
+
+bool clocks_hear_active(const struct controllers *c)
+{
+    enum { SILENT_MS = 2500 };
+    return c->active != NULL && !c->none_is_active &&
+           net_now_ms(c->options.loop) <= c->heard_ms + SILENT_MS;
+}
+
+/* Restarted controllers cannot know for how long none of them was active: brokers tell them. */
+void clocks_measure_gap(struct controllers *c)
+{
+    enum { GAP_TOLD_MS = 5000 };
+    if (!clocks_hear_active(c)) {
+        return;
+    }
+    uint64_t gap_ms = c->active_seen_ms == 0 ? 0 : net_now_ms(c->options.loop) - c->active_seen_ms;
+    if (gap_ms > c->gap_ms || net_now_ms(c->options.loop) >= c->gap_until_ms) {
+        c->gap_ms = gap_ms;
+        c->gap_until_ms = net_now_ms(c->options.loop) + GAP_TOLD_MS;
+    }
+    c->active_seen_ms = net_now_ms(c->options.loop);
+}

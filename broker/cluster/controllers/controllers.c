@@ -22,27 +22,6 @@ static void watch(struct controllers *c);
 
 /* ---- beats ---- */
 
-static bool hears_active_controller(const struct controllers *c)
-{
-    enum { SILENT_MS = 2500 };
-    return c->active != NULL && !c->none_is_active && now(c) <= c->heard_ms + SILENT_MS;
-}
-
-/* Restarted controllers cannot know for how long none of them was active: brokers tell them. */
-static void measure_controller_gap(struct controllers *c)
-{
-    enum { GAP_TOLD_MS = 5000 };
-    if (!hears_active_controller(c)) {
-        return;
-    }
-    uint64_t gap_ms = c->active_seen_ms == 0 ? 0 : now(c) - c->active_seen_ms;
-    if (gap_ms > c->gap_ms || now(c) >= c->gap_until_ms) {
-        c->gap_ms = gap_ms;
-        c->gap_until_ms = now(c) + GAP_TOLD_MS;
-    }
-    c->active_seen_ms = now(c);
-}
-
 static void beat(struct controllers *c)
 {
     if (c->active == NULL || c->active->session == NULL) {
@@ -58,7 +37,7 @@ static void beat(struct controllers *c)
     message.reachable = reachable;
     message.n_reset = presence_reset(c->options.presence, reset, BEAT_PEERS_MAX);
     message.reset = reset;
-    measure_controller_gap(c);
+    clocks_measure_gap(c);
     message.controller_gap_ms = c->gap_ms;
     message.time_ms = net_wall_ms();
     message.rights_version = rights_version(c->options.view.rights) == RIGHTS_UNKNOWN
@@ -109,7 +88,7 @@ bool controllers_ask_keys(struct controllers *c)
 static void on_timer(struct net_timer *timer)
 {
     struct controllers *c = CONTAINER_OF(timer, struct controllers, timer);
-    c->seen.is_reporting = hears_active_controller(c);
+    c->seen.is_reporting = clocks_hear_active(c);
     seen_flush(&c->seen);
     if (c->active == NULL) {
         addresses_recall(c);

@@ -68,6 +68,9 @@ void addresses_recall(struct controllers *c);
 /* clocks.c: asks all controllers what time it is, from now on; one that was just connected, now. */
 NODISCARD enum status clocks_start(struct controllers *c);
 void clocks_ask(struct controller *at);
+bool clocks_hear_active(
+    const struct controllers *c);               /* one is active, and one has answered lately */
+void clocks_measure_gap(struct controllers *c); /* before each heartbeat */
 
 /* orders.c: whether an order means this group's disk. `id` may be NULL. */
 bool orders_is_ours(const struct orders *o, const Weir__ReplicaId *id);
