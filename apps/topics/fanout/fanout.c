@@ -506,3 +506,48 @@ void fanout_cursor_written(struct fanout_source *source, uint64_t now_ms)
     source->writing = FANOUT_UNCHANGED;
     source->written_ms = now_ms;
 }
+
+/* ---- rollbacks ---- */
+
+/* The time stands above the first span's retries, of which every release reads only a byte. Without
+ * spans it needs an empty one. That invalidates the detail, but then the offset says the same. */
+enum { DETAIL_NEXT, DETAIL_FROM, DETAIL_LENGTH, DETAIL_RETRIES, DETAIL_HEAD_FIELDS };
+enum { RETRIES_BITS = 8 };
+
+/* Absent fields are zero. Returns what follows. */
+static struct bytes read_detail_head(struct bytes detail, uint64_t out[DETAIL_HEAD_FIELDS])
+{
+    struct reader reader = reader_of(detail);
+    for (size_t i = 0; i < DETAIL_HEAD_FIELDS; i++) {
+        out[i] = reader_varint(&reader);
+    }
+    return reader.rest;
+}
+
+enum status fanout_timed_detail(struct fanout_cursor cursor, uint64_t read_end, uint64_t newest_ms,
+                                struct buf *out)
+{
+    uint64_t head[DETAIL_HEAD_FIELDS];
+    const struct bytes rest = read_detail_head(cursor.detail, head);
+    if (newest_ms == 0 || max_u64(head[DETAIL_NEXT], cursor.offset) > read_end) {
+        return buf_append(out, cursor.detail.data, cursor.detail.size);
+    }
+    head[DETAIL_RETRIES] |= newest_ms << RETRIES_BITS;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < DETAIL_HEAD_FIELDS && status == STATUS_OK; i++) {
+        status = buf_append_varint(out, head[i]);
+    }
+    return status == STATUS_OK ? buf_append(out, rest.data, rest.size) : status;
+}
+
+uint64_t fanout_detail_time(struct bytes detail)
+{
+    uint64_t head[DETAIL_HEAD_FIELDS];
+    (void)read_detail_head(detail, head);
+    return head[DETAIL_RETRIES] >> RETRIES_BITS;
+}
+
+uint64_t fanout_rollback_offset(const struct fanout_source *source, uint64_t start, uint64_t end)
+{
+    return min_u64(source->is_detached ? end : min_u64(start, end), fanout_oldest(source));
+}

@@ -182,3 +182,13 @@ enum fanout_change fanout_cursor_change(struct fanout_source *source, uint64_t n
 struct fanout_cursor fanout_cursor(const struct fanout_source *source, uint64_t now_ms,
                                    uint64_t open[FANOUT_OPEN_MAX], struct buf *detail);
 void fanout_cursor_written(struct fanout_source *source, uint64_t now_ms);
+
+/* ---- rollbacks (docs/decisions/0124-cursors-beyond-the-end.md) ---- */
+
+/* Appends the cursor's detail with a time: everything below `read_end` had arrived by `newest_ms`,
+ * in Unix time. A cursor beyond `read_end` gets none. NO_MEMORY. */
+NODISCARD enum status fanout_timed_detail(struct fanout_cursor cursor, uint64_t read_end,
+                                          uint64_t newest_ms, struct buf *out);
+uint64_t fanout_detail_time(struct bytes detail); /* 0: it has none */
+/* Where a source begins again if the log differs from `end` on. Its pass began at `start`. */
+uint64_t fanout_rollback_offset(const struct fanout_source *source, uint64_t start, uint64_t end);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/topics/server/internal.h"
+#include "base/cleanup.h"
 #include "base/random.h"
 #include "base/trace.h"
 #include "proto/schema/cursor_state.h"
@@ -145,7 +146,7 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
         fanout_detach(&source->core);
     }
     if (log == &pass->own) {
-        rollback_note_cursor(source, &state);
+        rollback_note_cursor(source, state.detail);
     }
     return true;
 }
@@ -211,23 +212,22 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     if (change == FANOUT_PUT) {
         row->open = &call->open[call->open_count];
         const struct fanout_parked *parked = &source->core.parked;
-        struct cursor_state state = {.revision = source->subscription->versions->since,
-                                     .retried = fanout_retried(&source->core),
-                                     .accepts_others = parked->accepted_ms >= parked->since_ms};
-        if (source->log == &call->pass->own) {
-            rollback_stamp_cursor(call->pass, &state);
-        }
+        const struct cursor_state state = {.revision = source->subscription->versions->since,
+                                           .retried = fanout_retried(&source->core),
+                                           .accepts_others =
+                                               parked->accepted_ms >= parked->since_ms};
         CHECK(cursor_state_begin(state, &write->state) == STATUS_OK); /* a restart loses nothing */
-        size_t head_size = write->state.size;
-        struct fanout_cursor cursor = fanout_cursor(
-            &source->core, net_now_ms(topics_of(source)->loop), row->open, &write->state);
+        AUTO(buf_release) struct buf detail = {0};
+        struct fanout_cursor cursor =
+            fanout_cursor(&source->core, net_now_ms(topics_of(source)->loop), row->open, &detail);
+        CHECK(rollback_write_detail(source, cursor, &write->state) == STATUS_OK);
         call->open_count += cursor.open_count;
         row->n_open = cursor.open_count;
         row->offset = cursor.offset;
         row->oldest_ms = source->oldest_ms;
         row->from_ms = source->from_ms;
         row->until_ms = source->until_ms;
-        row->state = (ProtobufCBinaryData){head_size + cursor.detail.size, write->state.data};
+        row->state = (ProtobufCBinaryData){write->state.size, write->state.data};
         call->state_bytes += row->state.len;
     }
 }

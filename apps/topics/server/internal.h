@@ -32,7 +32,6 @@
 #include "base/idmap.h"
 #include "client/handle/handle.h"
 #include "lib/topics/index.h"
-#include "proto/schema/cursor_state.h"
 #include "proto/schema/history.pb-c.h"
 #include "proto/schema/topic.pb-c.h"
 
@@ -352,9 +351,11 @@ void cursors_write(struct pass *pass);
 void cursors_cancel(struct pass *pass);
 
 /* rollback.c */
-/* For cursors in the lease's own shard: a restored one, and one that is to be written. */
-void rollback_note_cursor(struct source *source, const struct cursor_state *state);
-void rollback_stamp_cursor(const struct pass *pass, struct cursor_state *state);
+void rollback_note_cursor(struct source *source,
+                          struct bytes detail); /* in the lease's own shard */
+/* Appends the detail of a cursor that is to be written, with its time. NO_MEMORY. */
+NODISCARD enum status rollback_write_detail(const struct source *source,
+                                            struct fanout_cursor cursor, struct buf *out);
 void rollback_check(struct pass *pass); /* may replace sources */
 
 /* catch_up.c */

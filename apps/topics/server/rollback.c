@@ -10,28 +10,34 @@ enum { ASK_MS = 2000 };
 
 static const char rolled_back[] = "the topic's stream was rolled back, so more may be missing";
 
-void rollback_note_cursor(struct source *source, const struct cursor_state *state)
+void rollback_note_cursor(struct source *source, struct bytes detail)
 {
     struct pass *pass = source->log->pass;
-    if (state->newest_ms == 0 || source->core.next == FANOUT_NONE || pass->rollback.is_asking ||
+    uint64_t newest_ms = fanout_detail_time(detail);
+    if (newest_ms == 0 || source->core.next == FANOUT_NONE || pass->rollback.is_asking ||
         pass->rollback.knows_end) {
         return;
     }
     source->restored = source->core.next;
     pass->rollback.is_due = true;
-    if (state->read_end > pass->rollback.read_end) {
-        pass->rollback.read_end = state->read_end;
-        pass->rollback.newest_ms = state->newest_ms;
+    if (source->restored >= pass->rollback.read_end) {
+        pass->rollback.read_end = source->restored;
+        pass->rollback.newest_ms = newest_ms;
     }
 }
 
 /* The restored time stays until it is checked, and the lease has read as far. */
-void rollback_stamp_cursor(const struct pass *pass, struct cursor_state *state)
+enum status rollback_write_detail(const struct source *source, struct fanout_cursor cursor,
+                                  struct buf *out)
 {
-    const struct read_history *history = &pass->lease->history;
-    bool keeps = pass->rollback.is_due || pass->rollback.read_end > history->end;
-    state->read_end = keeps ? pass->rollback.read_end : history->end;
-    state->newest_ms = keeps ? pass->rollback.newest_ms : history->newest_ms;
+    const struct pass *pass = source->log->pass;
+    struct read_history known = pass->lease->history;
+    if (pass->rollback.is_due || pass->rollback.read_end > known.end) {
+        known.end = pass->rollback.read_end;
+        known.newest_ms = pass->rollback.newest_ms;
+    }
+    return fanout_timed_detail(cursor, known.end, source->log == &pass->own ? known.newest_ms : 0,
+                               out);
 }
 
 /* The next tick continues, also after a failure. */
@@ -79,9 +85,8 @@ static void report_rollback(struct source *source)
 static void restart_source(struct source *old)
 {
     const struct pass *pass = old->log->pass;
-    uint64_t start =
-        old->replay != 0 ? pass->rollback.end : min_u64(pass->rollback.start, pass->rollback.end);
-    const struct fanout_cursor cursor = {.offset = min_u64(start, fanout_oldest(&old->core))};
+    const struct fanout_cursor cursor = {
+        .offset = fanout_rollback_offset(&old->core, pass->rollback.start, pass->rollback.end)};
     struct source *source = source_new(old->subscription, old->log);
     CHECK(source != NULL); /* a restart loses nothing */
     source->oldest_ms = old->oldest_ms;

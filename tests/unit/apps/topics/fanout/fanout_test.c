@@ -220,3 +220,57 @@ TEST(a_replay_keeps_its_cursor_until_its_last_message_is_delivered)
     assert_int_equal(fanout_cursor_change(&source, 0), FANOUT_DELETE);
     fanout_source_release(&source);
 }
+
+#define ARRIVAL_MS UINT64_C(1800000000123)
+
+/* Replaces the source by one from its cursor, which is read as in release 1.0. Returns the time. */
+static uint64_t restore_with_time(uint64_t read_end)
+{
+    uint64_t open[FANOUT_OPEN_MAX];
+    struct buf plain = {0}, timed = {0};
+    struct fanout_cursor cursor = fanout_cursor(&source, 1, open, &plain);
+    assert_int_equal(fanout_detail_time(cursor.detail), 0);
+    assert_int_equal(fanout_timed_detail(cursor, read_end, ARRIVAL_MS, &timed), STATUS_OK);
+    cursor.detail = buf_bytes(&timed);
+    bool is_ordered = source.is_ordered;
+    fanout_source_release(&source);
+    fanout_source_init(&source, &pass, is_ordered);
+    fanout_restore(&source, 1, cursor);
+    uint64_t newest_ms = fanout_detail_time(cursor.detail);
+    buf_release(&plain);
+    buf_release(&timed);
+    return newest_ms;
+}
+
+TEST(a_cursor_with_a_time_repeats_nothing_and_keeps_its_retries)
+{
+    static const uint8_t detail[] = {90, 5, 3, 2, 0}; /* below 90, [5, 8) has had two retries */
+    begin(false, 0, FANOUT_NONE);
+    fanout_restore(&source, 1,
+                   (struct fanout_cursor){.offset = 5, .detail = bytes_of(detail, sizeof(detail))});
+    assert_int_equal(restore_with_time(89), 0);
+    assert_int_equal(restore_with_time(90), ARRIVAL_MS);
+    assert_int_equal(source.next, 90);
+    assert_int_equal(source.parked.spans.count, 1);
+    assert_int_equal(source.parked.spans.items[0].to, 8);
+    assert_int_equal(source.parked.spans.items[0].retries, 2);
+    assert_int_equal(fanout_rollback_offset(&source, 10, 40), 5);
+    assert_int_equal(fanout_rollback_offset(&source, 3, 40), 3);
+    fanout_source_release(&source);
+}
+
+TEST(a_replay_has_a_time_and_goes_back_only_as_far_as_the_log)
+{
+    for (int is_ordered = 0; is_ordered < 2; is_ordered++) {
+        begin(is_ordered != 0, 0, FANOUT_NONE);
+        fanout_restore(&source, 1, (struct fanout_cursor){.offset = 70});
+        fanout_detach(&source);
+        assert_int_equal(restore_with_time(90), ARRIVAL_MS);
+        fanout_detach(&source);
+        assert_int_equal(fanout_wanted(&source), 70);
+        assert_int_equal(source.parked.spans.count, 0);
+        assert_int_equal(fanout_rollback_offset(&source, 10, 40), 40);
+        assert_int_equal(restore_with_time(69), 0);
+        fanout_source_release(&source);
+    }
+}
