@@ -46,6 +46,7 @@ weir_test_needs(broker/stream/shard LINK broker_stream_shard broker_storage_disk
 weir_test_needs(broker/stream/shard/drop WRAP store_delete_shard)
 weir_test_needs(broker/stream/api SOURCES unit/broker/stream/shard/world.c)
 weir_test_needs(broker/queue/leader LINK broker_queue_leader broker_stream_api SOURCES ${broker_world})
+weir_test_needs(broker/queue/relay LINK base)
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/stream/api/fake_net.c)
 weir_test_needs(broker/server/judge ALONE LINK access broker_queue_catalog proto_net proto_route SOURCES broker/server/judge.c)

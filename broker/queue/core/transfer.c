@@ -159,6 +159,8 @@ static void request(struct shipment *s, const struct aim *aim)
     target.row_version = aim->row_version;
     Weir__QueueSend send = s->send;
     send.target = &target;
+    /* The present also covers what a former leader has sent. */
+    s->part->extras->shipped_ms = max_u64(s->part->extras->shipped_ms, ledger->now_ms);
     send.newest_ms = s->part->extras->shipped_ms;
     send.source = (ProtobufCBinaryData){.len = sizeof(source), .data = source};
     s->outbound->cookie = ++ledger->cookies;

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "broker/queue/relay/mark.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/wire/batch.h"
 
@@ -15,10 +16,6 @@ enum {
     PAUSE_MS = 100,
     SCAN_MS = 5000, /* besides after each change */
     COMPLAIN_MS = 60 * 1000,
-    /* A put's token, part of the format `topic`: the mark, little-endian, one of these, and the
-     * mark's time in seven bytes, which release 1.0 ignores and leaves zero. */
-    TOKEN_GOES_ON = 1,
-    TOKEN_ENDED = 2,
 };
 
 static const uint8_t format = FORMAT_TOPIC;
@@ -41,8 +38,7 @@ struct position {
     uint32_t shard; /* in that place, all of the topic's shards with a lower number are sealed */
     bool is_read;   /* that shard's mark has been read, and `sequence` is set */
     uint32_t sequence;
-    uint64_t mark;
-    uint64_t mark_ms;               /* no message up to the mark was sent later; 0: not known */
+    struct relay_mark mark;
     uint64_t end_shard, end_offset; /* of the END before this place, until that has a record */
     uint64_t last_shard, last_end; /* after the topic's last record in this place; 0: it has none */
 };
@@ -171,15 +167,10 @@ static bool take_token(struct relay *r, const uint8_t *token, uint64_t end)
     r->at.end_shard = 0;
     r->at.last_shard = r->routed.shard;
     r->at.last_end = end;
-    uint64_t mark = get_u64(token), mark_ms = get_u64(token + 8) >> 8;
-    if (mark > r->at.mark || mark_ms > r->at.mark_ms) {
-        r->at.mark = mark;
-        r->at.mark_ms = mark_ms;
-    }
+    r->at.mark = relay_mark_advance(r->at.mark, token);
     if (token[8] == TOKEN_ENDED) {
         r->at = (struct position){.place = r->at.place + 1,
                                   .mark = r->at.mark,
-                                  .mark_ms = r->at.mark_ms,
                                   .end_shard = r->routed.shard,
                                   .end_offset = end - 1};
     }
@@ -221,7 +212,6 @@ static void end_without_record(struct relay *r)
     bool is_empty = r->at.last_shard == 0;
     r->at = (struct position){.place = r->at.place + 1,
                               .mark = r->at.mark,
-                              .mark_ms = r->at.mark_ms,
                               .end_shard = is_empty ? r->at.end_shard : r->at.last_shard,
                               .end_offset = is_empty ? r->at.end_offset : r->at.last_end};
     advance(r);
@@ -278,22 +268,19 @@ NODISCARD static enum status add_end(struct relay *r, const Weir__TopicPlace *ne
     record.topic = r->topic;
     record.revision = next->since;
     record.kind = WEIR__TOPIC_RECORD__KIND__END;
-    put_u64(r->token, r->at.mark);
-    put_u64(r->token + 8, r->at.mark_ms << 8 | TOKEN_ENDED);
+    relay_mark_write(r->at.mark, TOKEN_ENDED, r->token);
     return add_record(r, bytes_of(&format, 1), &record);
 }
 
-/* An entrance that was rolled back uses its numbers again, with later times. */
 static bool is_relayed(const struct relay *r, const Weir__QueueMessage *message)
 {
-    return message->sequence_number <= r->at.mark &&
-           (r->at.mark_ms == 0 || message->sent_ms <= r->at.mark_ms);
+    return relay_mark_covers(r->at.mark, message->sequence_number, message->sent_ms);
 }
 
 NODISCARD static enum status add_messages(struct relay *r)
 {
     enum status status = STATUS_OK;
-    uint64_t mark_ms = r->at.mark_ms;
+    uint64_t mark_ms = r->at.mark.newest_ms;
     for (size_t i = 0; i < r->received->n_messages && status == STATUS_OK; i++) {
         const Weir__QueueMessage *message = r->received->messages[i];
         Weir__TopicRecord ids = WEIR__TOPIC_RECORD__INIT;
@@ -301,8 +288,8 @@ NODISCARD static enum status add_messages(struct relay *r)
         ids.sequence_number = message->sequence_number;
         mark_ms = max_u64(mark_ms, message->sent_ms);
         if (!is_relayed(r, message)) {
-            put_u64(r->token + 8, mark_ms << 8 | TOKEN_GOES_ON);
-            put_u64(r->token, message->sequence_number);
+            relay_mark_write((struct relay_mark){message->sequence_number, mark_ms}, TOKEN_GOES_ON,
+                             r->token);
             status = add_record(r, bytes_of(message->body.data, message->body.len), &ids);
         }
     }
