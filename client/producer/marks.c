@@ -1,4 +1,6 @@
 /* Producers with an identity: what shards have of it when one is opened, and what is put again. */
+#include "client/producer/marks.h"
+
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -24,6 +26,20 @@ bool marks_have(const struct weir_producer *producer, struct hash_key key, struc
         }
     }
     return false;
+}
+
+bool marks_are_older(const struct weir_producer *producer, const struct weir_record *record,
+                     uint64_t time_ms)
+{
+    const struct hash_key key = hash_key_of_partition_key(bytes_of(record->key, record->key_size));
+    for (uint32_t i = 0; i < producer->mark_count; i++) {
+        const struct mark_row *row = &producer->marks[i];
+        if (hash_range_has(row->range, key) && compare(record->mark, row->mark) <= 0 &&
+            (row->append_ms == 0 || row->append_ms >= time_ms)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void ask(struct marks_reading *reading);
@@ -83,7 +99,7 @@ NODISCARD static enum status take(struct marks_reading *reading, const Weir__Pro
     struct hash_key key = hash_key_from_bytes(has->mark.data);
     struct weir_mark mark = {key.high, key.low};
     producer->marks = grown;
-    grown[producer->mark_count++] = (struct mark_row){row->range, mark};
+    grown[producer->mark_count++] = (struct mark_row){row->range, mark, has->append_ms};
     producer->highest = compare(mark, producer->highest) > 0 ? mark : producer->highest;
     return STATUS_OK;
 }

@@ -88,6 +88,7 @@ struct lane_route {
 struct mark_row {
     struct hash_range range;
     struct weir_mark mark;
+    uint64_t append_ms; /* of that record; 0: not known */
 };
 
 /* Records that have failed, for a flush to report. */

@@ -207,3 +207,47 @@ def test_a_stream_that_has_grown_past_the_cursor_of_a_queue(own_cluster):
     put(c, "e", "after", 30)
     each(c, "start", others)
     assert "create the queue again" in wait_loss(c, "e/q")
+
+
+@pytest.mark.cluster(controllers=1, brokers=6, deliveries=1)
+def test_a_subscribed_stream_that_is_ahead_of_its_topic(own_cluster, own_admin):
+    def publish(*messages):
+        for message in messages:
+            sns.publish(TopicArn=topic, Message=message)
+
+    def wait_stored(*messages):
+        wait_for(f"the stream has {messages}", 60, lambda: sorted(c.run("weir", "get", "sink").stdout.split()) == sorted(messages))
+
+    def subscribe():
+        return sns.subscribe(TopicArn=topic, Protocol="kinesis", Endpoint=arn, Attributes={"RawMessageDelivery": "true"})["SubscriptionArn"]
+
+    c, sns = own_cluster, own_admin.sns
+    c.create("sink", 1)
+    ahead = brokers_of(c, "sink")
+    others = {f"broker-{i}" for i in range(1, 7)} - ahead
+    each(c, "term", ahead)  # so that the topic's stream is placed on the others
+    wait_until(lambda: not any(replica["alive"] for replica in c.shards("sink")[0]["replicas"]), 60, "the brokers count as alive")
+    c.run("weir", "topic", "create", "news")
+    each(c, "start", ahead)
+    c.wait_in_sync("sink")
+    topic = sns.create_topic(Name="news")["TopicArn"]
+    arn = client(c, "kinesis").describe_stream_summary(StreamName="sink")["StreamDescriptionSummary"]["StreamARN"]
+    subscription, undone = subscribe(), [f"undone-{i}" for i in range(60)]
+    publish("before")
+    snapshot(c, others)
+    publish(*undone)
+    wait_stored("before", *undone)
+    crash(c, "delivery-1")  # what it sends again is no loss
+    publish("restarted")
+    wait_stored("before", *undone, "restarted")
+    c.local("term", "delivery-1")
+    assert not finding(c, "flow_dropping", "news")
+    time.sleep(RESTART_S)
+    roll_back_brokers(c, others)
+    c.local("start", "delivery-1")
+    publish("hidden")
+    assert "subscribe again" in wait_loss(c, "news")
+    sns.unsubscribe(SubscriptionArn=subscription)
+    subscribe()
+    publish("after")
+    wait_stored("before", *undone, "restarted", "after")

@@ -9,8 +9,10 @@
 #include "apps/topics/server/internal.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "client/producer/marks.h"
 
 enum { IDENTITY_BYTES = 128, DELIVERY_MS = 30000 };
+enum { CLOCKS_APART_MS = 2000 }; /* each broker stays within 500 ms of cluster time */
 
 struct stream_link {
     struct source *source; /* NULL: it is closed, and waits for its last callback */
@@ -86,8 +88,19 @@ static void on_acknowledged(const struct weir_ack *ack, void *context)
     }
 }
 
+/* A mark that is older than the message was left by another one at the same offset
+ * (docs/decisions/0124-cursors-beyond-the-end.md). An arrival in the future proves nothing. */
+static bool is_newer_than_mark(const struct stream_link *link, const struct message *message,
+                               const struct weir_record *record)
+{
+    uint64_t now_ms = worker_time_ms(topics_of(link->source)->options.process);
+    return message->arrival_ms > CLOCKS_APART_MS &&
+           message->arrival_ms <= now_ms + CLOCKS_APART_MS &&
+           marks_are_older(link->producer, record, message->arrival_ms - CLOCKS_APART_MS);
+}
+
 static enum weir_status put(struct stream_link *link, struct message *message,
-                            const struct arns *arns, struct buf *scratch)
+                            const struct arns *arns, struct buf *scratch, bool *out_is_hidden)
 {
     struct bytes body;
     if (message_body(message, link->source, arns, scratch, &body) != STATUS_OK) {
@@ -109,7 +122,9 @@ static enum weir_status put(struct stream_link *link, struct message *message,
                                        .data_size = body.size,
                                        .context = link,
                                        .mark = {.low = message->node.key + 1}};
-    return weir_put(link->producer, &record, on_acknowledged);
+    enum weir_status status = weir_put(link->producer, &record, on_acknowledged);
+    *out_is_hidden = status == WEIR_EXISTS && is_newer_than_mark(link, message, &record);
+    return status;
 }
 
 static void put_all(struct stream_link *link)
@@ -122,10 +137,14 @@ static void put_all(struct stream_link *link)
         if (send->entries[i].outcome != SEND_OPEN) {
             continue;
         }
-        enum weir_status status = put(link, send->entries[i].message, &arns, &scratch);
+        bool is_hidden = false;
+        enum weir_status status = put(link, send->entries[i].message, &arns, &scratch, &is_hidden);
         link->callbacks += status == WEIR_OK;
         if (status == WEIR_TOO_LARGE) {
             send_reject(send, i, "the message is too large for the stream");
+        } else if (is_hidden) {
+            send_reject(send, i,
+                        "the topic's stream was rolled back: unsubscribe and subscribe again");
         } else {
             note_error(link, status, weir_status_text(status));
         }

@@ -23,6 +23,7 @@ void api_producer_mark(struct api *api, struct session_call *call)
         reply.next_sequence = newest.next_seq;
         reply.mark = (ProtobufCBinaryData){sizeof(newest.token), newest.token};
         reply.end = newest.end;
+        reply.append_ms = newest.append_ms;
         reply.sealed = shard->sealed;
         session_reply(call, (struct session_payload){.body = &reply.base});
     }

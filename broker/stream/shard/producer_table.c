@@ -331,8 +331,10 @@ bool producer_table_newest(const struct producer_table *table, uint64_t id,
         return false;
     }
     const struct entry *last = newest(p);
-    *out = (struct producer_newest){
-        .end = last->base + last->count, .epoch = last->epoch, .next_seq = last->seq + last->count};
+    *out = (struct producer_newest){.end = last->base + last->count,
+                                    .append_ms = last->append_ms,
+                                    .epoch = last->epoch,
+                                    .next_seq = last->seq + last->count};
     memcpy(out->token, last->stamp.bytes, sizeof(out->token));
     return true;
 }

@@ -61,6 +61,7 @@ struct producer_original producer_table_original(const struct producer_table *ta
 /* The newest batch of a producer. */
 struct producer_newest {
     uint64_t end; /* behind its last record */
+    uint64_t append_ms;
     uint32_t next_seq;
     uint16_t epoch;
     uint8_t token[BATCH_TOKEN_BYTES]; /* zero: not known */

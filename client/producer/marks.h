@@ -1,0 +1,9 @@
+/* For Weir's own programs, whose marks may be used again after a rollback of their source. */
+#pragma once
+
+#include <weir/producer.h>
+
+/* For a record without an explicit hash key whose put has returned EXISTS: whether all marks that
+ * cover it are known to have been stored before that Unix time. Any thread. */
+bool marks_are_older(const struct weir_producer *producer, const struct weir_record *record,
+                     uint64_t time_ms);
