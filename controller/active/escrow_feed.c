@@ -1,7 +1,10 @@
 /* ESCROW: each broker gets all rows, and then their changes as soon as they are applied.
  *
  * Queues, topics and subscriptions have revisions. The other rows have none, so a list in memory
- * names all of them, and then each one that changes. With a new list every copy begins anew. */
+ * names all of them, and then each one that changes. With a new list every copy begins anew.
+ *
+ * A change keeps its packed row for a while, so that all brokers share it. If that is outdated, a
+ * later change in the list replaces it before any copy is complete. */
 #include <stdio.h>
 
 #include "base/array.h"
@@ -15,22 +18,22 @@
 #include "controller/active/escrow.h"
 #include "controller/active/flows.h"
 
-enum { POLL_MS = 10000, CHANGES_MAX = 100000 };
+enum { POLL_MS = 10000, CACHE_MS = 30000, CHANGES_MAX = 100000 };
 
-/* One of the first three is set. */
 struct change {
-    struct noted_shard *shard;
-    uint32_t stream;
-    char key[DB_RING_ID_BYTES];
-
-    struct bytes row; /* of a stream, if the list had `row_count` changes then and still has */
-    size_t row_count;
+    enum { CHANGED_KEY, CHANGED_STREAM, CHANGED_SHARD } kind;
+    uint32_t row_bytes;
+    uint8_t *row; /* in the cache, or NULL */
+    union {
+        const char *key;
+        uint32_t stream;
+        uint64_t shard;
+    };
 };
 
 struct noted_shard {
     struct idmap_node node;
     uint64_t digest;
-    ProtobufCBinaryData row; /* packed, and ours; empty if it has changed since */
 };
 
 struct poll {
@@ -49,7 +52,8 @@ struct escrow_feed {
     struct change *changes;
     size_t count, capacity, first_count;
     struct idmap shards;             /* struct noted_shard */
-    struct arena rows;               /* of the changes */
+    struct arena key_ids, cache;     /* of the changes */
+    uint64_t cached_until_ms;        /* 0: the cache is empty */
     struct db_ids keys, former_keys; /* sorted hashes: of each key's row, and of its ID */
     size_t staying_keys;             /* of the former ones */
     struct poll *polls;
@@ -67,12 +71,33 @@ static struct escrow_feed *own(const struct controller *c)
 
 static void note(struct escrow_feed *feed, struct change change)
 {
-    arena_release(&feed->rows);
     if (ARRAY_ROOM(feed->changes, feed->count, feed->capacity)) {
         feed->changes[feed->count++] = change;
     } else {
         feed->id = 0;
     }
+}
+
+static void note_stream(struct escrow_feed *feed, uint32_t id)
+{
+    note(feed, (struct change){.kind = CHANGED_STREAM, .stream = id});
+}
+
+static void clear_cache(struct escrow_feed *feed)
+{
+    for (size_t i = 0; i < feed->count; i++) {
+        feed->changes[i].row = NULL;
+    }
+    arena_release(&feed->cache);
+    feed->cached_until_ms = 0;
+}
+
+static void clear_list(struct escrow_feed *feed)
+{
+    feed->count = feed->keys.count = 0;
+    clear_cache(feed);
+    arena_release(&feed->key_ids);
+    idmap_free_nodes(&feed->shards);
 }
 
 static bool is_of_hidden_stream(const struct controller *c, uint64_t shard)
@@ -99,32 +124,14 @@ static uint64_t digest_of(const struct db_shard *shard)
     return hash_name(bytes_of(bytes, sizeof(bytes)));
 }
 
-static void forget_packed_row(struct noted_shard *noted)
-{
-    free(noted->row.data);
-    noted->row = (ProtobufCBinaryData){0};
-}
-
-static void forget_shards(struct escrow_feed *feed)
-{
-    IDMAP_FOR_EACH (node, &feed->shards) {
-        forget_packed_row((struct noted_shard *)node);
-    }
-    idmap_free_nodes(&feed->shards);
-}
-
 /* `shard` is NULL if it is gone. */
-static void note_shard_if_changed(const struct controller *c, uint64_t id,
-                                  const struct db_shard *shard)
+static void note_shard_if_changed(const struct controller *c, const struct db_shard *shard)
 {
-    struct escrow_feed *feed = own(c);
-    struct noted_shard *noted = (struct noted_shard *)idmap_find(&feed->shards, id);
-    if (noted != NULL) {
-        forget_packed_row(noted);
-    }
     if (shard == NULL || is_of_hidden_stream(c, shard->id)) {
         return;
     }
+    struct escrow_feed *feed = own(c);
+    struct noted_shard *noted = (struct noted_shard *)idmap_find(&feed->shards, shard->id);
     if (noted == NULL) {
         noted = calloc(1, sizeof(*noted));
         if (noted == NULL) {
@@ -137,7 +144,7 @@ static void note_shard_if_changed(const struct controller *c, uint64_t id,
         return;
     }
     noted->digest = digest_of(shard);
-    note(feed, (struct change){.shard = noted});
+    note(feed, (struct change){.kind = CHANGED_SHARD, .shard = shard->id});
 }
 
 /* Returns whether the former keys had it too. */
@@ -166,9 +173,12 @@ static void note_key_if_changed(const Weir__RingKey *key, void *context)
     size_t id_bytes = strlen(key->id) + (key->n_versions == 0);
     feed->staying_keys += add_hash(feed, bytes_of(key->id, id_bytes));
     if (!add_hash(feed, bytes_of(data, weir__ring_key__pack(key, data)))) {
-        struct change change = {0};
-        (void)snprintf(change.key, sizeof(change.key), "%s", key->id);
-        note(feed, change);
+        const struct bytes id = arena_copy(&feed->key_ids, bytes_of_string(key->id));
+        if (id.data == NULL) {
+            feed->id = 0;
+            return;
+        }
+        note(feed, (struct change){.kind = CHANGED_KEY, .key = (const char *)id.data});
     }
 }
 
@@ -198,15 +208,14 @@ static void make_list(const struct controller *c)
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams(c->watch, &count);
     feed->id = random_u64() | 1;
-    feed->count = feed->keys.count = 0;
-    forget_shards(feed);
+    clear_list(feed);
     note_keys(c);
     for (size_t i = 0; i < count; i++) {
-        note(feed, (struct change){.stream = streams[i]->id});
+        note_stream(feed, streams[i]->id);
     }
     const struct db_shard *const *shards = watch_shards(c->watch, &count);
     for (size_t i = 0; i < count; i++) {
-        note_shard_if_changed(c, shards[i]->id, shards[i]);
+        note_shard_if_changed(c, shards[i]);
     }
     feed->first_count = feed->count;
 }
@@ -219,13 +228,13 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
         return;
     }
     for (size_t i = 0; i < changes->streams.count; i++) {
-        note(feed, (struct change){.stream = (uint32_t)changes->streams.id[i]});
+        note_stream(feed, (uint32_t)changes->streams.id[i]);
     }
     for (size_t i = 0; i < changes->shards.count; i++) {
         uint64_t id = changes->shards.id[i];
-        note_shard_if_changed(c, id, watch_shard(c->watch, id));
+        note_shard_if_changed(c, watch_shard(c->watch, id));
         if ((i == 0 || id >> 32 != changes->shards.id[i - 1] >> 32) && is_of_hidden_stream(c, id)) {
-            note(feed, (struct change){.stream = (uint32_t)(id >> 32)});
+            note_stream(feed, (uint32_t)(id >> 32));
         }
     }
     if (changes->for_archive) {
@@ -299,44 +308,47 @@ static Weir__EscrowHead current_head(const struct controller *c)
     return head;
 }
 
-/* Reads the database once for all brokers. The rows of hidden streams also change with their queues
- * and topics, which the list does not show. */
-static void add_stream(const struct controller *c, struct change *change, struct escrow_rows *rows)
+/* Returns whether the row may be cached. Those of hidden streams also change with their queues and
+ * topics, which the list does not show. */
+static bool pack_row(const struct controller *c, const struct change *change,
+                     struct escrow_rows *rows)
 {
-    struct escrow_feed *feed = own(c);
-    if (change->row_count == feed->count) {
-        rows->packed[rows->count++] =
-            (ProtobufCBinaryData){change->row.size, (uint8_t *)(uintptr_t)change->row.data};
-        rows->bytes += change->row.size;
-        return;
+    if (change->kind == CHANGED_KEY) {
+        escrow_add_key(rows, c->db, change->key);
+    } else if (change->kind == CHANGED_SHARD) {
+        escrow_add_shard(rows, c, change->shard);
+    } else {
+        escrow_add_stream(rows, c, change->stream);
+        return !is_of_hidden_stream(c, db_shard_id(change->stream, 0));
     }
-    escrow_add_stream(rows, c, change->stream);
-    if (!rows->arena.failed && !is_of_hidden_stream(c, db_shard_id(change->stream, 0))) {
-        const ProtobufCBinaryData *row = &rows->packed[rows->count - 1];
-        change->row = arena_copy(&feed->rows, bytes_of(row->data, row->len));
-        change->row_count = feed->rows.failed ? 0 : feed->count;
-    }
+    return true;
 }
 
-/* Packs it once for all brokers. */
-static void add_noted_shard(const struct controller *c, struct noted_shard *noted,
-                            struct escrow_rows *rows)
+static bool is_of_deleted_stream(const struct controller *c, uint64_t shard)
 {
-    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(noted->node.key >> 32));
-    if (stream == NULL || stream->state == DB_STREAM_DELETING) {
-        return;
-    }
-    if (noted->row.data != NULL) {
-        rows->packed[rows->count++] = noted->row;
-        rows->bytes += noted->row.len;
-        return;
-    }
+    const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(shard >> 32));
+    return stream == NULL || stream->state == DB_STREAM_DELETING;
+}
+
+static void add_change(const struct controller *c, struct change *change, struct escrow_rows *rows)
+{
+    struct escrow_feed *feed = own(c);
     size_t at = rows->count;
-    escrow_add_shard(rows, c, noted->node.key);
-    noted->row.data = rows->count > at ? malloc(rows->packed[at].len) : NULL;
-    if (noted->row.data != NULL) {
-        noted->row.len = rows->packed[at].len;
-        memcpy(noted->row.data, rows->packed[at].data, noted->row.len);
+    if (change->kind == CHANGED_SHARD && is_of_deleted_stream(c, change->shard)) {
+        return;
+    }
+    if (change->row != NULL) {
+        rows->packed[rows->count++] = (ProtobufCBinaryData){change->row_bytes, change->row};
+        rows->bytes += change->row_bytes;
+    } else if (pack_row(c, change, rows) && rows->count > at && !rows->arena.failed) {
+        change->row_bytes = (uint32_t)rows->packed[at].len;
+        change->row = arena_take_bytes(&feed->cache, change->row_bytes);
+        if (change->row != NULL) {
+            memcpy(change->row, rows->packed[at].data, change->row_bytes);
+        }
+        if (feed->cached_until_ms == 0) {
+            feed->cached_until_ms = controller_now(c) + CACHE_MS;
+        }
     }
 }
 
@@ -356,14 +368,7 @@ static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
         at->first_revision = totals->version;
     }
     for (; at->change < feed->count && escrow_has_room(rows); at->change++) {
-        struct change *change = &feed->changes[at->change];
-        if (change->shard != NULL) {
-            add_noted_shard(c, change->shard, rows);
-        } else if (change->stream != 0) {
-            add_stream(c, change, rows);
-        } else {
-            escrow_add_key(rows, c->db, change->key);
-        }
+        add_change(c, &feed->changes[at->change], rows);
     }
     at->revision = escrow_add_since(rows, c->db, at->revision);
     at->is_complete = has_all(c, at);
@@ -399,6 +404,9 @@ static void serve(struct controller *c)
     struct escrow_feed *feed = own(c);
     size_t kept = 0;
     uint64_t until_us = net_clock_us() + CONTROLLER_SLICE_US;
+    if (feed->cached_until_ms != 0 && controller_now(c) >= feed->cached_until_ms) {
+        clear_cache(feed);
+    }
     for (size_t i = 0; i < feed->poll_count; i++) {
         const struct poll *poll = &feed->polls[i];
         bool is_due = c->active && (!poll->position.is_complete || !has_all(c, &poll->position));
@@ -458,9 +466,8 @@ static void end(struct controller *c)
 {
     struct escrow_feed *feed = own(c);
     serve(c);
-    arena_release(&feed->rows);
+    clear_list(feed);
     free(feed->changes);
-    forget_shards(feed);
     free(feed->keys.id);
     free(feed->polls);
     free(feed->failures);
