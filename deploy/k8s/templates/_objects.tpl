@@ -77,3 +77,36 @@ metadata:
 spec: {{ toJson $alerts }}
 {{- end }}
 {{- end }}
+
+{{- /* (root): `helm rollback` applies a stored manifest, so only the API server can keep it from stopping servers that hold data.
+       An upgrade that scales in names the generation that it has seen (weir.scalesIn). A stored manifest names an older one. */}}
+{{- define "weir.rollbackGuard" }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: weir-rollback-{{ .Release.Namespace }}
+spec:
+  matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: {{ quote .Release.Namespace }}
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets], resourceNames: [broker, controller]}
+  validations:
+    - expression: >-
+        object.spec.replicas >= oldObject.spec.replicas ||
+        has(object.metadata.annotations) && 'weir/scales-in' in object.metadata.annotations &&
+        object.metadata.annotations['weir/scales-in'] == oldObject.metadata.uid + '/' + string(oldObject.metadata.generation)
+      message: >-
+        this would stop servers that may hold data. To go back and keep them, run helm upgrade with the earlier image and values,
+        and with the present number of replicas. To stop them, drain or remove them first, and then use helm upgrade or kubectl scale
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: weir-rollback-{{ .Release.Namespace }}
+spec:
+  policyName: weir-rollback-{{ .Release.Namespace }}
+  validationActions: [Deny]
+{{- end }}

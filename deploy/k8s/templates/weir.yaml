@@ -61,6 +61,10 @@
 {{- $more := print (include "weir.storeObjects" $) (include "weir.alerts" $)
       (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
       (include "weir.ingress" (list .Values.console.ingress "weir-console" "http")) }}
+{{- $guards := and (ne (toString .Values.rollbackGuard) "false")
+      (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
+      (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
+{{- if $guards }}{{ $more = print $more (include "weir.rollbackGuard" $) }}{{ end }}
 {{- range splitList "\n---\n" $more | rest }}
   {{- $objects = append $objects (print . "\n" | fromYaml) }}
 {{- end }}
