@@ -11,6 +11,7 @@
 #include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/random.h"
+#include "controller/active/stamps.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/archive_rules.h"
@@ -200,6 +201,9 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
         take_reports(c, worker, in);
     }
     take_state(own(c), in->state);
+    if (own(c)->state.line != 0) {
+        stamps_note_archive(c, own(c)->state.line, own(c)->state.index);
+    }
     own(c)->saved_ms = min_u64(own(c)->saved_ms, controller_clock_ms(c)); /* it may be set back */
     if (has_first_state(c) || living_line(c) != 0) {
         duty_by(c, DUTY_ARCHIVE, controller_now(c));
@@ -321,6 +325,7 @@ static void reply_sync(struct controller *c, struct session_call *call, const We
     reply.safe_ms = in->flush_ms != 0 ? all_safe_ms(a) : 0;
     add_generation(c, &reply);
     reply.state = a->state.line != 0 ? &a->state : NULL;
+    reply.stored_index = stamps_of_archive(c, a->line);
     reply.applied_index = a->applied_index;
     reply.needed_index = a->needed_index;
     reply.definitions_revision = watch_settings(c->watch)->definitions_revision;

@@ -139,6 +139,27 @@ void stamps_note_beat(struct controller *c, uint32_t broker, const Weir__BrokerB
     }
 }
 
+/* No broker has the ID 0. In this row start[0].stamp is the line, and `boot` counts the lines. */
+enum { STAMP_KEY_OF_ARCHIVE = 0 };
+
+void stamps_note_archive(struct controller *c, uint64_t line, uint64_t index)
+{
+    struct stamp_row row = get_stamp(c, STAMP_KEY_OF_ARCHIVE);
+    if (row.start[0].stamp != line) {
+        row.start[0].boot++;
+        row.start[0].stamp = line;
+        row.stamp = 0;
+    }
+    row.stamp = max_u64(row.stamp, index);
+    put_stamp(c, &row);
+}
+
+uint64_t stamps_of_archive(const struct controller *c, uint64_t line)
+{
+    const struct stamp_row row = get_stamp(c, STAMP_KEY_OF_ARCHIVE);
+    return row.start[0].stamp == line ? row.stamp : 0;
+}
+
 /* ---- exchanging and storing it ---- */
 
 uint64_t *stamps_export(const struct controller *c, size_t *out_count)

@@ -12,6 +12,11 @@
 /* Of a registered broker. */
 void stamps_note_beat(struct controller *c, uint32_t broker, const Weir__BrokerBeat *beat);
 
+/* The archive's stamp is the index of the newest state in a line. Only the last line is remembered;
+ * the others have 0. */
+void stamps_note_archive(struct controller *c, uint64_t line, uint64_t index);
+uint64_t stamps_of_archive(const struct controller *c, uint64_t line);
+
 /* StateHash.stamps. The caller frees them. NULL and none: out of memory. */
 uint64_t *stamps_export(const struct controller *c, size_t *out_count);
 /* Keeps the newer knowledge of each disk. */

@@ -147,6 +147,9 @@ enum status folder_put(const struct target *target, const struct object *object,
     enum status status = make_folders(path, own, error);
     if (status == STATUS_OK) {
         status = write_file(beside, object->body, error);
+        if (status == STATUS_OK && object->confirm != NULL) {
+            status = object->confirm(object->context, error);
+        }
         if (status == STATUS_OK && object->must_be_new && link(beside, path) != 0) {
             status = errno == EEXIST ? error_set(error, STATUS_EXISTS, "%s exists", path)
                                      : failed("cannot link", beside, error);

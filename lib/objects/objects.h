@@ -19,6 +19,10 @@ struct object {
     /* Only in a directory: objects_delete() also removes the empty directories that the key names
      * after so many bytes; 0: none. A concurrent put into one of them may fail. */
     size_t prune_from;
+    /* Only in a directory; may be NULL. objects_put() calls it before the written file gets its name,
+     * and fails with it. So the object can appear only in the directory that this call has seen. */
+    enum status (*confirm)(void *context, struct error *error);
+    void *context;
 };
 
 struct objects_range {

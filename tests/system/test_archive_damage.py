@@ -277,6 +277,31 @@ def test_an_old_copy_in_place_of_the_directory_takes_no_uploads(start, restarts)
     assert not archive.status()["problems"]
 
 
+@pytest.mark.folder
+def test_a_copy_with_the_newest_head_is_rejected_after_a_restart(start):
+    archive = start()
+    cluster, path, records = archive.cluster, archive.store.path, with_pieces(archive, 1)
+    cluster.local("term", "archivist-1")
+    shutil.copytree(path, f"{path}.copy")
+    cluster.local("start", "archivist-1")
+    cluster.create("later", 1)
+    archive.wait("the state is saved", lambda: archive.status()["state_lag_ms"] == 0)
+    for name in "archivist-1", "controller-1":
+        cluster.local("term", name)
+    os.rename(path, f"{path}.true")
+    os.rename(f"{path}.copy", path)
+    before = archive.store.sizes(PREFIX)
+    for name in "controller-1", "archivist-1":
+        cluster.local("start", name)
+    records.put(100)
+    archive.wait("health tells", lambda: "must share one directory" in str(archive.findings()) or archive.store.sizes(PREFIX) != before)
+    assert archive.store.sizes(PREFIX) == before
+    os.rename(path, f"{path}.copy")
+    os.rename(f"{path}.true", path)
+    records.wait_dropped()
+    records.check()
+
+
 def test_a_store_that_lacks_only_its_marker_does_not_count_as_emptied(start):
     archive = start()
     records = with_pieces(archive, 2)

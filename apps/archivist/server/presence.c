@@ -12,6 +12,7 @@
 #include "apps/archivist/server/worker.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 
 enum { UPLOAD_MS = 60000 }; /* a pack or a state may be named so long before it arrives */
 
@@ -121,40 +122,16 @@ static const struct archive_row *newest_row(struct worker *worker, uint64_t line
     return newest;
 }
 
-/* With the lock: an object that an old copy lacks, or "". Without it, the directory must have a state
- * as in *search. Reports of states are lost when all servers restart, but rows are not. */
-static struct archive_name choose_proof(struct lane *lane, struct state_search *search)
+/* The directory must have the object `proof`, which may be "", or else such a state. */
+static enum status require_state(struct lane *lane, const char *proof, struct state_search search,
+                                 struct error *error)
 {
     struct worker *worker = lane->worker;
-    if (worker->state.line == lane->line) {
-        const struct archive_name *known = &worker->presence.state;
-        search->index = worker->state.index;
-        bool is_newest = archive_name_line(known->text) == lane->line &&
-                         archive_name_index(known->text) >= search->index;
-        return is_newest ? *known : (struct archive_name){0};
-    }
-    const struct archive_row *row = newest_row(worker, lane->line);
-    if (row == NULL) {
-        return (struct archive_name){0};
-    }
-    search->time_ms = row->tip.last_ms;
-    return archive_name_of(row->shard, ARCHIVE_HEAD, &row->head);
-}
-
-static enum status confirm_current(struct lane *lane, struct error *error)
-{
-    struct worker *worker = lane->worker;
-    if (lane->location.target.type != TARGET_FOLDER) {
-        return STATUS_OK;
-    }
-    struct state_search search = {.root_bytes = strlen(lane->location.root)};
-    worker_lock(worker);
-    const struct archive_name proof = choose_proof(lane, &search);
-    worker_unlock(worker);
     if ((search.index == 0 && search.time_ms == 0) ||
-        (proof.text[0] != '\0' && read_object(lane, proof.text, error) == STATUS_OK)) {
+        (proof[0] != '\0' && read_object(lane, proof, error) == STATUS_OK)) {
         return STATUS_OK;
     }
+    search.root_bytes = strlen(lane->location.root);
     const struct archive_name states = archive_line_prefix(lane->line, "state", "");
     enum status status = list_below(lane, states.text, false, find_state, &search, error);
     if (status == STATUS_OK) {
@@ -170,6 +147,33 @@ static enum status confirm_current(struct lane *lane, struct error *error)
     worker->presence.state = search.found;
     worker_unlock(worker);
     return STATUS_OK;
+}
+
+/* After a restart, the newest head stands for what was uploaded since the last state. */
+enum status presence_confirm_current(void *context, struct error *error)
+{
+    struct lane *lane = context;
+    struct worker *worker = lane->worker;
+    if (lane->location.target.type != TARGET_FOLDER) {
+        return STATUS_OK;
+    }
+    struct state_search reported = {0}, after_head = {0};
+    struct archive_name head = {0};
+    worker_lock(worker);
+    const struct archive_name known = worker->presence.state;
+    bool has_report = worker->state.line == lane->line;
+    reported.index = max_u64(has_report ? worker->state.index : 0,
+                             worker->view.line == lane->line ? worker->stored_index : 0);
+    const struct archive_row *row = has_report ? NULL : newest_row(worker, lane->line);
+    if (row != NULL) {
+        head = archive_name_of(row->shard, ARCHIVE_HEAD, &row->head);
+        after_head.time_ms = row->tip.last_ms;
+    }
+    worker_unlock(worker);
+    bool is_newest = archive_name_line(known.text) == lane->line &&
+                     archive_name_index(known.text) >= reported.index;
+    enum status status = require_state(lane, is_newest ? known.text : "", reported, error);
+    return status == STATUS_OK ? require_state(lane, head.text, after_head, error) : status;
 }
 
 /* ---- the whole check ---- */
@@ -239,7 +243,7 @@ enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *
         return STATUS_OK;
     }
     enum status status = take_look(lane, &look, error);
-    status = status == STATUS_OK ? confirm_current(lane, error) : status;
+    status = status == STATUS_OK ? presence_confirm_current(lane, error) : status;
     bool was_marker_lost =
         look.has_marker && !look.had_marker && look.known.marked_line == lane->line;
     worker_lock(worker);

@@ -115,6 +115,8 @@ static enum status put(void *context, const char *name, struct bytes body, struc
     char key[STORE_KEY_BYTES];
     struct object object = store_object(lane, name, key);
     object.body = body;
+    object.confirm = presence_confirm_current;
+    object.context = lane;
     enum status status = presence_confirm(lane, false, error);
     status = status == STATUS_OK
                  ? objects_put(lane->objects, &lane->location.target, &object, error)

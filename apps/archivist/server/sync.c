@@ -296,6 +296,7 @@ static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *r
     }
     worker->applied_index = reply->applied_index;
     worker->needed_index = reply->needed_index;
+    worker->stored_index = reply->stored_index;
 }
 
 static bool is_mine(const struct worker *worker, const uint64_t *hashes, size_t count,

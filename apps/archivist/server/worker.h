@@ -118,7 +118,7 @@ struct worker {
     uint32_t own_shards;
     bool owns_cluster; /* it uploads states, and deletes them and packs */
     Weir__ArchivedState state;
-    uint64_t applied_index, needed_index;
+    uint64_t applied_index, needed_index, stored_index;
     uint64_t flush_ms,
         flushed_ms; /* the records that its state waits for, and those that are there */
     bool is_adopted, wants_generation;
@@ -225,6 +225,8 @@ struct object store_object(const struct lane *lane, const char *name, char key[S
  * directory without the newest state. Unless `is_in_doubt`, an object store is asked only once in
  * each `lag`. */
 NODISCARD enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *error);
+/* Without the lock: only the check for an old copy of a directory. `context` is the lane. */
+NODISCARD enum status presence_confirm_current(void *context, struct error *error);
 /* Without the lock: whether the marker can be read now. */
 bool presence_serves_reads(struct lane *lane);
 /* For worker_type: whether the store is present, and takes and returns an object. */

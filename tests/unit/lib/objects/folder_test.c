@@ -107,3 +107,22 @@ TEST(the_last_deletion_prunes_directories_up_to_the_given_part_of_the_key)
     assert_int_equal(rmdir(line), 0);
     assert_int_equal(rmdir(target.path), 0);
 }
+
+static enum status reject_directory(void *context, struct error *error)
+{
+    const struct target *target = context;
+    assert_int_equal(rmdir(target->path), -1); /* the unfinished file is there */
+    assert_true(folder_lacks(target, &(struct object){.bucket = "", .key = bytes_of_string("a")}));
+    return error_set(error, STATUS_UNAVAILABLE, "an old copy");
+}
+
+TEST(a_directory_is_confirmed_between_the_write_and_the_rename)
+{
+    struct target target = {.path = "/tmp/weir-folder-XXXXXX"};
+    const struct object object = {
+        .bucket = "", .key = bytes_of_string("a"), .confirm = reject_directory, .context = &target};
+    struct error error;
+    assert_non_null(mkdtemp(target.path));
+    assert_int_equal(folder_put(&target, &object, &error), STATUS_UNAVAILABLE);
+    assert_int_equal(rmdir(target.path), 0);
+}
