@@ -44,6 +44,7 @@ struct client {
     uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */
     uint64_t stalled_ms;     /* of a controller: as in its last StateHash */
     uint64_t heard_ms;       /* controller_now() at its last call, or a controller's last message */
+    struct forwarding *forwarding; /* controller/rpc/forwarding.c; or NULL */
 };
 
 struct controller {

@@ -76,7 +76,7 @@ static bool is_about_queues_or_topics(enum rpc_method method)
 static void answer(struct controller *c, const struct call_entry *entry, struct session_call *call)
 {
     if (entry->who == ACTIVE && !c->active) {
-        reply_not_active(c, call);
+        forward_or_redirect(c, call);
         return;
     }
     if (is_about_queues_or_topics(call->method) && controller_awaits_escrow(c)) {

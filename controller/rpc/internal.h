@@ -24,6 +24,7 @@ struct node {
         uint64_t round;
         uint32_t rounds_behind; /* in a row in which far more brokers reached another voter */
     } reach;
+    uint32_t proxy_count; /* sessions of forwarding.c */
     struct net_listener *listener;
     struct process process;         /* its pages and what operators ask of it */
     struct rights_journal *journal; /* what of all decisions its audit log has */
@@ -56,6 +57,15 @@ void dispatch_call(struct session *session, struct session_call *call);
 void dispatch_deferred(struct controller *c); /* those whose turn has come */
 void dispatch_message(struct session *session, enum rpc_method method, struct bytes body,
                       struct bytes attachment);
+
+/* forwarding.c: in place of reply_not_active(), while the call's body is valid. */
+void forward_or_redirect(struct controller *c, struct session_call *call);
+/* When its session ends; when the leader changes or we close; regularly. */
+void forwarding_end(struct client *client);
+void forwarding_end_all(struct controller *c);
+void forwarding_end_idle(struct controller *c);
+/* The handler `trusts_proxy`: only a trusted member may forward. */
+bool forwarding_trusts(struct session *session);
 
 bool backup_under_way(const struct controller *c);
 void backup_release(struct controller *c);

@@ -35,6 +35,7 @@ void reach_check(struct controller *c, const struct raft_node_status *raft)
         return;
     }
     reach->round = round;
+    forwarding_end_idle(c);
     uint32_t ours = count_heard_brokers(c), most = 0, best = 0;
     raft_node_report_reach(c->engine->raft, raft->stalled_ms == 0 ? ours : 0);
     for (uint32_t i = 0; c->active && i < raft->server_count; i++) {
