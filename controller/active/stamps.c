@@ -431,6 +431,16 @@ bool stamps_reject(struct controller *c, struct session_call *call, const Weir__
 
 /* ---- displaced disks ---- */
 
+uint32_t stamps_displaced_broker(const struct controller *c)
+{
+    IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
+        if (is_displaced(stamp_row_at(node))) {
+            return (uint32_t)(node->key >> 32);
+        }
+    }
+    return 0;
+}
+
 void stamps_write_metrics(const struct controller *c, struct metrics *m)
 {
     uint64_t since_ms = stamps_of(c)->unstored_ms;

@@ -38,6 +38,8 @@ bool stamps_reject(struct controller *c, struct session_call *call, const Weir__
 
 /* A displaced disk is reported until it is accepted, or acknowledged as "disks/broker-N". */
 void stamps_write_metrics(const struct controller *c, struct metrics *m);
+/* A broker that has one; 0: none has. */
+uint32_t stamps_displaced_broker(const struct controller *c);
 /* False: `id` names no broker with a displaced disk. Otherwise it answers the call when
  * the acknowledgement is stored, or with an error and no change. */
 bool stamps_acknowledge(struct controller *c, struct session_call *call, const char *id);

@@ -4,6 +4,7 @@
 #include "base/minmax.h"
 #include "base/random.h"
 #include "base/stream_name.h"
+#include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/secret/secret.h"
 #include "proto/schema/command_version.h"
@@ -96,8 +97,25 @@ static void delete_ledger(struct controller *c, struct session_call *call,
     command_for_call(c, call, &command, 1, answer_empty);
 }
 
+/* A stream may seem lost only because its disks are rejected. True: the call was answered. */
+static bool reject_while_displaced(const struct controller *c, struct session_call *call)
+{
+    uint32_t broker = stamps_displaced_broker(c);
+    if (broker != 0) {
+        session_reply_error(
+            call, STATUS_IN_USE, NULL,
+            "a rejected disk of broker-%u may have records that seem lost. Bring it back as weirctl health says, or give it up: weirctl acknowledge disks/broker-%u",
+            broker, broker);
+    }
+    return broker != 0;
+}
+
 void handle_delete_stream(struct controller *c, struct session_call *call, Weir__DeleteStream *in)
 {
+    /* A broker only cleans up after a Firehose stream, and would not try again. */
+    if (call->caller.role != RPC_ROLE_BROKER && reject_while_displaced(c, call)) {
+        return;
+    }
     if (stream_is_ledger(in->name)) {
         delete_ledger(c, call, in);
         return;
@@ -179,15 +197,15 @@ static uint32_t warm_shards_of(const struct controller *c, const Weir__StreamCon
 void handle_stream_control(struct controller *c, struct session_call *call, Weir__StreamControl *in)
 {
     enum status status = check_control(c, call, in);
+    bool deletes = in->kind_case == WEIR__STREAM_CONTROL__KIND_DELETE_STREAM;
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "this change of a stream: %s", status_text(status));
-    } else {
+    } else if (!deletes || !reject_while_displaced(c, call)) {
         Weir__CmdStreamControl control = WEIR__CMD_STREAM_CONTROL__INIT;
         control.control = in;
         control.warm_shards = warm_shards_of(c, in);
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
-        bool deletes = in->kind_case == WEIR__STREAM_CONTROL__KIND_DELETE_STREAM;
         command_for_call(c, call, &command,
                          deletes ? weight_of(c, in->name) : 1 + control.warm_shards, answer_stream);
     }

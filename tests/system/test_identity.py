@@ -280,6 +280,7 @@ def test_a_displaced_disk_is_reported_until_it_is_given_up(c):
     each(c, "start", ["controller-1", "broker-1"])
     c.run("weirctl", "acknowledge", "all")
     wait_finding(c, "disk_displaced")
+    assert "acknowledge disks/broker-1" in c.run("weirctl", "stream", "delete", "kept", check=False).stderr
     obstacle = data(c, "controller-1") / "stamps.new"
     wait_for("no write is under way", 30, lambda: c.run("mkdir", obstacle, check=False).returncode == 0)
     assert "cannot write its file stamps" in c.run("weirctl", "acknowledge", "disks/broker-1", check=False).stderr
