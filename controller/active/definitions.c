@@ -429,6 +429,14 @@ static void change(struct controller *c, struct session_call *call, Weir__Defini
     command_for_call(c, call, &command, 1, answer_change);
 }
 
+static bool is_restored_delivery(const struct controller *c, const char *name)
+{
+    Weir__Definition *row = db_definition_find(c->db, SPEC_KIND, name);
+    bool is_restored = row != NULL && row->created_ms < archive_settings(c)->restored_ms;
+    weir__definition__free_unpacked(row, NULL);
+    return is_restored;
+}
+
 /* The original cluster runs the same delivery, to the same target. */
 static bool resumes_in_a_drill(const struct controller *c, const Weir__DefinitionControl *in)
 {
@@ -438,14 +446,24 @@ static bool resumes_in_a_drill(const struct controller *c, const Weir__Definitio
     bool writes_once = in->action == WEIR__DEFINITION_CONTROL__ACTION__CREATE &&
                        (strcmp(in->definition->kind, SPEC_REDRIVE_KIND) == 0 ||
                         strcmp(in->definition->kind, SPEC_TEST_KIND) == 0);
-    if (!(resumes || writes_once) || archive == NULL || !archive->is_from_archive ||
-        !archive_neighbors(c).is_old) {
+    return (resumes || writes_once) && archive != NULL && archive->is_from_archive &&
+           archive_neighbors(c).is_old && is_restored_delivery(c, in->definition->name);
+}
+
+/* It may have been resumed before the original could be seen. Workers run no delivery that they
+ * cannot fetch, report why, and ask again. */
+static bool waits_for_adoption(const struct controller *c, const Weir__Definition *named)
+{
+    const Weir__ArchiveSettings *archive = archive_settings(c);
+    if (archive == NULL || !archive->is_from_archive || archive->n_old_lines == 0 ||
+        archive->owns_old_lines || strcmp(named->kind, SPEC_KIND) != 0) {
         return false;
     }
-    Weir__Definition *row = db_definition_find(c->db, SPEC_KIND, in->definition->name);
-    bool is_restored = row != NULL && row->created_ms < archive->restored_ms;
-    weir__definition__free_unpacked(row, NULL);
-    return is_restored;
+    size_t watchers = 0;
+    (void)archive_workers(c, &watchers);
+    return (watchers == 0 || archive_neighbors(c).is_old ||
+            archive_restore_is_recent(archive, controller_clock_ms(c))) &&
+           is_restored_delivery(c, named->name);
 }
 
 void handle_definition_control(struct controller *c, struct session_call *call,
@@ -455,6 +473,10 @@ void handle_definition_control(struct controller *c, struct session_call *call,
         list(c, call, in);
     } else if (in->definition == NULL) {
         session_reply_error(call, STATUS_INVALID, NULL, "no definition is named");
+    } else if (call->caller.role == RPC_ROLE_WORKER && waits_for_adoption(c, in->definition)) {
+        session_reply_error(
+            call, STATUS_IN_USE, NULL,
+            "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt");
     } else if (in->action == WEIR__DEFINITION_CONTROL__ACTION__GET) {
         get(c, call, in);
     } else if (call->caller.role == RPC_ROLE_WORKER) {

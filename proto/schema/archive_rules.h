@@ -21,16 +21,20 @@ static inline uint32_t archive_kept_hours(const Weir__ArchiveSettings *archive,
                : hours;
 }
 
-/* A26: the cluster was restored as a whole, and calls no subscriber. It is not adopted, or so new that
- * a living original may not have shown itself: that uploads a state every five times `lag`, perhaps
- * 15 s late, and workers look for one in each `lag`. The clocks may be behind the restored state. */
+/* A26: a living original may not have shown itself yet. It uploads a state every five times `lag`,
+ * perhaps 15 s late, and workers look for one in each `lag`. The clocks may be behind the restored state. */
+static inline bool archive_restore_is_recent(const Weir__ArchiveSettings *archive, uint64_t now_ms)
+{
+    uint64_t watch_ms = 6 * archive->longest_lag_ms + 15000;
+    return now_ms < archive->restored_ms + watch_ms && archive->restored_ms < now_ms + watch_ms;
+}
+
+/* The cluster was restored as a whole, and calls no subscriber: it is recent, or not adopted. */
 static inline bool archive_may_be_drill(const Weir__ArchiveSettings *archive, uint64_t now_ms)
 {
     if (archive == NULL || !archive->is_from_archive || archive->generation == 0 ||
         archive->n_old_lines == 0) {
         return false;
     }
-    uint64_t watch_ms = 6 * archive->longest_lag_ms + 15000;
-    return !archive->owns_old_lines ||
-           (now_ms < archive->restored_ms + watch_ms && archive->restored_ms < now_ms + watch_ms);
+    return !archive->owns_old_lines || archive_restore_is_recent(archive, now_ms);
 }
