@@ -80,6 +80,12 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
             }
         }
     }
+    if (prom_max(metrics, "weir_controller_unreached") > 0) {
+        judge_add(
+            judge, ABOUT("clients_cut_off", "controller", name), WARNING,
+            "check the network and the firewall: clients and workers must reach all controllers",
+            "a client or worker cannot reach the active %s, which cannot hand over now", name);
+    }
     judge_displaced_disks(judge, metrics);
     if (prom_max(metrics, "weir_controller_uneven_snapshots") > 0) {
         judge_add(

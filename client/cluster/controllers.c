@@ -62,17 +62,6 @@ static bool same_endpoint(const struct endpoint *a, const struct endpoint *b)
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
-/* While a connection to it hangs, calls stay with the follower that forwards them. */
-static void learn_active(struct cluster *cluster, uint32_t id)
-{
-    size_t at = controller_of_id(cluster, id);
-    bool is_dialing = at < cluster->peer_count && cluster->peers[at]->session != NULL &&
-                      !cluster->peers[at]->open;
-    if (id != 0 && (id != cluster->announced || !is_dialing)) {
-        cluster->active_hint = cluster->announced = id;
-    }
-}
-
 void controllers_learn(struct cluster *cluster)
 {
     const struct route *metadata = cluster->metadata;
@@ -101,7 +90,9 @@ void controllers_learn(struct cluster *cluster)
             }
         }
     }
-    learn_active(cluster, route_active_controller(metadata));
+    if (route_active_controller(metadata) != 0) {
+        cluster->active_hint = route_active_controller(metadata);
+    }
 }
 
 static void wake_waiters(struct controller_peer *peer, bool open)

@@ -66,7 +66,6 @@ struct cluster {
     struct controller_peer *peers[PEERS_MAX];
     size_t peer_count;
     uint32_t active_hint; /* id of the controller that should be active; 0: unknown */
-    uint32_t announced;   /* the same by the last metadata; the hint may name one that forwards */
     struct error trouble;
     struct error rejection;     /* of our access key, since the last metadata */
     uint32_t rejected_renewals; /* net_tls_renewals() at that time */

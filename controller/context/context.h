@@ -44,7 +44,10 @@ struct client {
     uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */
     uint64_t stalled_ms;     /* of a controller: as in its last StateHash */
     uint64_t heard_ms;       /* controller_now() at its last call, or a controller's last message */
-    struct forwarding *forwarding; /* controller/rpc/forwarding.c; or NULL */
+    struct redirects {
+        uint32_t leader;
+        uint64_t first_ms, last_ms;
+    } redirects; /* its latest series of them (controller/rpc/reach.c) */
 };
 
 struct controller {

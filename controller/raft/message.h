@@ -31,7 +31,7 @@ struct raft_packet {
     uint32_t type;
     uint64_t term;
     struct raft_message message; /* libraft's types; server_id and address are the shell's */
-    uint64_t round;              /* READ_PROBE, READ_ANSWER; the number of REACH */
+    uint64_t round;              /* READ_PROBE, READ_ANSWER; REACH: client << 32 | brokers */
     /* INSTALL_SNAPSHOT (message.install_snapshot.data stays empty) and SNAPSHOT_NEXT */
     uint64_t snapshot_index, snapshot_bytes, chunk_offset;
     uint8_t snapshot_hash[RAFT_HASH_BYTES];

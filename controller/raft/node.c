@@ -483,7 +483,7 @@ enum status raft_node_receive(struct raft_node *node, uint32_t from, struct byte
         return status;
     }
     if (packet.type == RAFT_REACH) {
-        raft_peers_note_reach(node, from, (uint32_t)packet.round);
+        raft_peers_note_reach(node, from, packet.round);
     } else if (from != node->options.id && node->started) {
         raft_core_receive(&node->core, net_now_ms(node->options.loop), from, &packet);
         raft_node_settle(node);

@@ -21,6 +21,7 @@ struct raft_peer {
     bool leaving;          /* its link was closed, and its session's end is still to come */
     bool distrusts_us;     /* it has said so on the present session */
     uint32_t reach;        /* by its last RAFT_REACH */
+    uint32_t redirected;   /* ditto */
     uint64_t reach_until_ms;
 };
 
@@ -73,7 +74,7 @@ NODISCARD enum status raft_node_take_snapshot(void *data);
 /* peers.c: NO_MEMORY */
 NODISCARD enum status raft_peers_open(struct raft_node *node, struct error *error);
 void raft_peers_close(struct raft_node *node);
-void raft_peers_note_reach(struct raft_node *node, uint32_t from, uint32_t brokers);
+void raft_peers_note_reach(struct raft_node *node, uint32_t from, uint64_t report);
 void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_packet *packet);
 bool raft_peer_is_connected(const struct raft_peer *peer);
 /* A member; NULL. */

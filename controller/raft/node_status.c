@@ -69,7 +69,10 @@ struct raft_node_peer raft_node_peer(const struct raft_node *node, uint32_t id)
     if (peer != NULL && peer->link != NULL) {
         out.session = net_link_session(peer->link);
         out.distrusts_us = out.session != NULL && peer->distrusts_us;
-        out.reach = net_now_ms(node->options.loop) < peer->reach_until_ms ? peer->reach : 0;
+        if (net_now_ms(node->options.loop) < peer->reach_until_ms) {
+            out.reach = peer->reach;
+            out.redirected = peer->redirected;
+        }
     }
     if (member != NULL) {
         out.rejoin_boot = raft_core_rejoin_boot(member->address);

@@ -281,22 +281,24 @@ void raft_node_tell(struct raft_node *node, enum rpc_method method, const Protob
     }
 }
 
-void raft_node_report_reach(struct raft_node *node, uint32_t brokers)
+void raft_node_report_reach(struct raft_node *node, uint32_t brokers, uint32_t redirected)
 {
-    const struct raft_packet packet = {
-        .type = RAFT_REACH, .term = raft_current_term(&node->core.raft), .round = brokers};
+    const struct raft_packet packet = {.type = RAFT_REACH,
+                                       .term = raft_current_term(&node->core.raft),
+                                       .round = (uint64_t)redirected << 32 | brokers};
     uint32_t leader = raft_core_leader(&node->core);
     if (leader != 0 && leader != node->options.id) {
         raft_peers_send(node, leader, &packet);
     }
 }
 
-void raft_peers_note_reach(struct raft_node *node, uint32_t from, uint32_t brokers)
+void raft_peers_note_reach(struct raft_node *node, uint32_t from, uint64_t report)
 {
     enum { VALID_MS = 2000 };
     for (uint32_t i = 0; i < RAFT_PEERS_MAX; i++) {
         if (node->peers[i].used && node->peers[i].server.id == from) {
-            node->peers[i].reach = brokers;
+            node->peers[i].reach = (uint32_t)report;
+            node->peers[i].redirected = (uint32_t)(report >> 32);
             node->peers[i].reach_until_ms = net_now_ms(node->options.loop) + VALID_MS;
         }
     }

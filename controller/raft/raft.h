@@ -254,6 +254,7 @@ struct raft_node_peer {
     uint64_t match;          /* as above */
     uint64_t rejoin_boot;    /* from RAFT_CHANGE_DEMOTE until it is promoted */
     uint32_t reach;          /* by its raft_node_report_reach(); 0 without a recent one */
+    uint32_t redirected;     /* ditto */
 };
 struct raft_node_peer raft_node_peer(const struct raft_node *node, uint32_t id);
 /* Whether the newest configuration is committed. */
@@ -262,8 +263,9 @@ bool raft_node_is_settled(const struct raft_node *node);
  * False: there is none. */
 bool raft_node_record_address(struct raft_node *node);
 
-/* A follower tells its leader how many brokers reach it; call it once a second. */
-void raft_node_report_reach(struct raft_node *node, uint32_t brokers);
+/* A follower tells its leader how many brokers reach it, and which client it keeps redirecting (0:
+ * none). Call it once a second. */
+void raft_node_report_reach(struct raft_node *node, uint32_t brokers, uint32_t redirected);
 
 /* Hands leadership to controller `to` (0: any voter that is up to date). NOT_ACTIVE; INVALID: no
  * such voter; BUSY: one is under way. Success shows in `changed`. */

@@ -117,10 +117,7 @@ static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
         trace(TRACE_INFO, "controller", "term %llu: controller-%u leads", (unsigned long long)term,
               leader);
     }
-    if (leader != c->engine->leader) {
-        c->engine->leader = leader;
-        forwarding_end_all(c);
-    }
+    c->engine->leader = leader;
     if (active && !c->active) {
         c->active = true;
         c->counts.activations++;
@@ -191,7 +188,6 @@ static void on_closed(struct session *session, const struct error *why)
     if (client->session == NULL) {
         return;
     }
-    forwarding_end(client);
     list_remove(&client->node);
     if (!client->controller->engine->closing) {
         brokers_session_lost(client->controller, client);
@@ -212,7 +208,6 @@ static const struct session_handlers session_handlers_of_ours = {
     .closed = on_closed,
     .keys = &controller_session_keys,
     .standing = on_hello,
-    .trusts_proxy = forwarding_trusts,
 };
 
 /* ---- life ---- */
@@ -437,7 +432,6 @@ void controller_close(struct controller *c)
     duties_end(c);
     net_timer_stop(c->options.loop, &c->node->hashes_timer);
     net_timer_stop(c->options.loop, &c->node->members_timer);
-    forwarding_end_all(c);
     watchers_close(c);
     if (c->engine->raft != NULL) {
         raft_node_close(c->engine->raft);

@@ -76,7 +76,7 @@ static bool is_about_queues_or_topics(enum rpc_method method)
 static void answer(struct controller *c, const struct call_entry *entry, struct session_call *call)
 {
     if (entry->who == ACTIVE && !c->active) {
-        forward_or_redirect(c, call);
+        reach_redirect(c, call);
         return;
     }
     if (is_about_queues_or_topics(call->method) && controller_awaits_escrow(c)) {
@@ -108,6 +108,7 @@ void dispatch_call(struct session *session, struct session_call *call)
         session_reply_error(call, STATUS_CLOSING, NULL, "the controller is closing");
         return;
     }
+    reach_note_call(c, session);
     bool is_of_process = call->method >= RPC_LOG_LEVEL && call->method <= RPC_AUDIT_LOG;
     if ((is_of_process && !judge_call(c, call, NULL)) || process_called(&c->node->process, call)) {
         return;

@@ -133,7 +133,7 @@ static void add_leaderless(uint64_t shard, uint32_t broker, uint64_t since_ms, v
 void handle_events(struct controller *c, struct session_call *call, Weir__GetEvents *in)
 {
     if (!c->active && c->engine->leader != 0 && c->engine->leader != c->options.id) {
-        forward_or_redirect(c, call);
+        reach_redirect(c, call);
         return;
     }
     struct event_page *page = calloc(1, sizeof(*page));

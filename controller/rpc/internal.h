@@ -15,6 +15,8 @@
 enum { TABLE_RATES = 256 };
 enum backup_slot { BACKUP_FOR_ADMINS, BACKUP_FOR_WORKERS, BACKUP_SLOTS };
 
+enum { REACH_CLIENT_SLOTS = 16384 };
+
 struct node {
     struct controller *controller;
     struct trust trust;
@@ -22,9 +24,12 @@ struct node {
     bool was_stalled; /* at its last tick */
     struct reach_rounds {
         uint64_t round;
-        uint32_t rounds_behind; /* in a row in which far more brokers reached another voter */
+        uint32_t rounds_behind;     /* in a row in which far more brokers reached another voter */
+        uint32_t rounds_missed;     /* in a row in which a client reached only another voter */
+        uint64_t reported_until_ms; /* if we become active before then, it was for a client */
+        uint64_t stays_until_ms;    /* before then we do not hand over for a client */
+        uint32_t heard_until[REACH_CLIENT_SLOTS]; /* a round, by a hash of the caller's process */
     } reach;
-    uint32_t proxy_count; /* sessions of forwarding.c */
     struct net_listener *listener;
     struct process process;         /* its pages and what operators ask of it */
     struct rights_journal *journal; /* what of all decisions its audit log has */
@@ -57,15 +62,6 @@ void dispatch_call(struct session *session, struct session_call *call);
 void dispatch_deferred(struct controller *c); /* those whose turn has come */
 void dispatch_message(struct session *session, enum rpc_method method, struct bytes body,
                       struct bytes attachment);
-
-/* forwarding.c: in place of reply_not_active(), while the call's body is valid. */
-void forward_or_redirect(struct controller *c, struct session_call *call);
-/* When its session ends; when the leader changes or we close; regularly. */
-void forwarding_end(struct client *client);
-void forwarding_end_all(struct controller *c);
-void forwarding_end_idle(struct controller *c);
-/* The handler `trusts_proxy`: only a trusted member may forward. */
-bool forwarding_trusts(struct session *session);
 
 bool backup_under_way(const struct controller *c);
 void backup_release(struct controller *c);
@@ -100,8 +96,12 @@ void members_refuse(struct controller *c, struct session *session);
 NODISCARD enum status members_start(struct controller *c);
 /* rejoin.c: the active controller's next step for each member that it does not trust. */
 void rejoin_advance(struct controller *c, const struct raft_node_status *raft);
-/* reach.c: hands over if brokers cannot reach us. Call it several times a second. */
+/* reach.c: hands over if brokers or clients cannot reach us. Call it several times a second. */
 void reach_check(struct controller *c, const struct raft_node_status *raft);
+void reach_note_call(struct controller *c, const struct session *session);
+/* As reply_not_active(), and notes a client that keeps coming back. */
+void reach_redirect(struct controller *c, struct session_call *call);
+void reach_write_metrics(const struct controller *c, struct metrics *m);
 
 /* CORRUPT: this directory was found to differ. */
 NODISCARD enum status hashes_open(struct controller *c, struct error *error);

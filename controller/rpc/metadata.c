@@ -81,7 +81,7 @@ void handle_get_metadata(struct controller *c, struct session_call *call, Weir__
         return;
     }
     if (!c->active) {
-        forward_or_redirect(c, call);
+        reach_redirect(c, call);
         return;
     }
     struct read *read = calloc(1, sizeof(*read));

@@ -193,6 +193,7 @@ static void write_metrics(void *context, struct metrics *m)
         write_restore_file(c, m);
         stamps_write_metrics(c, m);
         trust_metrics(c, m);
+        reach_write_metrics(c, m);
         write_shards(c, m);
         write_brokers(c, m);
         write_work(c, m);

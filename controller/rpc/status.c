@@ -244,7 +244,7 @@ void handle_cluster_status(struct controller *c, struct session_call *call, Weir
 {
     (void)in;
     if (!c->active && c->engine->leader != 0 && c->engine->leader != c->options.id) {
-        forward_or_redirect(c, call);
+        reach_redirect(c, call);
         return;
     }
     uint8_t cluster[CLUSTER_ID_BYTES];

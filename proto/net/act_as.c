@@ -35,7 +35,7 @@ NODISCARD static bool sign(const struct session *session, const uint8_t key[SIGN
 
 /* ---- the dialler's side ---- */
 
-void act_as_on_reply(struct session_request *request, const struct session_reply *reply)
+static void on_reply(struct session_request *request, const struct session_reply *reply)
 {
     struct session *session = request->session;
     if (session->state != SESSION_HELLO) {
@@ -71,7 +71,7 @@ static void send_signed(struct session *session, struct tls_credentials *own, co
     body.signature = (ProtobufCBinaryData){.data = signature, .len = sizeof(signature)};
     if (!is_signed ||
         session_put_call(session, RPC_ACT_AS, (struct session_payload){.body = &body.base}, 0,
-                         &session->hello, act_as_on_reply) != STATUS_OK) {
+                         &session->hello, on_reply) != STATUS_OK) {
         session_close(session, STATUS_NO_MEMORY, "out of memory for the ACT_AS");
     }
 }
@@ -235,23 +235,15 @@ NODISCARD static enum status verify(struct session *session, const uint8_t *sign
     return listener_admit(session->listener, session, error);
 }
 
-NODISCARD static enum status admit_user(struct session *session, struct bytes body,
-                                        struct error *error)
-{
-    Weir__ActAs *in = weir__act_as__unpack(NULL, body.size, body.data);
-    enum status status = take_user(session, in, error);
-    if (status == STATUS_OK) {
-        status = verify(session, in->signature.data, error);
-    }
-    weir__act_as__free_unpacked(in, NULL);
-    return status;
-}
-
 void session_on_act_as(struct session *session, const struct frame_header *h, struct bytes body)
 {
     struct error why;
-    enum status status = session->proxy.is_accepted ? proxy_admit(session, body, &why)
-                                                    : admit_user(session, body, &why);
+    Weir__ActAs *in = weir__act_as__unpack(NULL, body.size, body.data);
+    enum status status = take_user(session, in, &why);
+    if (status == STATUS_OK) {
+        status = verify(session, in->signature.data, &why);
+    }
+    weir__act_as__free_unpacked(in, NULL);
     if (status != STATUS_OK) {
         session_put_error(session, h->call, RPC_ACT_AS, status, NULL, why.text);
         session_refuse(session, status, "%.80s: %s", session->conn.address, why.text);

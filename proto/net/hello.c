@@ -219,8 +219,6 @@ static void on_hello_reply(struct session_request *request, const struct session
     keep_hello(session, hello);
     if (status != STATUS_OK) {
         refuse_other(session, &why);
-    } else if (session->proxy.client != NULL) {
-        proxy_send_client(session);
     } else if (net_tls_has_credentials(session->options.tls)) {
         act_as_send(session, hello->region, hello->date);
     } else {
@@ -234,8 +232,7 @@ static void say_hello(struct session *session)
     struct hello_fields fields;
     Weir__Hello hello;
     fill_hello(session, &fields, &hello);
-    hello.is_proxy = session->proxy.client != NULL;
-    hello.acts_as = hello.is_proxy || net_tls_has_credentials(session->options.tls);
+    hello.acts_as = net_tls_has_credentials(session->options.tls);
     hello.disk_gen = session->options.disk_gen;
     enum status status =
         session_put_call(session, RPC_HELLO, (struct session_payload){.body = &hello.base}, 0,
@@ -283,10 +280,10 @@ static enum status verify_hello(struct session *session, struct bytes body, stru
     }
     status = check_hello(session, hello, why);
     keep_hello(session, hello);
-    bool needs_key = hello->acts_as || !has_certificate, is_proxy = hello->is_proxy;
+    bool needs_key = hello->acts_as || !has_certificate;
     weir__hello__free_unpacked(hello, NULL);
     if (status == STATUS_OK && needs_key) {
-        return is_proxy ? proxy_expect(session, why) : act_as_expect(session, why);
+        return act_as_expect(session, why);
     }
     return status == STATUS_OK && session->listener != NULL
                ? listener_admit(session->listener, session, why)

@@ -182,8 +182,6 @@ struct session_handlers {
     const struct session_keys *keys; /* NULL: only certificates are accepted */
     /* For the HELLO of a controller; borrowed until that is sent. May be NULL. */
     struct Weir__Standing *(*standing)(struct session *session);
-    /* Whether this controller may act for a client (proxy.h); before `opened`. NULL: none may. */
-    bool (*trusts_proxy)(struct session *session);
 };
 
 struct session_options {

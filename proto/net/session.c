@@ -145,8 +145,8 @@ static enum status check_sendable(struct session *session, enum rpc_method metho
         session->is_busy = true;
         return STATUS_BUSY;
     }
-    if (session->pipe != NULL || session->proxy.client != NULL) {
-        return STATUS_OK; /* the socket before or behind it checks the method */
+    if (session->pipe != NULL) {
+        return STATUS_OK;
     }
     const struct net_tls *tls = session->options.tls;
     return rpc_method_check(method, kind,

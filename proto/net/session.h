@@ -37,20 +37,12 @@ struct acting {
     uint64_t looked_ms, revoked_ms; /* when the key was last looked up, and first found gone */
 };
 
-/* Of either end of a session on behalf of a client (proxy.h). */
-struct session_proxy {
-    const struct session *client; /* of the dialler; not valid once it is closing */
-    bool is_accepted;             /* this is the listener's end */
-    struct door door;             /* the client's; an empty ID: none */
-};
-
 struct session {
     struct conn conn;
     struct session_options options;
     enum session_state state;
     struct rpc_identity peer;
     struct acting acting;
-    struct session_proxy proxy;
     char software[SOFTWARE_BYTES];   /* of its HELLO */
     uint32_t protocol;               /* both speak it */
     uint32_t commands;               /* of a controller's HELLO */
@@ -157,18 +149,12 @@ void session_deny_readers(struct session *session, const char *why);
 /* act_as.c */
 extern const char session_revoked_text[];
 void act_as_send(struct session *session, const char *region, const char *date);
-void act_as_on_reply(struct session_request *request, const struct session_reply *reply);
 /* True: its credentials were renewed, and it is closing. */
 bool act_as_close_outdated(struct session *session);
 NODISCARD enum status act_as_expect(struct session *session, struct error *error);
 void session_on_act_as(struct session *session, const struct frame_header *h, struct bytes body);
 /* Starts `deadline`, if the session is open and has a user. */
 void act_as_schedule_check(struct session *session);
-
-/* proxy.c */
-void proxy_send_client(struct session *session);
-NODISCARD enum status proxy_expect(struct session *session, struct error *error);
-NODISCARD enum status proxy_admit(struct session *session, struct bytes body, struct error *error);
 
 /* hello.c */
 void session_established(struct conn *conn);

@@ -23,9 +23,6 @@ static bool name_reached(const struct session *session, char out[CONN_SOURCE_BYT
 
 const struct door *session_door(const struct session *session, const struct doors *doors)
 {
-    if (session != NULL && session->proxy.is_accepted) {
-        return session->proxy.door.id[0] != '\0' ? &session->proxy.door : NULL;
-    }
     char here[CONN_SOURCE_BYTES];
     return doors->count > 0 && session != NULL && name_reached(session, here)
                ? doors_at(doors, here)

@@ -9,6 +9,7 @@ import signal
 import socket
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -419,31 +420,25 @@ def test_a_controller_behind_a_firewall_hands_over(namespaces, c):
 
 @pytest.mark.cluster(controllers=3, settings=SMALL)
 @pytest.mark.parametrize("how", ["DROP", "REJECT"])
-def test_clients_that_cannot_reach_the_active_controller_are_forwarded(namespaces, c, how, tmp_path):
-    def cut_off(*words, **options):
-        return c.run("setpriv", "--regid", group, "--clear-groups", "weirctl", *words, **options)
+def test_a_controller_that_a_client_cannot_reach_hands_over_once(namespaces, c, how):
+    def block(name):
+        c.run("iptables", "-w", "-F", "OUTPUT")
+        c.run("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", setting(c, name, "listen-port"), "-m", "owner", "--gid-owner", "7311", "-j", how)
 
-    def key_of(*words):
-        text = c.run("weirctl", "key", "create", *words, "--export").stdout
-        return dict(c.env, **{f"WEIR_{key}": value for key, value in re.findall(r"AWS_(\w*ACCESS_KEY\w*)='?([^'\s]+)", text)})
+    def create(stream):
+        c.run("setpriv", "--regid", "7311", "--clear-groups", "weirctl", "stream", "create", stream, "--timeout", "50s")
 
-    for name in "controller-1", "controller-2", "controller-3":
-        c.configure(name, f"endpoints = vpce-{name}=127.0.0.1")
     wait_green(c)
-    group, active, ann, bea = "7311", c.active_controller(), key_of("ann"), key_of("bea", "--no-policy")
-    c.run("iptables", "-w", "-A", "OUTPUT", "-p", "tcp", "--dport", setting(c, active, "listen-port"), "-m", "owner", "--gid-owner", group, "-j", how)
-    cut_off("stream", "create", "by-certificate")
-    cut_off("stream", "create", "by-key", env=ann)
-    assert "kinesis:CreateStream" in cut_off("stream", "create", "denied", env=bea, check=False).stderr
-
-    policy = tmp_path / "policy.json"
-    policy.write_text(json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": "*", "Action": "kinesis:Put*", "Resource": "*"}}))
-    for name in {"controller-1", "controller-2", "controller-3"} - {active}:
-        c.run("weirctl", "endpoint", "policy", f"vpce-{name}", str(policy))
-    assert "kinesis:CreateStream" in cut_off("stream", "create", "denied", env=ann, check=False).stderr
-    assert "by-key" in cut_off("events").stdout
-    assert c.active_controller() == active
-    c.run("iptables", "-w", "-F", "OUTPUT")
+    block(first := c.active_controller())
+    create("first")
+    block(second := c.active_controller())
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(create, "second")
+        assert second in findings(c, "clients_cut_off")[0]["what"]
+        assert c.active_controller() == second != first
+        c.run("iptables", "-w", "-F", "OUTPUT")
+        waiting.result()
+    wait_green(c)
 
 
 def test_blocked_aws_ports_are_named(namespaces, c):
