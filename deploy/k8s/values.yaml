@@ -113,9 +113,6 @@ tools: true
 # Admits clients from inside the cluster only, and metrics requests from monitoring.namespace only.
 networkPolicy: true
 
-# Keeps `helm rollback` from stopping brokers or controllers, from Kubernetes 1.30. You must be allowed to create admission policies.
-rollbackGuard: true
-
 monitoring:
   namespace: monitoring
   # A ServiceMonitor and a PodMonitor for the Prometheus operator.

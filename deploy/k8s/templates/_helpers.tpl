@@ -57,7 +57,7 @@
   {{- $_ := merge $object (deepCopy $labels) }}
   {{- if hasPrefix "Cluster" $object.kind }}
     {{- range compact (list $object.metadata $object.roleRef) }}{{ $_ := set . "name" (print .name "-" $namespace) }}{{ end }}
-  {{- else if not (hasPrefix "ValidatingAdmission" $object.kind) }}
+  {{- else }}
     {{- $_ := set $object.metadata "namespace" $namespace }}
   {{- end }}
   {{- range $object.subjects }}{{ $_ := set . "namespace" $namespace }}{{ end }}
@@ -116,7 +116,6 @@
   {{- $pod := $object.spec.template }}
   {{- $container := first $pod.spec.containers }}
   {{- $_ := set $object.spec "replicas" $values.replicas }}
-  {{- if eq $object.kind "StatefulSet" }}{{ include "weir.scalesIn" . }}{{ end }}
   {{- $_ := set $container "resources" $values.resources }}
   {{- $_ := merge $pod.spec (pick $values "nodeSelector" "tolerations" "priorityClassName") }}
   {{- with $values.podAnnotations }}{{ $_ := set $pod.metadata "annotations" . }}{{ end }}
@@ -160,16 +159,6 @@
   {{- include "weir.env" (list $container $values.config) }}
   {{- include "weir.upsert" (list $pod.spec "volumes" $values.extraVolumes) }}
   {{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.extraVolumeMounts | default list)) }}
-{{- end }}
-
-{{- /* (root, StatefulSet): lets this change pass weir.rollbackGuard, once. */}}
-{{- define "weir.scalesIn" }}
-  {{- $object := last . }}
-  {{- with lookup "apps/v1" "StatefulSet" (first .).Release.Namespace $object.metadata.name }}
-    {{- if lt (int $object.spec.replicas) (int .spec.replicas) }}
-      {{- $_ := set $object.metadata "annotations" (dict "weir/scales-in" (printf "%v/%d" .metadata.uid (int .metadata.generation))) }}
-    {{- end }}
-  {{- end }}
 {{- end }}
 
 {{- /* (root, controller's container): a cluster that runs without a quota may hold more, and would reject KCL's leases. */}}

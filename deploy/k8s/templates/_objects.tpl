@@ -78,35 +78,49 @@ spec: {{ toJson $alerts }}
 {{- end }}
 {{- end }}
 
-{{- /* (root): `helm rollback` applies a stored manifest, so only the API server can keep it from stopping servers that hold data.
-       An upgrade that scales in names the generation that it has seen (weir.scalesIn). A stored manifest names an older one. */}}
-{{- define "weir.rollbackGuard" }}
+{{- /* (root): keeps a rollback to this revision from stopping servers that were added since. Only a rollback creates these. */}}
+{{- define "weir.rollbackCheck" }}
+{{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $metadata := dict "name" "check-rollback" "annotations" $hook | toJson }}
 ---
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: weir-rollback-{{ .Release.Namespace }}
-spec:
-  matchConstraints:
-    namespaceSelector:
-      matchLabels:
-        kubernetes.io/metadata.name: {{ quote .Release.Namespace }}
-    resourceRules:
-      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets], resourceNames: [broker, controller]}
-  validations:
-    - expression: >-
-        object.spec.replicas >= oldObject.spec.replicas ||
-        has(object.metadata.annotations) && 'weir/scales-in' in object.metadata.annotations &&
-        object.metadata.annotations['weir/scales-in'] == oldObject.metadata.uid + '/' + string(oldObject.metadata.generation)
-      message: >-
-        this would stop servers that may hold data. To go back and keep them, run helm upgrade with the earlier image and values,
-        and with the present number of replicas. To stop them, drain or remove them first, and then use helm upgrade or kubectl scale
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{ $metadata }}
 ---
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{ $metadata }}
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [broker, controller], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{ $metadata }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: check-rollback}
+subjects:
+  - {kind: ServiceAccount, name: check-rollback}
+---
+apiVersion: v1
+kind: Pod
 metadata:
-  name: weir-rollback-{{ .Release.Namespace }}
+  name: check-rollback
+  annotations: {{ merge (dict "helm.sh/hook-weight" "1" "helm.sh/hook-output-log-policy" "hook-failed") $hook | toJson }}
 spec:
-  policyName: weir-rollback-{{ .Release.Namespace }}
-  validationActions: [Deny]
+  restartPolicy: Never
+  serviceAccountName: check-rollback
+  nodeSelector: {{ .Values.controller.nodeSelector | default dict | toJson }}
+  tolerations: {{ .Values.controller.tolerations | default list | toJson }}
+  securityContext: {runAsNonRoot: true, runAsUser: 7311, runAsGroup: 7311, seccompProfile: {type: RuntimeDefault}}
+  containers:
+    - name: check
+      command: [bash, -c, {{ .Files.Get "check-rollback" | toJson }}, check-rollback]
+      args:
+        - {{ quote .Release.Namespace }}
+        - {{ quote .Release.Name }}
+        - broker={{ .Values.broker.replicas }}
+        - controller={{ .Values.controller.replicas }}
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        limits: {memory: 64Mi}
+      securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}

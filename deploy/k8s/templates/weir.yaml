@@ -61,10 +61,8 @@
 {{- $more := print (include "weir.storeObjects" $) (include "weir.alerts" $)
       (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
       (include "weir.ingress" (list .Values.console.ingress "weir-console" "http")) }}
-{{- $guards := and (ne (toString .Values.rollbackGuard) "false")
-      (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
-      (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
-{{- if $guards }}{{ $more = print $more (include "weir.rollbackGuard" $) }}{{ end }}
+{{- /* The output of `helm template` is applied as it is, so it must have no hooks. */}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}{{ $more = print $more (include "weir.rollbackCheck" $) }}{{ end }}
 {{- range splitList "\n---\n" $more | rest }}
   {{- $objects = append $objects (print . "\n" | fromYaml) }}
 {{- end }}
