@@ -455,8 +455,8 @@ static bool resumes_in_a_drill(const struct controller *c, const Weir__Definitio
 static bool waits_for_adoption(const struct controller *c, const Weir__Definition *named)
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);
-    if (archive == NULL || !archive->is_from_archive || archive->n_old_lines == 0 ||
-        archive->owns_old_lines || strcmp(named->kind, SPEC_KIND) != 0) {
+    if (strcmp(named->kind, SPEC_KIND) != 0 ||
+        !archive_may_be_drill(archive, controller_clock_ms(c))) {
         return false;
     }
     size_t watchers = 0;
@@ -476,7 +476,7 @@ void handle_definition_control(struct controller *c, struct session_call *call,
     } else if (call->caller.role == RPC_ROLE_WORKER && waits_for_adoption(c, in->definition)) {
         session_reply_error(
             call, STATUS_IN_USE, NULL,
-            "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt");
+            "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt. Deliveries wait for six times the archive's lag after the restore");
     } else if (in->action == WEIR__DEFINITION_CONTROL__ACTION__GET) {
         get(c, call, in);
     } else if (call->caller.role == RPC_ROLE_WORKER) {

@@ -706,7 +706,8 @@ def test_a_drill_calls_nobody_and_deletes_nothing_while_the_original_lives(archi
         drill.wait("the deleted stream's objects go", lambda: not records.objects())
 
 
-def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir):
+@pytest.mark.parametrize("adopts", [False, True])
+def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir, adopts):
     records = archive.create("orders")
     Delivery(records)
     records.put(100)
@@ -715,6 +716,8 @@ def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir):
     with Cluster(bin_dir, controllers=1, deliveries=1, analysts=0) as other:
         archive.cluster.local("term", "archivist-1")  # so the original cannot be seen at first
         drill = restore_beside(archive, other)
+        if adopts:
+            ctl(drill, "archive adopt")
         ctl(drill, "delivery resume raw")
         archive.cluster.local("start", "archivist-1")
         drill.wait("health says why", lambda: "may be a drill" in json.dumps(drill.findings()), 120)
