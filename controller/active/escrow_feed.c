@@ -324,17 +324,18 @@ static bool pack_row(const struct controller *c, const struct change *change,
     return true;
 }
 
-static bool is_of_deleted_stream(const struct controller *c, uint64_t shard)
+static bool is_shard_gone(const struct controller *c, uint64_t shard)
 {
     const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(shard >> 32));
-    return stream == NULL || stream->state == DB_STREAM_DELETING;
+    return stream == NULL || stream->state == DB_STREAM_DELETING ||
+           watch_shard(c->watch, shard) == NULL;
 }
 
 static void add_change(const struct controller *c, struct change *change, struct escrow_rows *rows)
 {
     struct escrow_feed *feed = own(c);
     size_t at = rows->count;
-    if (change->kind == CHANGED_SHARD && is_of_deleted_stream(c, change->shard)) {
+    if (change->kind == CHANGED_SHARD && is_shard_gone(c, change->shard)) {
         return;
     }
     if (change->row != NULL) {
