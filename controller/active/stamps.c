@@ -434,7 +434,7 @@ bool stamps_reject(struct controller *c, struct session_call *call, const Weir__
 uint32_t stamps_displaced_broker(const struct controller *c)
 {
     IDMAP_FOR_EACH (node, &stamps_of(c)->disks) {
-        if (is_displaced(stamp_row_at(node))) {
+        if (node->key >> 32 != 0 && is_displaced(stamp_row_at(node))) {
             return (uint32_t)(node->key >> 32);
         }
     }
