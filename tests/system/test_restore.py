@@ -717,7 +717,7 @@ def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir, adopt
         archive.cluster.local("term", "archivist-1")  # so the original cannot be seen at first
         drill = restore_beside(archive, other)
         if adopts:
-            ctl(drill, "archive adopt")
+            ctl(drill, "archive adopt --accept-loss")
         ctl(drill, "delivery resume raw")
         archive.cluster.local("start", "archivist-1")
         drill.wait("health says why", lambda: "may be a drill" in json.dumps(drill.findings()), 120)
