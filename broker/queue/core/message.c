@@ -98,11 +98,37 @@ static void leave_holder(struct part *part, struct message *message)
     free(holder);
 }
 
-static void join_holder(struct message *message, struct holder *holder, uint16_t rank)
+static void join_holder(struct message *message, struct holder *holder, uint16_t rank,
+                        struct list *before)
 {
     message->holder = holder;
     message->rank = rank;
-    list_push(&holder->messages, &message->holder_node);
+    list_push(before, &message->holder_node);
+}
+
+/* M12: the node before which it joins, so that an attempt lists each FIFO group in order. Its
+ * successors are there already if its last receive is repeated. Only the first of a run searches. */
+static struct list *place_in_attempt(const struct part *part, const struct message *message,
+                                     struct holder *attempt)
+{
+    const struct group *group = is_fifo(part) ? group_of(part, message) : NULL;
+    if (group == NULL || message->group_node.next == &group->open) {
+        return &attempt->messages;
+    }
+    if (message->group_node.prev != &group->open) {
+        const struct message *previous =
+            CONTAINER_OF(message->group_node.prev, struct message, group_node);
+        if (previous->holder == attempt) {
+            return previous->holder_node.next;
+        }
+    }
+    for (struct list *at = message->group_node.next; at != &group->open; at = at->next) {
+        struct message *later = CONTAINER_OF(at, struct message, group_node);
+        if (later->holder == attempt) {
+            return &later->holder_node;
+        }
+    }
+    return &attempt->messages;
 }
 
 static struct holder *attempt_ensure(struct part *part, uint64_t attempt)
@@ -202,7 +228,7 @@ bool message_hide(struct part *part, struct message *message, uint64_t attempt, 
         if (holder == NULL) {
             return false;
         }
-        join_holder(message, holder, holder->joined++);
+        join_holder(message, holder, holder->joined++, place_in_attempt(part, message, holder));
     }
     if (until_ms == 0) {
         fair_on_flight_end(part, message);
@@ -221,7 +247,7 @@ bool message_leave(struct part *part, struct message *message, struct transfer *
     }
     leave_holder(part, message);
     set_state(part, message, MESSAGE_LEAVING);
-    join_holder(message, &transfer->holder, rank);
+    join_holder(message, &transfer->holder, rank, &transfer->holder.messages);
     message->until_ms = 0;
     message_changed(part, message);
     return true;

@@ -76,20 +76,6 @@ static bool deliver(struct receive *r, const struct message *message, const stru
     return copy != NULL;
 }
 
-/* M12: a message whose last receive was repeated has joined its attempt behind its successors. */
-static void order_within_groups(struct message **messages, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        for (size_t k = i + 1; k < count; k++) {
-            struct message *first = messages[i];
-            if (first->ref.group == messages[k]->ref.group && first->ref.id > messages[k]->ref.id) {
-                messages[i] = messages[k];
-                messages[k] = first;
-            }
-        }
-    }
-}
-
 /* M6: the messages that are in flight under the attempt, with their visibility started anew. */
 NODISCARD static enum status repeat(struct receive *r, struct holder *attempt)
 {
@@ -111,9 +97,6 @@ NODISCARD static enum status repeat(struct receive *r, struct holder *attempt)
                 status = read;
             }
         }
-    }
-    if (is_fifo(part)) {
-        order_within_groups(messages, count);
     }
     for (size_t i = 0; status == STATUS_OK && i < count && i < r->harvest.max; i++) {
         const struct message *message = messages[i];

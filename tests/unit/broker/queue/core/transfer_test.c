@@ -39,6 +39,20 @@ RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
     confirm_one_of_two(ORDERS, DEAD_ORDERS);
 }
 
+RIG_TEST(a_repeated_last_receive_keeps_its_place_in_the_attempt)
+{
+    rig_queue(ORDERS)->settings.max_receives = 2;
+    SEND(ORDERS, "a1 a2 a3 a4");
+    assert_receives("a1 a2", ORDERS, .max = 2);
+    for (int round = 0; round < 2; round++) {
+        rig_pass(MINUTE);
+        assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
+    }
+    assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
+    rig_fail_over(rig.end);
+    assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
+}
+
 RIG_TEST(an_old_dead_letter_that_arrives_after_a_raise_gets_the_new_retention)
 {
     rig_queue(DEAD_JOBS)->settings.retention_s = 60;
