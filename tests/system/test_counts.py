@@ -163,6 +163,28 @@ def test_no_message_is_deleted_before_its_count_is_stored(cluster, admin, name, 
     expect_counts(cluster, f"delivery/{name}", delivered=1)
 
 
+def test_invocations_go_on_while_counts_are_being_stored(cluster, admin, name, subscriber):
+    def respond(request):
+        if request.body:
+            if not calls:
+                cluster.local("kill", "controller-1")
+            calls.append(request)
+        return 200, {}
+
+    subscriber.respond, calls = respond, []
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    url = admin.sqs.create_queue(QueueName=name)["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f", "--batch", "1", "--concurrency", "1")
+    admin.sqs.send_message_batch(QueueUrl=url, Entries=[{"Id": body, "MessageBody": body} for body in "abcdef"])
+    try:
+        wait_for("four invocations", 60, lambda: len(calls) >= 4)
+        time.sleep(1)  # time for one too many
+        assert len(calls) == 4
+    finally:
+        cluster.local("start", "controller-1")
+    expect_counts(cluster, f"delivery/{name}", delivered=6)
+
+
 def test_a_worker_without_controllers_releases_its_messages(cluster, admin, name, subscriber):
     def respond(request):
         if request.body:

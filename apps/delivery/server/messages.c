@@ -197,7 +197,7 @@ void messages_begin(struct message_batch *batch)
 
 /* A message is deleted only when its count is stored. Otherwise it is released, because
  * another worker may have taken over, and a FIFO group waits for it. */
-static void count_done(struct message_batch *batch, const atomic_bool *is_aborted)
+void messages_count(struct message_batch *batch, const atomic_bool *is_aborted)
 {
     struct worker_process *process = batch->delivery->worker->process;
     Weir__FlowIncrement increment = increment_of(batch->delivery->id);
@@ -228,7 +228,6 @@ void messages_invoke(struct message_batch *batch, struct sink *sink, const atomi
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {
         next = invoke_from(batch, sink, next, is_aborted);
     }
-    count_done(batch, is_aborted);
 }
 
 /* ---- calls to the queue ---- */

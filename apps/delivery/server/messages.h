@@ -50,8 +50,10 @@ struct message_batch {
 
 /* Before any renewal: stores how many are in their last receive. If it cannot, that is an outage. */
 void messages_begin(struct message_batch *batch);
-/* Invokes the function, several times if the messages do not fit into one event, and stores the counts. */
+/* Invokes the function, several times if the messages do not fit into one event. */
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted);
+/* Stores the counts of those that are done. If it cannot, they become untried. */
+void messages_count(struct message_batch *batch, const atomic_bool *is_aborted);
 /* Deletes those that are done, and hides the others until their retry. */
 void messages_settle(struct message_batch *batch);
 /* Any thread. False: it is to be repeated. */

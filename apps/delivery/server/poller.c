@@ -18,11 +18,12 @@ enum {
     TICK_MS = 2000,
     STEP_MS = 50,
     GATHER_STEP_MS = 250,
-    PAUSE_MS = 100,        /* between batches during an outage */
-    QUICK_RECEIVES = 10,   /* of a message that fails, before its slot pauses too */
-    SCALE_MIN = 5,         /* Lambda's first concurrency, and its increase per second */
-    HOLD_SHOWN_MS = 45000, /* longer than the pause between two tries of a held message */
-    DRAIN_MS = 20000,      /* for invocations that run when the worker stops */
+    PAUSE_MS = 100,             /* between batches during an outage */
+    QUICK_RECEIVES = 10,        /* of a message that fails, before its slot pauses too */
+    SCALE_MIN = 5,              /* Lambda's first concurrency, and its increase per second */
+    BATCHES_PER_INVOCATION = 4, /* held at most, with those that wait for their counts */
+    HOLD_SHOWN_MS = 45000,      /* longer than the pause between two tries of a held message */
+    DRAIN_MS = 20000,           /* for invocations that run when the worker stops */
 };
 
 struct slot {
@@ -38,12 +39,13 @@ struct poller {
     char queue[SPEC_NAME_BYTES];
     atomic_bool stopping, aborting;
     atomic_uint running, busy; /* slots; those with a batch */
+    atomic_uint invoking;      /* busy slots that count against the concurrency */
     atomic_uint scale;         /* the concurrency of a plan that scales */
     atomic_bool has_trouble, is_outage;
     atomic_ullong held_until_ms;  /* steady; until then, successes of other groups end no trouble */
     atomic_ullong awaited_ticket; /* nothing is invoked until these counts are stored */
     pthread_mutex_t room_lock;
-    pthread_cond_t room;  /* `busy` has fallen */
+    pthread_cond_t room;  /* `busy` or `invoking` has fallen */
     pthread_mutex_t turn; /* to receive */
     uint64_t empty_at_ms; /* with `turn`: when the queue was last seen without visible messages */
     pthread_t renewer;
@@ -85,6 +87,15 @@ static bool is_cut_off(struct poller *poller, uint32_t wait_ms)
 
 /* ---- a batch ---- */
 
+/* `slots` is `busy` or `invoking`. */
+static void make_room(struct poller *poller, atomic_uint *slots)
+{
+    (void)pthread_mutex_lock(&poller->room_lock);
+    (*slots)--;
+    (void)pthread_cond_signal(&poller->room);
+    (void)pthread_mutex_unlock(&poller->room_lock);
+}
+
 static void set_batch(struct slot *slot, const struct message_batch *batch)
 {
     (void)pthread_mutex_lock(&slot->lock);
@@ -113,6 +124,8 @@ static void note_batch(struct poller *poller, const struct message_batch *batch)
     }
 }
 
+/* After a success, the next invocation overlaps with the count and the delete. After a failure it
+ * waits, because the failure may lower the rate. */
 static void process_batch(struct slot *slot, struct sink *sink,
                           const struct weir_queue_messages *received)
 {
@@ -125,10 +138,16 @@ static void process_batch(struct slot *slot, struct sink *sink,
                                   .last_receives = &poller->last_receives,
                                   .received = received,
                                   .received_ms = clock_steady_ms()};
+    bool has_succeeded = false;
     if (!poller->stopping && !is_cut_off(poller, 0)) {
         messages_begin(&batch);
         set_batch(slot, &batch);
         messages_invoke(&batch, sink, &poller->aborting);
+        has_succeeded = !batch.is_outage && batch.failure_count == 0;
+        if (has_succeeded) {
+            make_room(poller, &poller->invoking);
+        }
+        messages_count(&batch, &poller->aborting);
         set_batch(slot, NULL);
     }
     if (batch.is_cut_off) {
@@ -140,6 +159,9 @@ static void process_batch(struct slot *slot, struct sink *sink,
     if (batch.failure_count == received->count &&
         received->messages[0].receive_count > QUICK_RECEIVES) {
         clock_sleep_ms(PAUSE_MS); /* a visibility timeout of 0 must not make it spin */
+    }
+    if (!has_succeeded) {
+        make_room(poller, &poller->invoking);
     }
 }
 
@@ -171,20 +193,14 @@ static bool wait_for_room(struct poller *poller, const struct plan *plan)
 {
     bool has_memory = !memory_is_short(poller->delivery);
     (void)pthread_mutex_lock(&poller->room_lock);
-    bool has_room = has_memory && poller->busy < concurrency_of(poller, plan);
+    uint64_t concurrency = concurrency_of(poller, plan);
+    bool has_room = has_memory && poller->invoking < concurrency &&
+                    poller->busy < concurrency * BATCHES_PER_INVOCATION;
     if (!has_room) {
         (void)clock_wait(&poller->room, &poller->room_lock, clock_after_ms(STEP_MS));
     }
     (void)pthread_mutex_unlock(&poller->room_lock);
     return has_room;
-}
-
-static void make_room(struct poller *poller)
-{
-    (void)pthread_mutex_lock(&poller->room_lock);
-    poller->busy--;
-    (void)pthread_cond_signal(&poller->room);
-    (void)pthread_mutex_unlock(&poller->room_lock);
 }
 
 /* NULL: it has waited a little instead. */
@@ -234,6 +250,7 @@ static struct weir_queue_messages *next_batch(struct poller *poller)
         struct weir_queue_messages *batch = receive(poller, plan);
         plan_drop(plan);
         if (batch != NULL && batch->count > 0) {
+            poller->invoking++;
             if (++poller->busy == poller->slot_count && poller->slot_count < SPEC_CONCURRENCY_MAX) {
                 add_slot(poller);
             }
@@ -263,7 +280,7 @@ static void *run_slot(void *context)
             process_batch(slot, sink, batch);
             weir_queue_messages_free(batch);
             memory_return(poller->delivery, bytes);
-            make_room(poller);
+            make_room(poller, &poller->busy);
         }
     }
     sink_free(sink);
