@@ -263,6 +263,23 @@ def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name
         QueueUrl=dead, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"] == "2")
 
 
+def test_a_dead_letter_of_a_lowered_limit_counts_as_rejected(cluster, admin, name, subscriber):
+    def limit(receives):
+        return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-dead", "maxReceiveCount": receives})}
+
+    subscriber.respond = lambda request: (500 if request.body else 200, {})
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    dead = admin.sqs.create_queue(QueueName=name + "-dead")["QueueUrl"]
+    url = admin.sqs.create_queue(QueueName=name, Attributes=limit(100))["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f", "--retry-delay", "4s")
+    admin.sqs.send_message(QueueUrl=url, MessageBody="bad")
+    wait_for("two failures", 60, lambda: sum(bool(request.body) for request in subscriber.requests) >= 2)
+    time.sleep(1)  # between two receives
+    admin.sqs.set_queue_attributes(QueueUrl=url, Attributes=limit(1))
+    wait_for("the dead letter", 60, lambda: admin.sqs.receive_message(QueueUrl=dead, WaitTimeSeconds=1).get("Messages"))
+    expect_counts(cluster, f"delivery/{name}", rejected=1)
+
+
 def test_503_with_retry_after_uses_no_attempt(cluster, admin, name, subscriber):
     def respond(request):
         if request.body and request.json()["Records"] and len(declined) < 7:

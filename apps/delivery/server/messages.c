@@ -162,27 +162,39 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     return next;
 }
 
-static uint32_t max_receives_of(const struct message_batch *batch)
+static enum weir_status get_queue(const struct message_batch *batch, const char *name,
+                                  struct weir_queues **out)
 {
-    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET,
-                                               .name = batch->plan->spec.source};
-    struct weir_queues *found = NULL;
-    if (clock_steady_ms() >= batch->limit->stale_at_ms) {
-        if (weir_queue_admin(batch->delivery->worker->client, &request, RENEW_CALL_MS, &found,
-                             NULL) == WEIR_OK) {
-            batch->limit->max_receives = found->queues[0].settings.max_receives;
-            weir_queues_free(found);
-            batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
-        }
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET, .name = name};
+    return weir_queue_admin(batch->delivery->worker->client, &request, RENEW_CALL_MS, out, NULL);
+}
+
+/* A queue whose dead-letter queue is deleted has no limit. If the read fails, the old one stays. */
+static void read_limit(const struct message_batch *batch)
+{
+    struct weir_queues *source = NULL, *dead = NULL;
+    if (get_queue(batch, batch->plan->spec.source, &source) != WEIR_OK) {
+        return;
     }
-    return batch->limit->max_receives;
+    uint32_t limit = source->queues[0].settings.max_receives;
+    if (limit > 0 &&
+        get_queue(batch, source->queues[0].settings.dead_letter_queue, &dead) == WEIR_NOT_FOUND) {
+        limit = 0;
+    }
+    batch->limit->max_receives = limit;
+    batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
+    weir_queues_free(dead);
+    weir_queues_free(source);
 }
 
 void messages_begin(struct message_batch *batch)
 {
-    uint32_t last = max_receives_of(batch);
+    if (clock_steady_ms() >= batch->limit->stale_at_ms) {
+        read_limit(batch);
+    }
+    uint32_t last = batch->limit->max_receives;
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        batch->last_count += batch->received->messages[i].receive_count == last;
+        batch->last_count += batch->received->messages[i].receive_count >= last;
     }
     if (batch->last_count == 0) {
         return;
@@ -337,10 +349,13 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
 /* The queue moves them by itself, so they are counted when their last receive has ended. */
 static void count_dead_letters(const struct message_batch *batch)
 {
-    uint32_t last = batch->failure_count > 0 ? max_receives_of(batch) : batch->limit->max_receives;
+    if (batch->failure_count > 0) {
+        read_limit(batch); /* it may just have been lowered */
+    }
+    uint32_t last = batch->limit->max_receives;
     uint32_t count = 0;
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        count += !batch->is_cleared[i] && batch->received->messages[i].receive_count == last;
+        count += !batch->is_cleared[i] && batch->received->messages[i].receive_count >= last;
     }
     last_receives_end(batch->last_receives, batch->last_count, count,
                       batch->error.text[0] != '\0'

@@ -230,7 +230,7 @@ bool message_hide(struct part *part, struct message *message, uint64_t attempt, 
         }
         join_holder(message, holder, holder->joined++, place_in_attempt(part, message, holder));
     }
-    if (until_ms == 0) {
+    if (until_ms <= LONG_AGO_MS) {
         fair_on_flight_end(part, message);
     }
     message->until_ms = until_ms;

@@ -20,20 +20,19 @@ struct receive {
     struct key_check keys;
 };
 
-static bool is_spent(const Weir__QueueRow *row, const struct ref *ref)
+bool ref_is_spent(const Weir__QueueRow *row, const struct ref *ref)
 {
     return row->settings->max_receives != 0 && ref->receives >= row->settings->max_receives;
 }
 
 bool receive_is_tentative(const struct message *message)
 {
-    return message->receipt != 0 &&
-           (message_attempt(message) & ATTEMPT_KIND_MASK) == ATTEMPT_TENTATIVE;
+    return (message_attempt(message) & ATTEMPT_KIND_MASK) == ATTEMPT_TENTATIVE;
 }
 
 static bool repeats_last_receive(const struct run *run, const struct source *source)
 {
-    return source->place == PLACE_OPEN && is_spent(run->row, &source->ref) &&
+    return source->place == PLACE_OPEN && ref_is_spent(run->row, &source->ref) &&
            receive_is_tentative(message_find(run->part, source->ref.id));
 }
 
@@ -56,7 +55,7 @@ void bury_spent(struct part *part, const Weir__QueueRow *row)
     size_t count = 0;
     for (uint32_t i = 1; i <= visible->count; i++) {
         spent[count] = CONTAINER_OF(visible->items[i], struct message, item);
-        count += is_spent(row, &spent[count]->ref) && !receive_is_tentative(spent[count]);
+        count += ref_is_spent(row, &spent[count]->ref) && !receive_is_tentative(spent[count]);
     }
     array_sort(spent, count, sizeof(*spent), by_id);
     for (size_t i = 0; i < count; i++) {
@@ -117,7 +116,7 @@ static bool make_dead_letter(struct receive *r, const struct source *source)
 {
     struct run *run = r->run;
     const struct ledger_hooks *hooks = &run->ledger->hooks;
-    if (source->place != PLACE_OPEN || r->scan.dead || !is_spent(run->row, &source->ref)) {
+    if (source->place != PLACE_OPEN || r->scan.dead || !ref_is_spent(run->row, &source->ref)) {
         return false;
     }
     if (is_over_stream(run->part)) {
@@ -161,7 +160,7 @@ static void take_messages(struct receive *r)
         if (!keys_allow(&r->keys, &content) || !harvest_has_room(&r->harvest, &content)) {
             return;
         }
-        if (repeats) {
+        if (repeats && message_find(part, source.ref.id)->receipt != 0) {
             emit_visible(part, source.ref.id, 0, true);
         }
         emit_source(part, KIND_RECEIVE, &head, &source);

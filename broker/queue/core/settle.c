@@ -28,17 +28,22 @@ static bool has_own_timeout(const struct part *part, const struct message *messa
                             message->until_ms > part->ledger->now_ms + held_ms + CLOCK_SKEW_MS);
 }
 
-static enum status change_visibility(struct part *part, struct message *message,
+static enum status change_visibility(const struct run *run, struct message *message,
                                      const Weir__QueueSettle__Entry *entry, uint32_t held_ms)
 {
+    struct part *part = run->part;
     if (message == NULL || !is_newest(message, entry->receipt)) {
         return STATUS_NOT_FOUND;
     }
     if (has_own_timeout(part, message, held_ms)) {
         return STATUS_OK;
     }
-    uint64_t until_ms = entry->visibility_ms == 0 ? 0 : part->ledger->now_ms + entry->visibility_ms;
-    if (until_ms == 0 && message->until_ms == 0) {
+    /* Any receive can turn out to be the last, if the limit is lowered. */
+    bool stays_tentative = receive_is_tentative(message) && !ref_is_spent(run->row, &message->ref);
+    uint64_t at_once_ms = stays_tentative ? LONG_AGO_MS : 0;
+    uint64_t until_ms =
+        entry->visibility_ms == 0 ? at_once_ms : part->ledger->now_ms + entry->visibility_ms;
+    if (entry->visibility_ms == 0 && message->until_ms <= LONG_AGO_MS) {
         return STATUS_OK; /* a retry */
     }
     if (is_fifo(part) && message->state != MESSAGE_IN_FLIGHT) {
@@ -49,19 +54,20 @@ static enum status change_visibility(struct part *part, struct message *message,
         return STATUS_LIMIT;
     }
     message->has_own_timeout = held_ms == 0;
-    if (until_ms != 0 && receive_is_tentative(message)) {
+    if (until_ms != 0 && receive_is_tentative(message) && !stays_tentative) {
         emit_visible(part, message->ref.id, 0, false); /* leaving its attempt confirms it */
     }
     emit_visible(part, message->ref.id, until_ms, false);
     return STATUS_OK;
 }
 
-static enum status settle_one(struct part *part, const Weir__QueueSettle *settle,
+static enum status settle_one(const struct run *run, const Weir__QueueSettle *settle,
                               const Weir__QueueSettle__Entry *entry)
 {
+    struct part *part = run->part;
     struct message *message = message_of(part, settle, entry);
     if (settle->action == WEIR__QUEUE_SETTLE__ACTION__CHANGE_VISIBILITY) {
-        return change_visibility(part, message, entry, settle->held_ms);
+        return change_visibility(run, message, entry, settle->held_ms);
     }
     if (message == NULL) {
         return STATUS_OK;
@@ -80,8 +86,10 @@ static enum status settle_one(struct part *part, const Weir__QueueSettle *settle
                !has_own_timeout(part, message, settle->held_ms)) {
         bool hides = settle->held_ms != 0 && entry->visibility_ms != 0 &&
                      message->state == MESSAGE_IN_FLIGHT;
-        emit_visible(part, message->ref.id, hides ? part->ledger->now_ms + entry->visibility_ms : 0,
-                     true);
+        uint64_t at_once_ms =
+            settle->held_ms != 0 && receive_is_tentative(message) ? LONG_AGO_MS : 0;
+        emit_visible(part, message->ref.id,
+                     hides ? part->ledger->now_ms + entry->visibility_ms : at_once_ms, true);
     }
     return STATUS_OK;
 }
@@ -103,7 +111,7 @@ enum status handle_queue_settle(struct run *run)
         return STATUS_NO_MEMORY;
     }
     for (size_t i = 0; i < settle->n_entries; i++) {
-        statuses[i] = settle_one(run->part, settle, settle->entries[i]);
+        statuses[i] = settle_one(run, settle, settle->entries[i]);
     }
     reply->statuses = statuses;
     reply->n_statuses = settle->n_entries;

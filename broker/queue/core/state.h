@@ -14,6 +14,9 @@
 
 #define NEVER UINT64_MAX
 
+/* An end of a timeout that has always passed. Unlike 0, it leaves a message in its attempt. */
+enum { LONG_AGO_MS = 1 };
+
 /* Both ends included. */
 struct range {
     uint64_t low, high;

@@ -53,6 +53,22 @@ RIG_TEST(a_repeated_last_receive_keeps_its_place_in_the_attempt)
     assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
 }
 
+RIG_TEST(a_lowered_limit_repeats_a_tentative_receive_before_the_dead_letter)
+{
+    rig_queue(JOBS)->settings.max_receives = 5;
+    SEND(JOBS, "a");
+    struct rig_call *got = RECEIVE(JOBS, .is_tentative = true);
+    assert_settles(OK, CHANGE_VISIBILITY, got, 0, JOBS);
+    assert_settles(OK, CHANGE_VISIBILITY, got, 0, JOBS, .visibility_ms = AT_ONCE);
+    rig_queue(JOBS)->settings.max_receives = 1;
+    rig_fail_over(rig.end);
+    got = RECEIVE(JOBS, .is_tentative = true);
+    assert_string_equal(rig_bodies(got), "a");
+    assert_settles(OK, CHANGE_VISIBILITY, got, 0, JOBS, .visibility_ms = AT_ONCE);
+    assert_receives("", JOBS);
+    assert_string_equal(rig_drain(DEAD_JOBS), "a");
+}
+
 RIG_TEST(an_old_dead_letter_that_arrives_after_a_raise_gets_the_new_retention)
 {
     rig_queue(DEAD_JOBS)->settings.retention_s = 60;
