@@ -92,6 +92,24 @@ int run_delivery_test(struct program *program, const char *const *words)
 /* ---- release ---- */
 
 /* The order stays: it also applies to windows that are gathered and have not been tried yet. */
+static enum weir_status store_order(const struct program *program, const char *name,
+                                    const struct release_order *order, struct weir_error *error)
+{
+    AUTO(json_release) struct json body = {.compact = true};
+    release_order_write(order, &body);
+    struct weir_define_options put = {.what = WEIR_DEFINE_CREATE,
+                                      .definition = {.kind = SPEC_RELEASE_KIND,
+                                                     .name = name,
+                                                     .body = body.out.data,
+                                                     .body_size = body.out.size}};
+    enum weir_status status = weir_define(program->client, &put, program->timeout_ms, NULL, error);
+    if (status == WEIR_EXISTS) {
+        put.what = WEIR_DEFINE_UPDATE;
+        status = weir_define(program->client, &put, program->timeout_ms, NULL, error);
+    }
+    return status;
+}
+
 int run_delivery_release(struct program *program, const char *const *words)
 {
     const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
@@ -109,18 +127,7 @@ int run_delivery_release(struct program *program, const char *const *words)
             program, WEIR_INVALID,
             "%s has no other version that its records could move to: update it first", words[0]);
     }
-    AUTO(json_release) struct json body = {.compact = true};
-    release_order_write(&order, &body);
-    struct weir_define_options put = {.what = WEIR_DEFINE_CREATE,
-                                      .definition = {.kind = SPEC_RELEASE_KIND,
-                                                     .name = words[0],
-                                                     .body = body.out.data,
-                                                     .body_size = body.out.size}};
-    enum weir_status status = weir_define(program->client, &put, program->timeout_ms, NULL, &error);
-    if (status == WEIR_EXISTS) {
-        put.what = WEIR_DEFINE_UPDATE;
-        status = weir_define(program->client, &put, program->timeout_ms, NULL, &error);
-    }
+    enum weir_status status = store_order(program, words[0], &order, &error);
     if (status != WEIR_OK) {
         return program_error(program, &error);
     }
@@ -129,6 +136,64 @@ int run_delivery_release(struct program *program, const char *const *words)
                      (unsigned long long)order.version);
     }
     const struct program_total totals[] = {{"version", order.version}, {NULL, 0}};
+    return program_print_totals(program, totals);
+}
+
+/* The stored order, or an empty one. */
+static enum weir_status read_order(const struct program *program, const char *name,
+                                   struct release_order *out, struct weir_error *error)
+{
+    const struct weir_define_options get = {
+        .what = WEIR_DEFINE_GET, .definition = {.kind = SPEC_RELEASE_KIND, .name = name}};
+    struct weir_definitions *list = NULL;
+    enum weir_status status = weir_define(program->client, &get, program->timeout_ms, &list, error);
+    if (status != WEIR_OK ||
+        release_order_parse(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
+                            out) != STATUS_OK) {
+        *out = (struct release_order){0};
+    }
+    weir_definitions_free(list);
+    return status == WEIR_NOT_FOUND ? WEIR_OK : status;
+}
+
+int run_delivery_reject(struct program *program, const char *const *words)
+{
+    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                            .definition = {.kind = SPEC_KIND, .name = words[0]}};
+    struct weir_definitions *list = NULL;
+    struct weir_error error;
+    struct release_order order;
+    struct spec spec;
+    if (strchr(words[1], '-') == NULL || strlen(words[1]) >= sizeof(order.record)) {
+        return program_fail(
+            program, WEIR_INVALID,
+            "ID must be a message ID or SHARD:SEQUENCE_NUMBER, as weirctl health prints it");
+    }
+    if (read_order(program, words[0], &order, &error) != WEIR_OK ||
+        weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    const struct weir_definition *row = &list->definitions[0];
+    bool invokes =
+        spec_parse(bytes_of(row->body, row->body_size), &spec, &(struct error){0}) == STATUS_OK &&
+        spec.invokes;
+    order.version = order.delivery == row->id ? order.version : 0;
+    order.delivery = row->id;
+    weir_definitions_free(list);
+    if (!invokes) {
+        return program_fail(program, WEIR_INVALID, "%s does not invoke a function", words[0]);
+    }
+    (void)snprintf(order.record, sizeof(order.record), "%s", words[1]);
+    if (store_order(program, words[0], &order, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    if (!program->quiet && !program->json) {
+        (void)puts(
+            spec.from_queue
+                ? "each 503 for this message now uses a receive; it leaves only if the queue has a dead-letter queue"
+                : "if this record holds its shard, it is passed over at the next retry");
+    }
+    const struct program_total totals[] = {{"records", 1}, {NULL, 0}};
     return program_print_totals(program, totals);
 }
 

@@ -169,12 +169,29 @@ static enum status notify(const struct sending *s, const struct parcel *parcel,
 
 /* ---- giving up ---- */
 
-static struct lost_batch find_lost(const struct parcel *parcel, const struct progress *p)
+/* Whether an operator has rejected the first record, and it has just got a 503 on its own. */
+static bool is_rejected(struct delivery *delivery, const struct parcel *parcel,
+                        const struct progress *p)
+{
+    if (!invocation_is_held(p->declines, p->receipt.invocation) || p->receipt.tried != 1) {
+        return false;
+    }
+    struct parcel_reader reader = parcel_reader_of(parcel);
+    struct event_record first;
+    parcel_event_record(parcel, &reader, &first);
+    return delivery_is_bad_record(delivery, first.id);
+}
+
+static struct lost_batch find_lost(struct delivery *delivery, const struct parcel *parcel,
+                                   const struct progress *p)
 {
     const struct spec *spec = parcel->spec;
     size_t most = parcel_count(parcel, spec->batch, SIZE_MAX), old = 0;
     if (is_exhausted(spec, p)) {
         return (struct lost_batch){"RetryAttemptsExhausted", most, p->failures};
+    }
+    if (is_rejected(delivery, parcel, p)) {
+        return (struct lost_batch){"RetryAttemptsExhausted", 1, p->declines};
     }
     uint64_t now_ms = clock_unix_ms();
     while (spec->max_age_ms != 0 && old < most &&
@@ -187,7 +204,7 @@ static struct lost_batch find_lost(const struct parcel *parcel, const struct pro
 enum status mapping_give_up(const struct sending *s, struct progress *p, struct error *error)
 {
     const struct parcel parcel = progress_parcel(s, p);
-    const struct lost_batch batch = find_lost(&parcel, p);
+    const struct lost_batch batch = find_lost(s->transfer->lane->delivery, &parcel, p);
     if (batch.count == 0) {
         return STATUS_NOT_FOUND;
     }

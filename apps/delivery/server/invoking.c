@@ -196,13 +196,21 @@ bool attempt_end(struct attempt *attempt, enum invocation_result result)
     return counts || attempt->declines == INVOCATION_DECLINES_PROVEN;
 }
 
-void attempt_explain_hold(const char *id, const char *line, struct error *error)
+void attempt_explain_hold(const struct delivery *delivery, const char *id, const char *line,
+                          struct error *error)
 {
-    (void)error_set(
-        error, STATUS_UNAVAILABLE,
-        "the function responds with 503 to %.90s, so its %s waits and no attempt is used; "
-        "for a bad record, respond with 400 or 500",
-        id, line);
+    (void)error_set(error, STATUS_UNAVAILABLE,
+                    "the function responds with 503 to %.90s, so its %s waits; "
+                    "if that is no outage but a bad record: weirctl delivery reject %s ID",
+                    id, line, delivery->name);
+}
+
+bool delivery_is_bad_record(struct delivery *delivery, const char *id)
+{
+    (void)pthread_mutex_lock(&delivery->lock);
+    bool is_bad = strcmp(delivery->bad_record, id) == 0;
+    (void)pthread_mutex_unlock(&delivery->lock);
+    return is_bad;
 }
 
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing)

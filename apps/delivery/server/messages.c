@@ -98,11 +98,13 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     place_drop(place);
     trial_note_response(delivery, sink, false);
     batch->retry_after_ms = min_u64(sink_retry_after_ms(sink), RETRY_AFTER_MAX_MS);
-    bool counts = attempt_end(&attempt, call->result);
+    bool counts = attempt_end(&attempt, call->result) ||
+                  (call->result == INVOCATION_UNAVAILABLE &&
+                   delivery_is_bad_record(delivery, call->ids[0]) && call->event->count == 1);
     note_suspects(batch->suspects, call, &attempt);
-    batch->holds_group = invocation_is_held(attempt.declines, call->result);
+    batch->holds_group = !counts && invocation_is_held(attempt.declines, call->result);
     if (batch->holds_group) {
-        attempt_explain_hold(call->ids[0], "message group", &batch->error);
+        attempt_explain_hold(delivery, call->ids[0], "message group", &batch->error);
     }
     return counts;
 }
@@ -122,6 +124,13 @@ static bool follows_failure(const struct message_batch *batch, size_t index)
     return false;
 }
 
+/* A message that an operator has rejected is sent alone, so that no other uses an attempt. */
+static bool may_share_event(const struct message_batch *batch, const char *first, const char *id)
+{
+    return !delivery_is_bad_record(batch->delivery, first) &&
+           !delivery_is_bad_record(batch->delivery, id);
+}
+
 /* One invocation with the messages from `next` on that fit. Returns where the next one starts. */
 static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t next,
                           const atomic_bool *is_aborted)
@@ -137,7 +146,8 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
             batch->fates[next] = FATE_FILTERED;
         } else if (follows_failure(batch, next)) {
             continue;
-        } else if (event_add_message(&event, message, weir_queue_trace_header(message))) {
+        } else if ((count == 0 || may_share_event(batch, ids[0], message->id)) &&
+                   event_add_message(&event, message, weir_queue_trace_header(message))) {
             ids[count] = message->id;
             indices[count++] = next;
         } else {

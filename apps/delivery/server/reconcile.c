@@ -96,6 +96,9 @@ static bool apply_releases(struct worker *worker)
                 : NULL;
         if (delivery != NULL) {
             atomic_store(&delivery->released_version, (uint32_t)order.version);
+            (void)pthread_mutex_lock(&delivery->lock);
+            memcpy(delivery->bad_record, order.record, sizeof(order.record));
+            (void)pthread_mutex_unlock(&delivery->lock);
         }
     }
     weir_definitions_free(list);

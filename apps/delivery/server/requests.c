@@ -191,7 +191,7 @@ static void hold_records(const struct sending *s, struct progress *p, struct err
     struct parcel_reader reader = parcel_reader_of(&parcel);
     struct event_record first;
     parcel_event_record(&parcel, &reader, &first);
-    attempt_explain_hold(first.id, "shard", error);
+    attempt_explain_hold(s->transfer->lane->delivery, first.id, "shard", error);
     p->most = (p->receipt.tried + 1) / 2;
 }
 

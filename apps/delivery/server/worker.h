@@ -152,6 +152,7 @@ struct delivery {
     atomic_ullong skipped, skipped_at_ms;  /* as in struct report; steady */
     atomic_ullong gap_at_ms;               /* steady: of the last gap */
     char trouble[TROUBLE_BYTES];           /* what keeps it from delivering; "" */
+    char bad_record[REPORT_RECORD_BYTES];  /* release_order.record */
     uint64_t blocked_ms;                   /* steady: since when; 0: nothing does */
     uint64_t behind_records, behind_bytes; /* of a queue */
 };
@@ -204,7 +205,10 @@ void attempt_begin(struct attempt *attempt, struct sink *sink, const struct targ
 /* Returns whether it counts for the records that have failed, and updates what the caller has set. */
 bool attempt_end(struct attempt *attempt, enum invocation_result result);
 /* For invocation_is_held(). `id` is that of the first record, and `line` says what waits behind it. */
-void attempt_explain_hold(const char *id, const char *line, struct error *error);
+void attempt_explain_hold(const struct delivery *delivery, const char *id, const char *line,
+                          struct error *error);
+/* Whether `weirctl delivery reject` has named it. Takes the delivery's lock. */
+bool delivery_is_bad_record(struct delivery *delivery, const char *id);
 /* Lets a stream's function finish its batches before a pause. True: some are still running. */
 bool delivery_set_pausing(struct delivery *delivery, bool is_pausing);
 /* Whether it is a mapping whose stream consumer is deregistered, and so must not read. That becomes its

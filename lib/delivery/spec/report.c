@@ -50,6 +50,7 @@ static const struct field later_redrive_fields[] = {
 static const struct field release_fields[] = {
     {"delivery", FIELD_NUMBER, offsetof(struct release_order, delivery), 0, NULL},
     {"version", FIELD_NUMBER, offsetof(struct release_order, version), 0, NULL},
+    {"record", FIELD_TEXT, offsetof(struct release_order, record), REPORT_RECORD_BYTES, NULL},
 };
 enum { RELEASE_FIELDS = sizeof(release_fields) / sizeof(release_fields[0]) };
 

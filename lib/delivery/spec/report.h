@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 
-enum { REPORT_TROUBLE_BYTES = 256, REPORT_WORKER_BYTES = 33 };
+enum { REPORT_TROUBLE_BYTES = 256, REPORT_WORKER_BYTES = 33, REPORT_RECORD_BYTES = 96 };
 
 /* What workers report of themselves is of no definition: their ids, every two seconds. */
 #define MEMBERS_DEFINITION UINT64_MAX
@@ -57,6 +57,7 @@ NODISCARD enum status redrive_report_parse(struct bytes body, struct redrive_rep
 struct release_order {
     uint64_t delivery; /* the id of the delivery's definition */
     uint64_t version;
+    char record[REPORT_RECORD_BYTES]; /* the ID of one for which a 503 is no outage; "": none */
 };
 void release_order_write(const struct release_order *order, struct json *json);
 NODISCARD enum status release_order_parse(struct bytes body, struct release_order *out);
