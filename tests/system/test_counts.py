@@ -209,6 +209,33 @@ def test_a_worker_without_controllers_releases_its_messages(cluster, admin, name
     expect_counts(cluster, f"delivery/{name}", delivered=2)
 
 
+def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster, admin, name):
+    def least():
+        return min(row["counts"]["filtered"] for row in cluster.json("weirctl", "topic", "describe", name)["subscriptions"])
+
+    topic = admin.sns.create_topic(Name=name)["TopicArn"]
+    for n in range(1000):
+        admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-{n}", Attributes={"FilterPolicy": '{"n": [1]}'})
+    admin.sns.publish(TopicArn=topic, Message="m")
+    wait_for("the first counts", 90, least)  # the worker has its leases and the topic
+    admin.sns.publish(TopicArn=topic, Message="m")
+    time.sleep(3)  # past two sweeps, and before these counts are taken
+    crash(cluster, "delivery-1")
+    wait_for("every count", 90, lambda: least() >= 2)
+    admin.sns.delete_topic(TopicArn=topic)
+
+
+def test_a_slow_filter_counts_what_it_drops(cluster, admin, name):
+    topic, users = admin.sns.create_topic(Name=name)["TopicArn"], [f"u{n}" for n in range(2000)]
+    admin.sqs.create_queue(QueueName=name)
+    slow = json.dumps({"u": [{"anything-but": {"wildcard": [f"*{user}" for user in users]}}]})
+    arn = admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}",
+                              Attributes={"FilterPolicyScope": "MessageBody", "FilterPolicy": slow})["SubscriptionArn"]
+    admin.sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=[
+        {"Id": str(n), "Message": json.dumps({"u": value})} for n, value in enumerate([users, "u1", [*users, "other"], users, "other"])])
+    expect_counts(cluster, f"subscription/{name}/{arn.split(':')[-1]}", delivered=2, filtered=3)
+
+
 def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admin, name):
     def least():
         return min(row["counts"]["delivered"] for topic in topics for row in cluster.json("weirctl", "topic", "describe", topic)["subscriptions"])

@@ -26,7 +26,11 @@ static enum status test_message(struct source *source, struct matcher *matcher,
     if (version == NULL || version->is_pending || source_is_obsolete(source, message)) {
         return STATUS_OK;
     }
-    return matcher_test(matcher, source, version, message, out_matches);
+    enum status status = matcher_test(matcher, source, version, message, out_matches);
+    if (status == STATUS_OK && !*out_matches) {
+        counts_add_mismatch(source, message);
+    }
+    return status;
 }
 
 /* False: not now. */

@@ -6,12 +6,16 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/array.h"
+#include "base/minmax.h"
 
 /* With many subscriptions it is rarer, so that it takes a twentieth of what the worker can send. */
 enum { FILTERED_EVERY_MS = 250, FILTERED_MS_PER_SUBSCRIPTION = 10 };
 
-enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 }; /* up to here, it is also taken for each ticket */
+enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 }; /* up to here, it is also taken for each checkpoint */
+/* Up to here checkpoints wait for it, so the pause is limited. That is 2,000 rows a second at most. */
+enum { AWAITED_SUBSCRIPTIONS = 10000, AWAITED_PAUSE_MS = 5000 };
 enum { STORED_POLL_MS = 10 };
+enum { UNDECIDED_SPANS_MAX = 1024 };
 
 struct filtering {
     struct list node; /* topics.filterings */
@@ -23,14 +27,18 @@ struct filtering {
     size_t run_count, run_capacity;
 };
 
+static bool is_awaited(const struct topic *topic)
+{
+    return topic->subscriptions.count <= AWAITED_SUBSCRIPTIONS;
+}
+
 static void count_for(struct subscription *subscription, enum flow_outcome outcome, uint64_t count,
                       const char *reason)
 {
     Weir__FlowIncrement increment = increment_of(subscription->topic->node.key);
     increment.subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, subscription->id};
     increment_add(&increment, outcome, count, reason);
-    bool may_lag = outcome == OUTCOME_FILTERED &&
-                   subscription->topic->subscriptions.count > SMALL_TOPIC_SUBSCRIPTIONS;
+    bool may_lag = outcome == OUTCOME_FILTERED && !is_awaited(subscription->topic);
     (void)worker_count_as(subscription->topic->slice->topics->options.process, &increment,
                           may_lag ? COUNT_BACKGROUND : COUNT_NORMAL);
 }
@@ -56,6 +64,7 @@ static struct filtering *filtering_of(struct topic *topic)
         (topic->filtering = malloc(sizeof(*topic->filtering))) != NULL) {
         uint64_t pause_ms =
             FILTERED_EVERY_MS + topic->subscriptions.count * FILTERED_MS_PER_SUBSCRIPTION;
+        pause_ms = is_awaited(topic) ? min_u64(pause_ms, AWAITED_PAUSE_MS) : pause_ms;
         *topic->filtering =
             (struct filtering){.topic = topic, .due_ms = net_now_ms(topics->loop) + pause_ms};
         list_push(&topics->filterings, &topic->filtering->node);
@@ -140,14 +149,33 @@ void counts_tick(struct topics *topics)
     }
 }
 
+static bool is_small(const struct topic *topic)
+{
+    return topic->subscriptions.count <= SMALL_TOPIC_SUBSCRIPTIONS;
+}
+
+uint64_t counts_due_ms(const struct pass *pass)
+{
+    struct topics *topics = pass->slice->topics;
+    uint64_t due_ms = 0, latest_ms = net_now_ms(topics->loop) + AWAITED_PAUSE_MS;
+    LIST_FOR_EACH (node, &topics->filterings) {
+        struct filtering *f = CONTAINER_OF(node, struct filtering, node);
+        if (f->topic->slice == pass->slice && is_awaited(f->topic)) {
+            f->due_ms = is_small(f->topic) ? 0 : min_u64(f->due_ms, latest_ms);
+            due_ms = max_u64(due_ms, f->due_ms);
+        }
+    }
+    return due_ms;
+}
+
 uint64_t counts_ticket(const struct pass *pass)
 {
     struct topics *topics = pass->slice->topics;
     LIST_FOR_EACH_SAFE (node, &topics->filterings) {
-        struct topic *topic = CONTAINER_OF(node, struct filtering, node)->topic;
-        if (topic->slice == pass->slice &&
-            topic->subscriptions.count <= SMALL_TOPIC_SUBSCRIPTIONS) {
-            counts_flush(topic);
+        const struct filtering *f = CONTAINER_OF(node, struct filtering, node);
+        if (f->topic->slice == pass->slice && is_awaited(f->topic) &&
+            (pass->own.core.is_closing || net_now_ms(topics->loop) >= f->due_ms)) {
+            counts_flush(f->topic);
         }
     }
     return worker_counts_flush(topics->options.process);
@@ -167,4 +195,37 @@ bool counts_are_stored(struct pass *pass, uint64_t ticket)
                      on_counts_timer);
     }
     return are_stored;
+}
+
+/* ---- slow filters, which the pass leaves to the catch-up ---- */
+
+void counts_defer(struct source *source, uint64_t from, uint64_t to)
+{
+    struct spans *spans = &source->undecided;
+    if (from < source->core.next || from >= to) {
+        return;
+    }
+    if (spans->count > 0 && spans->items[spans->count - 1].to == from) {
+        spans->items[spans->count - 1].to = to;
+    } else {
+        spans_add(spans, (struct span){.from = from, .to = to});
+    }
+    if (spans->count > UNDECIDED_SPANS_MAX) {
+        spans_coarsen(spans, UNDECIDED_SPANS_MAX / 2); /* those between them count again */
+    }
+    source->core.has_progressed |= !source->cursor_has_undecided; /* it is to be written again */
+}
+
+uint64_t counts_first_undecided(struct source *source)
+{
+    (void)spans_remove(&source->undecided, 0, source->core.next);
+    return source->undecided.count > 0 ? source->undecided.items[0].from : FANOUT_NONE;
+}
+
+void counts_add_mismatch(struct source *source, const struct message *message)
+{
+    if (counts_first_undecided(source) == message->node.key) {
+        count_for(source->subscription, OUTCOME_FILTERED, 1, NULL);
+        TALLY(message, FILTERED, 1);
+    }
 }

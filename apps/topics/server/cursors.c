@@ -77,6 +77,7 @@ static void on_written(struct cursor_call *call)
     bool has_more = is_full(call);
     for (size_t i = 0; i < call->request.n_writes; i++) {
         fanout_cursor_written(&call->writes[i].source->core, net_now_ms(topics->loop));
+        call->writes[i].source->cursor_has_undecided = call->writes[i].row.has_undecided;
         source_discharge(call->writes[i].source);
     }
     topics->stats.cursor_writes++;
@@ -148,6 +149,10 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
     if (log == &pass->own) {
         rollback_note_cursor(source, state.detail);
     }
+    if (row->has_undecided) { /* it does not say which, so the others count again */
+        source->cursor_has_undecided = true;
+        counts_defer(source, source->core.next, source->core.until);
+    }
     return true;
 }
 
@@ -209,6 +214,8 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     row->subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, write->subscription};
     row->replay = source->replay;
     row->gone = change == FANOUT_DELETE;
+    row->has_undecided = !row->gone && counts_first_undecided(source) != FANOUT_NONE;
+    source->cursor_has_undecided = source->cursor_has_undecided && row->has_undecided;
     if (change == FANOUT_PUT) {
         row->open = &call->open[call->open_count];
         const struct fanout_parked *parked = &source->core.parked;

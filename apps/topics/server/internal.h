@@ -208,8 +208,8 @@ struct pass {
     bool has_ended, is_interrupted, is_over, is_stopped;
 
     struct { /* the next one, which waits for its counts */
-        uint64_t offset, ticket;
-        bool is_due, is_end;
+        uint64_t offset, ticket, ticket_ms;
+        bool is_due, is_end, has_ticket;
     } checkpoint;
     struct net_timer counts_timer;
 
@@ -262,7 +262,9 @@ struct source {
     uint64_t dead_letters_ms; /* its dead-letter queue counts as blocked until then */
     struct http_link *http;
     struct stream_link *link;
-    struct { /* its last message with a slow filter */
+    struct spans undecided;    /* offsets that the pass has not tested, and so not counted */
+    bool cursor_has_undecided; /* its stored cursor is known to say that there are some */
+    struct {                   /* its last message with a slow filter */
         struct list node;
         uint64_t offset;
         enum { SLOW_NONE, SLOW_UNDECIDED, SLOW_MATCHES, SLOW_DIFFERS } state;
@@ -431,6 +433,14 @@ void counts_add_gap(struct subscription *subscription, const char *reason); /* a
 void counts_add_filtered(const struct pass *pass);
 void counts_flush(struct topic *topic); /* before it is freed */
 void counts_tick(struct topics *topics);
+/* The catch-up is to count the messages in [from, to) that the source's filter does not match. */
+void counts_defer(struct source *source, uint64_t from, uint64_t to);
+uint64_t counts_first_undecided(struct source *source); /* FANOUT_NONE: there is none */
+void counts_add_mismatch(struct source *source,
+                         const struct message *message); /* before the skip */
+/* The time from which a ticket covers all that the pass has filtered out until now. The ticket of a
+ * closing pass always does. */
+uint64_t counts_due_ms(const struct pass *pass);
 /* Nobody reads a message again once a checkpoint or cursor has passed it. So whoever has chosen such a
  * position takes a ticket, and stores the position only after that ticket's counts. */
 uint64_t counts_ticket(const struct pass *pass);

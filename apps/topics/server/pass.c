@@ -185,6 +185,7 @@ static bool offer(struct pass *pass, struct match found)
     }
     if (found.is_undecided) {
         fanout_defer(&source->core, source->used_ms, pass->message->node.key);
+        counts_defer(source, pass->message->node.key, pass->message->node.key + 1);
     } else if (fanout_offer(&source->core, source->used_ms, message_for_core(pass->message))) {
         pass->message->references++;
     }
@@ -239,12 +240,19 @@ static bool is_stored(const struct pass *pass, uint64_t offset)
 static void choose_checkpoint(struct pass *pass)
 {
     uint64_t offset = fanout_checkpoint(&pass->own.core);
+    LIST_FOR_EACH (node, &pass->own.core.sources) {
+        struct source *source = CONTAINER_OF(node, struct source, core.node);
+        if (!source->cursor_has_undecided) {
+            offset = min_u64(offset, counts_first_undecided(source));
+        }
+    }
     bool is_end = pass->has_ended && offset == pass->own.core.next && pass->call == NULL;
     if ((is_end || !is_stored(pass, offset)) && !pass->checkpoint.is_due &&
         !pass->lease->core.sending) {
         pass->checkpoint.offset = offset;
         pass->checkpoint.is_end = is_end;
-        pass->checkpoint.ticket = counts_ticket(pass);
+        pass->checkpoint.ticket_ms = counts_due_ms(pass);
+        pass->checkpoint.has_ticket = false;
         pass->checkpoint.is_due = true;
         pass_wake(pass);
     }
@@ -252,7 +260,14 @@ static void choose_checkpoint(struct pass *pass)
 
 static void store_checkpoint(struct pass *pass)
 {
-    if (!pass->checkpoint.is_due || !counts_are_stored(pass, pass->checkpoint.ticket)) {
+    if (pass->checkpoint.is_due && !pass->checkpoint.has_ticket &&
+        (pass->own.core.is_closing ||
+         net_now_ms(pass->slice->topics->loop) >= pass->checkpoint.ticket_ms)) {
+        pass->checkpoint.ticket = counts_ticket(pass);
+        pass->checkpoint.has_ticket = true;
+    }
+    if (!pass->checkpoint.is_due || !pass->checkpoint.has_ticket ||
+        !counts_are_stored(pass, pass->checkpoint.ticket)) {
         return;
     }
     const struct weir_read_record last = {.position.offset = pass->checkpoint.offset - 1};

@@ -403,5 +403,6 @@ void source_free(struct source *source)
     net_turn_cancel(&source->turn);
     net_timer_stop(topics->loop, &source->timer);
     fanout_source_release(&source->core);
+    free(source->undecided.items);
     free(source);
 }
