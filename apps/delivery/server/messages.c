@@ -14,6 +14,7 @@ enum {
     RENEW_CALL_MS = 2000,
     STORED_WAIT_MS = 1000,
     LIMIT_KEPT_MS = 10000,
+    LIMIT_FRESH_MS = 100, /* a function that fails fast must not flood the controller */
     OUTAGE_MIN_MS = 1000,
     OUTAGE_MAX_MS = 30000,
     OUTAGE_AGE_PARTS = 2,
@@ -359,7 +360,8 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
 /* The queue moves them by itself, so they are counted when their last receive has ended. */
 static void count_dead_letters(const struct message_batch *batch)
 {
-    if (batch->failure_count > 0) {
+    bool is_fresh = clock_steady_ms() + LIMIT_KEPT_MS < batch->limit->stale_at_ms + LIMIT_FRESH_MS;
+    if (batch->failure_count > 0 && !is_fresh) {
         read_limit(batch); /* it may just have been lowered */
     }
     uint32_t last = batch->limit->max_receives;
