@@ -14,10 +14,10 @@ struct waiting_count {
     struct idmap_node node;
     struct list in_order;
     uint64_t ticket;
-    enum count_priority priority;
     bool is_sealed;                /* a later one of its lane waits too */
     Weir__FlowIncrement increment; /* owns its reason, which may be NULL */
     uint8_t subscription[UUID_BYTES];
+    uint8_t exceptions[];
 };
 
 Weir__FlowIncrement increment_of(uint64_t owner)
@@ -41,6 +41,7 @@ void increment_add(Weir__FlowIncrement *increment, enum flow_outcome outcome, ui
 static bool is_same_lane(const Weir__FlowIncrement *a, const Weir__FlowIncrement *b)
 {
     return a->owner == b->owner && a->lane == b->lane && a->run == b->run &&
+           (a->revision | b->revision) == 0 &&
            bytes_equal(bytes_of(a->subscription.data, a->subscription.len),
                        bytes_of(b->subscription.data, b->subscription.len));
 }
@@ -48,7 +49,7 @@ static bool is_same_lane(const Weir__FlowIncrement *a, const Weir__FlowIncrement
 static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__FlowIncrement *like)
 {
     struct bytes subscription = bytes_of(like->subscription.data, like->subscription.len);
-    uint64_t key = idmap_mix(like->owner) + like->lane +
+    uint64_t key = idmap_mix(like->owner) + like->lane + like->bucket +
                    (subscription.size > 0 ? get_u64(subscription.data) : 0);
     IDMAP_FOR_KEY (node, &box->waiting, key) {
         struct waiting_count *waiting = CONTAINER_OF(node, struct waiting_count, node);
@@ -56,19 +57,26 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
             return waiting;
         }
     }
-    struct waiting_count *waiting = malloc(sizeof(*waiting));
+    struct waiting_count *waiting = malloc(sizeof(*waiting) + like->exceptions.len);
     CHECK(waiting != NULL); /* a restart begins at the checkpoints */
     *waiting = (struct waiting_count){.node.key = key, .increment = increment_of(like->owner)};
     waiting->increment.lane = like->lane;
     waiting->increment.run = like->run;
     waiting->increment.reason = NULL;
+    waiting->increment.revision = like->revision;
+    waiting->increment.bucket = like->bucket;
+    if (like->exceptions.len > 0) {
+        memcpy(waiting->exceptions, like->exceptions.data, like->exceptions.len);
+        waiting->increment.exceptions =
+            (ProtobufCBinaryData){like->exceptions.len, waiting->exceptions};
+    }
     if (subscription.size > 0) {
         CHECK(subscription.size == UUID_BYTES);
         memcpy(waiting->subscription, subscription.data, UUID_BYTES);
         waiting->increment.subscription = (ProtobufCBinaryData){UUID_BYTES, waiting->subscription};
     }
     idmap_insert(&box->waiting, &waiting->node);
-    list_push(&box->background, &waiting->in_order);
+    list_push(&box->others, &waiting->in_order);
     return waiting;
 }
 
@@ -76,7 +84,6 @@ static void make_urgent(struct count_outbox *box, struct waiting_count *waiting)
 {
     if (waiting->ticket == 0) {
         waiting->ticket = ++box->tickets;
-        waiting->priority = COUNT_URGENT;
         list_remove(&waiting->in_order);
         list_push(&box->urgent, &waiting->in_order);
         (void)pthread_cond_signal(&box->has_work);
@@ -136,10 +143,6 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
     if (priority >= COUNT_URGENT ||
         (increment->lane | increment->rejected | increment->given_up) != 0) {
         make_urgent(box, waiting);
-    } else if (priority > waiting->priority) {
-        waiting->priority = priority;
-        list_remove(&waiting->in_order);
-        list_push(&box->others, &waiting->in_order);
     }
     uint64_t ticket = waiting->ticket;
     merge_increment(&waiting->increment, increment);
@@ -200,11 +203,12 @@ enum weir_status worker_counted_position(struct worker_process *process,
 
 static void take_urgent(struct count_outbox *box, Weir__FlowCount *call)
 {
-    while (call->n_increments < FLOW_INCREMENTS_MAX && !list_empty(&box->urgent)) {
+    for (size_t rows = 0; rows < FLOW_INCREMENTS_MAX && !list_empty(&box->urgent);) {
         struct waiting_count *waiting =
             CONTAINER_OF(list_pop(&box->urgent), struct waiting_count, in_order);
         idmap_remove(&box->waiting, &waiting->node);
         call->increments[call->n_increments++] = &waiting->increment;
+        rows += flow_increment_rows(&waiting->increment);
     }
 }
 
@@ -254,7 +258,6 @@ static void *run_outbox(void *context)
         uint64_t now_ms = clock_steady_ms();
         if (box->waiting.count > 0 && (now_ms >= others_at_ms || box->close_at_ms != 0)) {
             make_first_urgent(box, &box->others, FLOW_INCREMENTS_MAX);
-            make_first_urgent(box, &box->background, FLOW_INCREMENTS_MAX);
             others_at_ms = now_ms + COUNTS_PAUSE_MS;
         }
         take_urgent(box, &call);
@@ -278,7 +281,6 @@ enum status worker_counts_open(struct worker_runtime *runtime, struct error *err
     (void)pthread_cond_init(&box->has_stored, NULL);
     list_init(&box->urgent);
     list_init(&box->others);
-    list_init(&box->background);
     return pthread_create(&box->thread, NULL, run_outbox, runtime) == 0
                ? STATUS_OK
                : error_set(error, STATUS_NO_MEMORY, "cannot start a thread");

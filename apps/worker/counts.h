@@ -13,15 +13,15 @@ void increment_add(Weir__FlowIncrement *increment, enum flow_outcome outcome, ui
                    const char *reason);
 
 /* Copies it, and does not block. One with a lane or a loss is sent at once, and the result is its
- * ticket. Others follow within a quarter of a second, at up to 2,000 flows a second. */
+ * ticket. Others follow within a quarter of a second, at up to 2,000 flows a second. Those for
+ * a bucket are never merged, so the caller limits how many wait. */
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment);
 /* The same. An URGENT one always gets a ticket, unless it is empty. So does a SEPARATE one, which is
  * not merged into earlier ones while the controllers take counts. */
-enum count_priority { COUNT_BACKGROUND, COUNT_NORMAL, COUNT_URGENT, COUNT_SEPARATE };
+enum count_priority { COUNT_NORMAL, COUNT_URGENT, COUNT_SEPARATE };
 uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncrement *increment,
                          enum count_priority priority);
-/* A ticket for all increments so far but those of COUNT_BACKGROUND. They are sent at once. Does not
- * block. */
+/* A ticket for all increments so far. They are sent at once. Does not block. */
 uint64_t worker_counts_flush(struct worker_process *process);
 /* Waits up to `ms`. True: the ticket's increment is stored, or the controllers do not take counts,
  * as during their upgrade from 1.0. */

@@ -18,7 +18,7 @@ struct count_outbox {
     pthread_cond_t has_work, has_stored;
     struct idmap waiting;
     /* The same increments: with a ticket, without one, and those that no flush waits for. */
-    struct list urgent, others, background;
+    struct list urgent, others;
     uint64_t tickets, stored; /* the last one that was given, and that is stored */
     bool is_refused;
     uint64_t close_at_ms; /* steady; 0: the worker runs */

@@ -19,7 +19,7 @@ static bool is_valid_increment(const Weir__FlowIncrement *in)
     uint64_t bits =
         in->delivered | in->filtered | in->rejected | in->given_up | in->errors | in->unconverted;
     return bits >> INCREMENT_BITS == 0 && strlen(in->reason) < FLOW_REASON_BYTES &&
-           (uint32_t)in->destination < 32;
+           (uint32_t)in->destination < 32 && in->bucket < FLOW_BUCKETS;
 }
 
 static void on_counted(struct controller *c, struct session_call *call, struct bytes body)
@@ -31,17 +31,19 @@ static void on_counted(struct controller *c, struct session_call *call, struct b
 void handle_flow_count(struct controller *c, struct session_call *call, Weir__FlowCount *in)
 {
     Weir__CmdFlows command = WEIR__CMD_FLOWS__INIT;
+    size_t rows = 0;
     bool is_valid = in->n_increments <= FLOW_INCREMENTS_MAX;
     for (size_t i = 0; i < in->n_increments && is_valid; i++) {
-        is_valid = is_valid_increment(in->increments[i]);
+        rows += flow_increment_rows(in->increments[i]);
+        is_valid = is_valid_increment(in->increments[i]) &&
+                   rows <= (size_t)FLOW_INCREMENTS_MAX + FLOW_EXCEPTIONS_MAX;
     }
     if (!is_valid) {
         session_reply_error(call, STATUS_INVALID, NULL, "too many counts, or one is too large");
         return;
     }
     command.count = in;
-    command_for_call(c, call, &COMMAND(FLOWS, flows, &command), 1 + 2 * (uint32_t)in->n_increments,
-                     on_counted);
+    command_for_call(c, call, &COMMAND(FLOWS, flows, &command), 1 + 2 * (uint32_t)rows, on_counted);
 }
 
 void handle_flow_position(struct controller *c, struct session_call *call,
@@ -102,7 +104,9 @@ static Weir__FlowCounts *stored_totals(struct db *db, const Weir__Flow *of, stru
         uint8_t *id = arena_take_bytes(arena, UUID_BYTES);
         return topic == NULL || id == NULL || !uuid_read(of->detail, strlen(of->detail), id)
                    ? NULL
-                   : db_flow_counts(db, topic->id, (ProtobufCBinaryData){UUID_BYTES, id}, arena);
+                   : db_flow_add_bucket(db, db_flow_counts(db, topic->id,
+                                                           (ProtobufCBinaryData){UUID_BYTES, id},
+                                                           arena));
     }
     Weir__Definition *row = db_definition_find(db, flow_kind_name(of->kind), of->name);
     Weir__FlowCounts *totals =

@@ -131,7 +131,7 @@ static void add_subscribers_counts(struct flows *all, uint64_t after_ms)
     struct db_flow_rows rows;
     db_flow_subscriptions(all->c->db, after_ms, &all->arena, &rows);
     for (size_t i = 0; i < rows.count; i++) {
-        Weir__FlowCounts *totals = rows.row[i];
+        Weir__FlowCounts *totals = db_flow_add_bucket(all->c->db, rows.row[i]);
         struct bytes id = bytes_of(totals->subscription.data, totals->subscription.len);
         flows_add_counts(all, track_subscriber(all, totals->owner, id), totals);
     }

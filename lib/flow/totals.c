@@ -11,6 +11,11 @@ enum {
     LOSS_JITTER_MS = 10 * 1000, /* a loss is reported by its age, so its time varies */
 };
 
+size_t flow_increment_rows(const Weir__FlowIncrement *increment)
+{
+    return 1 + increment->exceptions.len / FLOW_EXCEPTION_BYTES;
+}
+
 bool flow_increment_is_empty(const Weir__FlowIncrement *increment)
 {
     return (increment->delivered | increment->filtered | increment->rejected | increment->given_up |

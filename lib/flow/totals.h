@@ -15,6 +15,11 @@ enum {
  * FLOW_ABANDONED_MS become rejected. FLOW_POSITION of this run is the sum over all lanes. */
 enum { FLOW_RUN_LAST_RECEIVES = INT32_MAX, FLOW_ABANDONED_MS = 30 * 1000 };
 
+/* Of increments for a bucket of subscriptions (docs/decisions/0134-counts-of-queues-and-topics.md). */
+enum { FLOW_BUCKETS = 256, FLOW_EXCEPTION_BYTES = 24, FLOW_EXCEPTIONS_MAX = 2048 };
+
+/* About how many rows it changes. */
+size_t flow_increment_rows(const Weir__FlowIncrement *increment);
 bool flow_increment_is_empty(const Weir__FlowIncrement *increment);
 /* `totals` borrows the increment's reason. */
 void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,

@@ -209,12 +209,13 @@ def test_a_worker_without_controllers_releases_its_messages(cluster, admin, name
     expect_counts(cluster, f"delivery/{name}", delivered=2)
 
 
-def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster, admin, name):
+@pytest.mark.parametrize("subscriptions", [1000, 1500])  # counted singly, and by bucket
+def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster, admin, name, subscriptions):
     def least():
         return min(row["counts"]["filtered"] for row in cluster.json("weirctl", "topic", "describe", name)["subscriptions"])
 
     topic = admin.sns.create_topic(Name=name)["TopicArn"]
-    for n in range(1000):
+    for n in range(subscriptions):
         admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-{n}", Attributes={"FilterPolicy": '{"n": [1]}'})
     admin.sns.publish(TopicArn=topic, Message="m")
     wait_for("the first counts", 90, least)  # the worker has its leases and the topic
@@ -222,6 +223,22 @@ def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster,
     time.sleep(3)  # past two sweeps, and before these counts are taken
     crash(cluster, "delivery-1")
     wait_for("every count", 90, lambda: least() >= 2)
+    admin.sns.delete_topic(TopicArn=topic)
+
+
+def test_a_large_topic_counts_no_match_as_filtered(cluster, admin, name):
+    def counts():
+        return {(row["counts"]["delivered"], row["counts"]["filtered"]) for row in cluster.json("weirctl", "topic", "describe", name)["subscriptions"]}
+
+    topic = admin.sns.create_topic(Name=name)["TopicArn"]
+    for n in range(1500):
+        if n % 5 == 0:
+            admin.sqs.create_queue(QueueName=f"{name}-{n}")
+        admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-{n}",
+                            Attributes={"FilterPolicyScope": "MessageBody", "FilterPolicy": json.dumps({"n": [n % 5]})})
+    for n in 0, 9, 9:
+        admin.sns.publish(TopicArn=topic, Message=json.dumps({"n": n}))
+    wait_until(lambda: counts() == {(1, 2), (0, 3)}, 90, lambda: str(counts()), every=0.5)
     admin.sns.delete_topic(TopicArn=topic)
 
 

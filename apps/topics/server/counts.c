@@ -1,19 +1,21 @@
 /* Counts what becomes of each subscription's messages.
  *
  * Matching never visits the subscriptions that filter a message out. So a topic counts such messages,
- * each subscription counts those of them that it has matched, and the difference is taken now and then. */
+ * each subscription counts those of them that it has matched, and the difference is taken now and then.
+ * For a large topic the controllers take it, from one count for each bucket of subscriptions. */
 #include <stdlib.h>
 
 #include "apps/topics/server/internal.h"
 #include "base/array.h"
 #include "base/minmax.h"
+#include "lib/flow/totals.h"
 
 /* With many subscriptions it is rarer, so that it takes a twentieth of what the worker can send. */
 enum { FILTERED_EVERY_MS = 250, FILTERED_MS_PER_SUBSCRIPTION = 10 };
 
-enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 }; /* up to here, it is also taken for each checkpoint */
-/* Up to here checkpoints wait for it, so the pause is limited. That is 2,000 rows a second at most. */
-enum { AWAITED_SUBSCRIPTIONS = 10000, AWAITED_PAUSE_MS = 5000 };
+enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 };  /* up to here, it is also taken for each checkpoint */
+enum { LARGE_TOPIC_SUBSCRIPTIONS = 1000 }; /* above this, it counts by bucket */
+enum { AWAITED_PAUSE_MS = 5000 };          /* the longest, since checkpoints wait for it */
 enum { STORED_POLL_MS = 10 };
 enum { UNDECIDED_SPANS_MAX = 1024 };
 
@@ -21,16 +23,17 @@ struct filtering {
     struct list node; /* topics.filterings */
     struct topic *topic;
     uint64_t due_ms;
+    uint64_t known_revision; /* the topic has all versions up to it; 0: unknown */
     struct revision_run {
         uint64_t revision, messages;
     } * runs; /* by revision */
     size_t run_count, run_capacity;
 };
 
-static bool is_awaited(const struct topic *topic)
-{
-    return topic->subscriptions.count <= AWAITED_SUBSCRIPTIONS;
-}
+struct count_bucket {
+    size_t filtering;      /* subscriptions that have filtered any message */
+    struct buf exceptions; /* as in FlowIncrement */
+};
 
 static void count_for(struct subscription *subscription, enum flow_outcome outcome, uint64_t count,
                       const char *reason)
@@ -38,9 +41,7 @@ static void count_for(struct subscription *subscription, enum flow_outcome outco
     Weir__FlowIncrement increment = increment_of(subscription->topic->node.key);
     increment.subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, subscription->id};
     increment_add(&increment, outcome, count, reason);
-    bool may_lag = outcome == OUTCOME_FILTERED && !is_awaited(subscription->topic);
-    (void)worker_count_as(subscription->topic->slice->topics->options.process, &increment,
-                          may_lag ? COUNT_BACKGROUND : COUNT_NORMAL);
+    (void)worker_count(subscription->topic->slice->topics->options.process, &increment);
 }
 
 void counts_add(const struct send *send, uint32_t index, enum flow_outcome outcome,
@@ -64,7 +65,7 @@ static struct filtering *filtering_of(struct topic *topic)
         (topic->filtering = malloc(sizeof(*topic->filtering))) != NULL) {
         uint64_t pause_ms =
             FILTERED_EVERY_MS + topic->subscriptions.count * FILTERED_MS_PER_SUBSCRIPTION;
-        pause_ms = is_awaited(topic) ? min_u64(pause_ms, AWAITED_PAUSE_MS) : pause_ms;
+        pause_ms = min_u64(pause_ms, AWAITED_PAUSE_MS);
         *topic->filtering =
             (struct filtering){.topic = topic, .due_ms = net_now_ms(topics->loop) + pause_ms};
         list_push(&topics->filterings, &topic->filtering->node);
@@ -83,6 +84,9 @@ void counts_add_filtered(const struct pass *pass)
     struct filtering *f = filtering_of(topic);
     if (f == NULL || !ARRAY_ROOM(f->runs, f->run_count, f->run_capacity)) {
         return;
+    }
+    if (topic->is_loaded) {
+        f->known_revision = topic->slice->topics->revision;
     }
     /* Brokers differ in their revisions for a moment, so it may be a run before the last. */
     size_t at = f->run_count;
@@ -106,7 +110,7 @@ static uint64_t messages_before(const struct filtering *f, uint64_t revision)
     return at == 0 ? 0 : f->runs[at - 1].messages;
 }
 
-static void count_filtered(const struct filtering *f, struct subscription *subscription)
+static uint64_t filtered_by(const struct filtering *f, const struct subscription *subscription)
 {
     uint64_t messages = 0;
     for (const struct version *v = subscription->versions; v != NULL; v = v->older) {
@@ -115,10 +119,55 @@ static void count_filtered(const struct filtering *f, struct subscription *subsc
                         messages_before(f, v->since);
         }
     }
-    if (messages > subscription->matched) {
-        count_for(subscription, OUTCOME_FILTERED, messages - subscription->matched, NULL);
+    return messages - min_u64(messages, subscription->matched);
+}
+
+/* What an increment for its bucket adds to it, without an exception. */
+static uint64_t share_of(const struct filtering *f, const struct subscription *subscription)
+{
+    const struct version *version = subscription_at(subscription, f->known_revision);
+    return version == NULL || version->is_pending ? 0 : messages_before(f, UINT64_MAX);
+}
+
+static void add_to_bucket(const struct filtering *f, const struct subscription *subscription,
+                          struct count_bucket *bucket)
+{
+    uint64_t filtered = filtered_by(f, subscription), share = share_of(f, subscription);
+    bucket->filtering += filtered > 0;
+    if (filtered < share) {
+        uint8_t exception[FLOW_EXCEPTION_BYTES];
+        memcpy(exception, subscription->id, SUBSCRIPTION_ID_BYTES);
+        put_u64(exception + SUBSCRIPTION_ID_BYTES, share - filtered);
+        enum status status = buf_append(&bucket->exceptions, exception, sizeof(exception));
+        CHECK(status == STATUS_OK); /* a restart loses nothing */
     }
-    subscription->matched = 0;
+}
+
+/* Counts for those buckets where that changes fewer rows. A slice has whole buckets. */
+static void count_buckets(const struct filtering *f, bool is_counted[FLOW_BUCKETS])
+{
+    struct topic *topic = f->topic;
+    struct worker_process *process = topic->slice->topics->options.process;
+    struct count_bucket buckets[FLOW_BUCKETS] = {0};
+    bool is_refused = worker_counts_are_refused(process); /* counting has not begun */
+    IDMAP_FOR_EACH (node, &topic->subscriptions) {
+        const struct subscription *subscription = CONTAINER_OF(node, struct subscription, node);
+        add_to_bucket(f, subscription, &buckets[subscription->id[0]]);
+    }
+    for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
+        Weir__FlowIncrement increment = increment_of(topic->node.key);
+        increment.filtered = messages_before(f, UINT64_MAX);
+        increment.revision = f->known_revision;
+        increment.bucket = i;
+        increment.exceptions =
+            (ProtobufCBinaryData){buckets[i].exceptions.size, buckets[i].exceptions.data};
+        is_counted[i] =
+            flow_increment_rows(&increment) < min_u64(buckets[i].filtering, FLOW_EXCEPTIONS_MAX);
+        if (is_counted[i] && !is_refused) {
+            topic->buckets_ticket = worker_count_as(process, &increment, COUNT_URGENT);
+        }
+        buf_release(&buckets[i].exceptions);
+    }
 }
 
 void counts_flush(struct topic *topic)
@@ -130,8 +179,18 @@ void counts_flush(struct topic *topic)
     for (size_t i = 1; i < f->run_count; i++) {
         f->runs[i].messages += f->runs[i - 1].messages;
     }
+    bool is_counted[FLOW_BUCKETS] = {false};
+    if (topic->subscriptions.count > LARGE_TOPIC_SUBSCRIPTIONS && f->known_revision != 0) {
+        count_buckets(f, is_counted);
+    }
     IDMAP_FOR_EACH (node, &topic->subscriptions) {
-        count_filtered(f, CONTAINER_OF(node, struct subscription, node));
+        struct subscription *subscription = CONTAINER_OF(node, struct subscription, node);
+        uint64_t filtered = filtered_by(f, subscription);
+        uint64_t share = is_counted[subscription->id[0]] ? share_of(f, subscription) : 0;
+        if (filtered > share) {
+            count_for(subscription, OUTCOME_FILTERED, filtered - share, NULL);
+        }
+        subscription->matched = 0;
     }
     topic->filtering = NULL;
     list_remove(&f->node);
@@ -143,7 +202,8 @@ void counts_tick(struct topics *topics)
 {
     LIST_FOR_EACH_SAFE (node, &topics->filterings) {
         const struct filtering *f = CONTAINER_OF(node, struct filtering, node);
-        if (net_now_ms(topics->loop) >= f->due_ms) {
+        if (net_now_ms(topics->loop) >= f->due_ms &&
+            worker_count_wait(topics->options.process, f->topic->buckets_ticket, 0)) {
             counts_flush(f->topic);
         }
     }
@@ -160,7 +220,7 @@ uint64_t counts_due_ms(const struct pass *pass)
     uint64_t due_ms = 0, latest_ms = net_now_ms(topics->loop) + AWAITED_PAUSE_MS;
     LIST_FOR_EACH (node, &topics->filterings) {
         struct filtering *f = CONTAINER_OF(node, struct filtering, node);
-        if (f->topic->slice == pass->slice && is_awaited(f->topic)) {
+        if (f->topic->slice == pass->slice) {
             f->due_ms = is_small(f->topic) ? 0 : min_u64(f->due_ms, latest_ms);
             due_ms = max_u64(due_ms, f->due_ms);
         }
@@ -173,7 +233,7 @@ uint64_t counts_ticket(const struct pass *pass)
     struct topics *topics = pass->slice->topics;
     LIST_FOR_EACH_SAFE (node, &topics->filterings) {
         const struct filtering *f = CONTAINER_OF(node, struct filtering, node);
-        if (f->topic->slice == pass->slice && is_awaited(f->topic) &&
+        if (f->topic->slice == pass->slice &&
             (pass->own.core.is_closing || net_now_ms(topics->loop) >= f->due_ms)) {
             counts_flush(f->topic);
         }

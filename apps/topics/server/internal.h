@@ -129,6 +129,7 @@ struct topic {
     bool is_loaded, is_fifo, is_deleted, signs_for_queues;
     struct topic_load *load;
     struct filtering *filtering; /* counts.c; may be NULL */
+    uint64_t buckets_ticket;     /* counts.c: of its last increment for a bucket */
     struct filter_index *index;
     struct idmap subscriptions;
     struct copy_line {

@@ -1,8 +1,10 @@
 /* FLOWS: adds to the counts of flows, stores their losses, and acknowledges them. */
 #include "controller/state/db/flows.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/minmax.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/command/topics.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/flow/flow.h"
 #include "lib/flow/totals.h"
@@ -12,6 +14,48 @@ static void put_flow_totals(struct db *db, const Weir__FlowCounts *totals)
     bool is_rejecting = flow_totals_are_rejecting(totals, db_meta(db)->time_ms);
     db_flow_counts_put(db, totals,
                        max_u64(is_rejecting ? totals->rejected_at_ms : 0, totals->given_up_at_ms));
+}
+
+/* Modulo 2^64, so it subtracts too. */
+static void add_filtered(struct db *db, uint64_t topic, ProtobufCBinaryData id, uint64_t count,
+                         struct arena *arena)
+{
+    Weir__FlowCounts *totals = count == 0 ? NULL : db_flow_counts(db, topic, id, arena);
+    if (totals != NULL) {
+        totals->filtered += count;
+        put_flow_totals(db, totals);
+    }
+}
+
+void subscription_adjust_counts(struct queue_change *c, const Weir__SubscriptionRow *row)
+{
+    uint64_t shared = row->pending ? 0 : db_flow_bucket_filtered(c->db, row->topic, row->id);
+    add_filtered(c->db, row->topic, row->id, row->until == 0 ? 0 - shared : shared, &c->arena);
+}
+
+static void add_to_bucket(struct db *db, const Weir__FlowIncrement *in, struct arena *arena)
+{
+    uint8_t bucket = (uint8_t)in->bucket;
+    if (db_topic_get(db, in->owner, arena) == NULL) {
+        return;
+    }
+    add_filtered(db, in->owner, (ProtobufCBinaryData){1, &bucket}, in->filtered, arena);
+    for (size_t at = 0; at + FLOW_EXCEPTION_BYTES <= in->exceptions.len;
+         at += FLOW_EXCEPTION_BYTES) {
+        const ProtobufCBinaryData id = {UUID_BYTES, in->exceptions.data + at};
+        if (db_subscription_get(db, in->owner, bytes_of(id.data, id.len), arena) != NULL) {
+            add_filtered(db, in->owner, id, 0 - get_u64(id.data + id.len), arena);
+        }
+    }
+    /* The bucket counts for those that are active now, which the worker could not know. */
+    const Weir__SubscriptionRow *row;
+    for (uint64_t after = in->revision;
+         (row = db_subscription_since_in(db, after, in->owner, bucket, arena)) != NULL;
+         after = row->changed) {
+        uint64_t ended = row->until > in->revision ? in->filtered : 0;
+        uint64_t begun = row->since > in->revision ? in->filtered : 0;
+        add_filtered(db, in->owner, row->id, row->pending ? 0 : ended - begun, arena);
+    }
 }
 
 static void add_increment(struct db *db, const Weir__FlowIncrement *in, struct arena *arena)
@@ -48,7 +92,11 @@ static void add_increments(struct db *db, const Weir__FlowCount *in, struct aren
             db_flow_receives_forget(db, increment.owner, increment.run, before_ms);
             increment.reason = reason;
         }
-        add_increment(db, &increment, arena);
+        if (increment.revision != 0) {
+            add_to_bucket(db, &increment, arena);
+        } else {
+            add_increment(db, &increment, arena);
+        }
     }
 }
 

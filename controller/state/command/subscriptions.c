@@ -36,6 +36,7 @@ static void begin_version(struct queue_change *c, const Weir__TopicRow *topic,
     row->expires_ms = row->pending ? c->now_ms + TOPIC_CONFIRMATION_HOURS * HOUR_MS : 0;
     row->replay = replays ? row->since : row->replay;
     db_subscription_put(c->db, row);
+    subscription_adjust_counts(c, row);
     if (replays && !row->pending) {
         topic_replay(c, topic, row);
     }
@@ -50,6 +51,7 @@ static void end_version(struct queue_change *c, const Weir__TopicRow *topic,
     /* No message needs a pending one, and a confirmation is sent soon or is asked for again. */
     row.expires_ms = row.pending ? c->now_ms + HOUR_MS : topic_expiry_ms(c, topic, c->now_ms);
     db_subscription_put(c->db, &row);
+    subscription_adjust_counts(c, &row);
     if (is_last) {
         db_cursors_drop(c->db, &row, true);
     }

@@ -48,6 +48,11 @@ void topic_free_stream(struct queue_change *c, const Weir__CmdTopic__Free *in);
 void subscription_change(struct queue_change *c, Weir__TopicRow *topic, Weir__QueueResult *out);
 void subscription_expire(struct queue_change *c, Weir__SubscriptionRow *row);
 
+/* ---- flows.c ---- */
+
+/* When a version begins or ends. It shares its bucket's filtered count only in between. */
+void subscription_adjust_counts(struct queue_change *c, const Weir__SubscriptionRow *row);
+
 /* ---- topic_cursors.c ---- */
 
 void topic_write_cursors(struct queue_change *c, const Weir__TopicCursors *in);

@@ -1,7 +1,9 @@
 #include "controller/state/db/flows.h"
 
+#include "base/cleanup.h"
 #include "base/hex.h"
 #include "controller/state/db/internal.h"
+#include "controller/state/db/topics.h"
 #include "proto/schema/in_arena.h"
 
 enum { FLOW_MINUTE_MS = 60 * 1000, FLOW_DAY_MINUTES = 24 * 60, FLOW_KEPT_DAYS = 30 };
@@ -106,6 +108,26 @@ Weir__FlowCounts *db_flow_counts(struct db *db, uint64_t owner, ProtobufCBinaryD
         weir__flow_counts__init(row);
         row->owner = owner;
         row->subscription = subscription;
+    }
+    return row;
+}
+
+uint64_t db_flow_bucket_filtered(struct db *db, uint64_t topic, ProtobufCBinaryData subscription)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    sqlite3_stmt *get = DB_USE(db, DB_FLOW_GET, topic, bytes_of(subscription.data, 1));
+    const Weir__FlowCounts *row = db_message_in(db, get, &weir__flow_counts__descriptor, &arena);
+    return row == NULL ? 0 : row->filtered;
+}
+
+Weir__FlowCounts *db_flow_add_bucket(struct db *db, Weir__FlowCounts *row)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint64_t shared = row == NULL ? 0 : db_flow_bucket_filtered(db, row->owner, row->subscription);
+    if (shared > 0) {
+        struct bytes id = bytes_of(row->subscription.data, row->subscription.len);
+        const Weir__SubscriptionRow *newest = db_subscription_get(db, row->owner, id, &arena);
+        row->filtered += newest != NULL && newest->until == 0 && !newest->pending ? shared : 0;
     }
     return row;
 }

@@ -23,6 +23,11 @@ void db_flow_forget_subscription(struct db *db, uint64_t topic, struct bytes id)
 /* Zeros if nothing was counted yet; they borrow `subscription`. NULL only if the arena fails. */
 Weir__FlowCounts *db_flow_counts(struct db *db, uint64_t owner, ProtobufCBinaryData subscription,
                                  struct arena *arena);
+/* The filtered messages of a subscription's bucket, whose row has the first byte of the id as its key.
+ * While a subscription is active, its own row has the difference from that, modulo 2^64. */
+uint64_t db_flow_bucket_filtered(struct db *db, uint64_t topic, ProtobufCBinaryData subscription);
+/* Turns a subscription's row into what it has counted, which must not be stored. NULL is fine. */
+Weir__FlowCounts *db_flow_add_bucket(struct db *db, Weir__FlowCounts *row);
 /* `trouble_ms`: when it last gave cause for a finding; 0: never. */
 void db_flow_counts_put(struct db *db, const Weir__FlowCounts *row, uint64_t trouble_ms);
 /* FlowCounts of subscriptions: those with trouble after that time, or with 0 the first of all. */

@@ -191,6 +191,7 @@ void db_topic_forget(struct db *db, const Weir__TopicRow *row)
     CHECK(row->deleted_ms != 0);
     DB_RUN(db, DB_SNS_FORGET, row->id);
     DB_RUN(db, DB_CURSORS_DROP_TOPIC, row->id);
+    DB_RUN(db, DB_FLOW_FORGET_BUCKETS, row->id);
     forget(db, row->version, &row->base);
 }
 
@@ -217,6 +218,12 @@ Weir__SubscriptionRow *db_subscription_next(struct db *db, uint64_t topic, struc
 Weir__SubscriptionRow *db_subscription_since(struct db *db, uint64_t version, struct arena *arena)
 {
     return ROW(subscription_row, DB_SUBSCRIPTION_SINCE, version);
+}
+
+Weir__SubscriptionRow *db_subscription_since_in(struct db *db, uint64_t version, uint64_t topic,
+                                                uint8_t bucket, struct arena *arena)
+{
+    return ROW(subscription_row, DB_SUBSCRIPTION_SINCE_IN, version, topic, bytes_of(&bucket, 1));
 }
 
 Weir__SubscriptionRow *db_subscription_due(struct db *db, uint64_t now_ms, struct arena *arena)

@@ -56,6 +56,9 @@ Weir__SubscriptionRow *db_subscription_next(struct db *db, uint64_t topic, struc
                                             uint64_t since, struct arena *arena);
 /* The first whose `changed` is above `version`. */
 Weir__SubscriptionRow *db_subscription_since(struct db *db, uint64_t version, struct arena *arena);
+/* The same among those of a topic whose id begins with the byte `bucket`. */
+Weir__SubscriptionRow *db_subscription_since_in(struct db *db, uint64_t version, uint64_t topic,
+                                                uint8_t bucket, struct arena *arena);
 /* The one whose `expires_ms` has passed longest ago. */
 Weir__SubscriptionRow *db_subscription_due(struct db *db, uint64_t now_ms, struct arena *arena);
 /* A new version, or with `until` the end of one. Its `changed` becomes the next revision. */

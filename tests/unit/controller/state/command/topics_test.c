@@ -1,6 +1,7 @@
 /* The commands on topics and subscriptions, and the rows that they leave. */
 #include "controller/state/command/command.h"
 #include "controller/state/db/flows.h"
+#include "lib/flow/totals.h"
 #include "proto/schema/topic_settings.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/messages.h"
@@ -292,4 +293,53 @@ TEST_IN(rows_set_up, tear_down, a_loss_after_quiet_weeks_does_not_include_earlie
     EXPECT(OK, UNSUBSCRIBE, "t", PLAIN(1));
     pass_hours(1000);
     assert_null(db_flow_loss(rows.db, id, &arena));
+}
+
+static uint64_t filtered_of(uint64_t number)
+{
+    Weir__FlowCounts *row = db_flow_counts(rows.db, topic("t")->id, id_of(number), &arena);
+    return db_flow_add_bucket(rows.db, row)->filtered;
+}
+
+/* Ten messages for bucket 1, of which subscription 1 has matched three. */
+static void filter_ten(uint64_t revision)
+{
+    static uint64_t sequence;
+    uint8_t exception[FLOW_EXCEPTION_BYTES] = {1, [DB_SUBSCRIPTION_ID_BYTES] = 3};
+    Weir__FlowIncrement *increment = MESSAGE(FlowIncrement, flow_increment, .owner = topic("t")->id,
+                                             .filtered = 10, .revision = revision, .bucket = 1);
+    increment->exceptions = (ProtobufCBinaryData){sizeof(exception), exception};
+    sequence++;
+    apply_flows(MESSAGE(CmdFlows, cmd_flows,
+                        .count = MESSAGE(FlowCount, flow_count, .sequence = sequence,
+                                         .n_increments = 1, .increments = &increment)));
+}
+
+TEST_IN(rows_set_up, tear_down, a_bucket_counts_for_those_that_were_active_at_its_revision)
+{
+    EXPECT(OK, CREATE, "t");
+    EXPECT(OK, SUBSCRIBE, "t", PLAIN(1));
+    EXPECT(OK, SUBSCRIBE, "t", PLAIN(2));
+    EXPECT(OK, SUBSCRIBE, "t", PLAIN(0x101));
+    EXPECT(OK, SUBSCRIBE, "t", WITH(0x201, .pending = true));
+    uint64_t id = topic("t")->id, early = db_queue_totals(rows.db)->version;
+    filter_ten(early);
+    assert_int_equal(filtered_of(0x201), 0);
+
+    EXPECT(OK, SUBSCRIBE, "t", WITH(1, .may_send = true)); /* another version */
+    EXPECT(OK, UNSUBSCRIBE, "t", PLAIN(0x101));
+    EXPECT(OK, CONFIRM, "t", PLAIN(0x201));
+    EXPECT(OK, SUBSCRIBE, "t", PLAIN(0x301));
+    filter_ten(early);
+    filter_ten(db_queue_totals(rows.db)->version);
+    assert_int_equal(filtered_of(2), 0);
+    assert_int_equal(filtered_of(0x101), 20);
+    assert_int_equal(filtered_of(0x201), 10);
+    assert_int_equal(filtered_of(0x301), 10);
+    pass_hours(1000);
+    assert_int_equal(filtered_of(1), 21);
+
+    EXPECT(OK, DELETE, "t");
+    pass_hours(1000);
+    assert_int_equal(db_flow_bucket_filtered(rows.db, id, id_of(1)), 0);
 }
