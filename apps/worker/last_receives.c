@@ -12,19 +12,17 @@ enum {
 };
 
 /* With the lock. Returns the ticket. */
-static uint64_t send_last_receives(struct last_receives *all, uint32_t rejected, const char *reason)
+static uint64_t send_last_receives(struct last_receives *all, Weir__FlowIncrement increment)
 {
     static atomic_uint lanes; /* a poller may still drain while its successor runs */
     struct worker_process *process = all->process;
     if (all->lane == 0) {
         all->lane = process->nonce / 4 + ++lanes;
     }
-    Weir__FlowIncrement increment = increment_of(all->owner);
     increment.run = FLOW_RUN_LAST_RECEIVES;
     increment.lane = all->lane;
     increment.offset = ++all->sequence;
     increment.sub_sequence = all->open;
-    increment_add(&increment, OUTCOME_REJECTED, rejected, reason);
     return worker_count(process, &increment);
 }
 
@@ -32,22 +30,23 @@ bool last_receives_begin(struct last_receives *all, uint32_t count)
 {
     (void)pthread_mutex_lock(&all->lock);
     all->open += count;
-    uint64_t ticket = send_last_receives(all, 0, NULL);
+    uint64_t ticket = send_last_receives(all, increment_of(all->owner));
     (void)pthread_mutex_unlock(&all->lock);
     return worker_count_wait(all->process, ticket, LAST_RECEIVES_BEGIN_MS);
 }
 
-void last_receives_end(struct last_receives *all, uint32_t count, uint32_t rejected,
-                       const char *reason)
+uint64_t last_receives_end(struct last_receives *all, uint32_t count,
+                           const Weir__FlowIncrement *outcomes)
 {
-    if (count == 0 && rejected == 0) {
-        return;
+    if (count == 0) {
+        return worker_count_as(all->process, outcomes, COUNT_URGENT);
     }
     (void)pthread_mutex_lock(&all->lock);
     CHECK(count <= all->open);
     all->open -= count;
-    (void)send_last_receives(all, rejected, reason);
+    uint64_t ticket = send_last_receives(all, *outcomes);
     (void)pthread_mutex_unlock(&all->lock);
+    return ticket;
 }
 
 /* Of all pollers of the delivery; 0 if it is unknown. */
@@ -74,7 +73,7 @@ void last_receives_tick(struct last_receives *all)
     all->tick_at_ms = now_ms + LAST_RECEIVES_TICK_MS;
     (void)pthread_mutex_lock(&all->lock);
     if (all->open > 0) {
-        (void)send_last_receives(all, 0, NULL);
+        (void)send_last_receives(all, increment_of(all->owner));
     }
     (void)pthread_mutex_unlock(&all->lock);
     /* After an outage of the controllers, the other pollers get time to renew their numbers. */

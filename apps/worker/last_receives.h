@@ -20,8 +20,9 @@ struct last_receives {
 /* Before their invocation. Blocks until the number is stored, for at most 10 s, and returns whether it
  * is. last_receives_end() follows in either case. */
 bool last_receives_begin(struct last_receives *all, uint32_t count);
-/* `rejected` of them have failed. Does not block. */
-void last_receives_end(struct last_receives *all, uint32_t count, uint32_t rejected,
-                       const char *reason);
+/* Stores the end of `count` of them atomically with `outcomes`, which may include other messages.
+ * Returns the ticket. Does not block. */
+uint64_t last_receives_end(struct last_receives *all, uint32_t count,
+                           const Weir__FlowIncrement *outcomes);
 /* One thread, every few seconds. Blocks for at most 2 s. */
 void last_receives_tick(struct last_receives *all);

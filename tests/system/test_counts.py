@@ -273,6 +273,25 @@ def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admi
         admin.sns.delete_topic(TopicArn=topic)
 
 
+def test_a_delivered_last_receive_is_not_rejected_when_its_delete_fails(cluster, admin, name, subscriber):
+    def respond(request):
+        if request.body and request.json()["Records"]:
+            admin.sqs.delete_queue(QueueUrl=url)
+        return 200, {}
+
+    subscriber.respond = respond
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    admin.sqs.create_queue(QueueName=name + "-dead")
+    redrive = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-dead", "maxReceiveCount": 1}
+    url = admin.sqs.create_queue(QueueName=name, Attributes={"RedrivePolicy": json.dumps(redrive)})["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f")
+    admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+    wait_for("the count", 60, lambda: counts_of(cluster, f"delivery/{name}")["delivered"])
+    cluster.local("restart", "delivery-1")  # it settles the batch and sends its counts first
+    assert counts_of(cluster, f"delivery/{name}").items() >= {"delivered": 1, "rejected": 0}.items()
+    cluster.run("weirctl", "delivery", "delete", name)
+
+
 def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name, subscriber):
     def respond(request):
         bodies = [record["body"] for record in request.json()["Records"]] if request.body else []

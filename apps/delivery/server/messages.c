@@ -205,7 +205,8 @@ void messages_begin(struct message_batch *batch)
     }
     uint32_t last = batch->limit->max_receives;
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        batch->last_count += batch->received->messages[i].receive_count >= last;
+        batch->is_last[i] = batch->received->messages[i].receive_count >= last;
+        batch->last_count += batch->is_last[i];
     }
     if (batch->last_count == 0) {
         return;
@@ -224,11 +225,16 @@ void messages_count(struct message_batch *batch, const atomic_bool *is_aborted)
 {
     struct worker_process *process = batch->delivery->worker->process;
     Weir__FlowIncrement increment = increment_of(batch->delivery->id);
+    uint32_t ended = 0;
     for (size_t i = 0; i < batch->received->count; i++) {
         increment.delivered += batch->fates[i] == FATE_PROCESSED;
         increment.filtered += batch->fates[i] == FATE_FILTERED;
+        batch->is_cleared[i] =
+            batch->fates[i] == FATE_PROCESSED || batch->fates[i] == FATE_FILTERED;
+        ended += batch->is_cleared[i] && batch->is_last[i];
     }
-    uint64_t ticket = worker_count_as(process, &increment, COUNT_URGENT);
+    batch->last_count -= ended;
+    uint64_t ticket = last_receives_end(batch->last_receives, ended, &increment);
     uint64_t until_ms = clock_steady_ms() + MESSAGES_HELD_MS;
     bool is_stored;
     do {
@@ -279,10 +285,10 @@ static struct queue_hiding hiding_for(const struct message_batch *batch, enum me
     return hiding;
 }
 
-/* Entries fail singly. Returns the first failure. `indices` are their places in the batch. */
-static enum weir_status delete_messages(struct message_batch *batch,
+/* Entries fail singly. Returns the first failure. */
+static enum weir_status delete_messages(const struct message_batch *batch,
                                         const struct weir_queue_receipts *receipts,
-                                        const size_t *indices, struct weir_error *error)
+                                        struct weir_error *error)
 {
     struct weir_queue_results *all = NULL;
     enum weir_status status =
@@ -291,7 +297,6 @@ static enum weir_status delete_messages(struct message_batch *batch,
         return status;
     }
     for (size_t i = 0; i < all->count; i++) {
-        batch->is_cleared[indices[i]] = all->results[i].status == WEIR_OK;
         if (status == WEIR_OK && all->results[i].status != WEIR_OK) {
             status = all->results[i].status;
             (void)snprintf(error->text, sizeof(error->text), "%s", all->results[i].error);
@@ -342,10 +347,10 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
         return;
     }
     bool deletes = fate == FATE_PROCESSED || fate == FATE_FILTERED;
-    enum weir_status status = deletes ? delete_messages(batch, &receipts, indices, &error)
+    enum weir_status status = deletes ? delete_messages(batch, &receipts, &error)
                                       : hide_messages(batch, receipts, fate, &error);
     for (size_t i = 0; fate == FATE_UNTRIED && i < receipts.count; i++) {
-        batch->is_cleared[indices[i]] = is_settled(status);
+        batch->is_cleared[indices[i]] |= is_settled(status);
     }
     if (status == WEIR_OK && deletes) {
         delivery->records += receipts.count;
@@ -369,10 +374,11 @@ static void count_dead_letters(const struct message_batch *batch)
     for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
         count += !batch->is_cleared[i] && batch->received->messages[i].receive_count >= last;
     }
-    last_receives_end(batch->last_receives, batch->last_count, count,
-                      batch->error.text[0] != '\0'
-                          ? batch->error.text
-                          : "the function has listed it in batchItemFailures");
+    Weir__FlowIncrement increment = increment_of(batch->delivery->id);
+    increment_add(&increment, OUTCOME_REJECTED, count,
+                  batch->error.text[0] != '\0' ? batch->error.text
+                                               : "the function has listed it in batchItemFailures");
+    (void)last_receives_end(batch->last_receives, batch->last_count, &increment);
 }
 
 void messages_settle(struct message_batch *batch)

@@ -37,7 +37,8 @@ struct message_batch {
     uint64_t received_ms; /* steady */
 
     uint8_t fates[WEIR_QUEUE_BATCH_MAX];   /* enum message_fate */
-    bool is_cleared[WEIR_QUEUE_BATCH_MAX]; /* it is deleted, or its receive is undone */
+    bool is_cleared[WEIR_QUEUE_BATCH_MAX]; /* it is counted, or its receive is undone */
+    bool is_last[WEIR_QUEUE_BATCH_MAX];    /* messages_begin() has found it in its last receive */
     size_t failure_count;
     uint32_t last_count;     /* its part of `last_receives` */
     bool is_outage;          /* an invocation has failed without using an attempt */
