@@ -175,21 +175,39 @@ static void judge_shards(struct judge *judge, const struct weir_cluster *cluster
     }
 }
 
+/* Nothing is written to it any more. */
+static bool is_drained(const struct weir_disk *disk)
+{
+    return disk->draining && disk->assigned_replicas == 0;
+}
+
+/* The broker's own state is only that of its best disk. */
+static bool has_full_disk(const struct weir_cluster *cluster,
+                          const struct weir_broker_status *broker)
+{
+    for (size_t i = 0; i < cluster->disk_count; i++) {
+        const struct weir_disk *disk = &cluster->disks[i];
+        if (disk->broker == broker->id && strcmp(disk->state, "full") == 0 && !is_drained(disk)) {
+            return true;
+        }
+    }
+    return strcmp(broker->disk_state, "full") == 0;
+}
+
 /* Shards go on without one broker. Without two, those with a replica on both stop. */
 static enum severity severity_of_full_disk(const struct weir_cluster *cluster)
 {
     size_t unable = 0;
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct weir_broker_status *broker = &cluster->brokers[i];
-        bool has_no_disk =
-            strcmp(broker->disk_state, "full") == 0 || strcmp(broker->disk_state, "out") == 0;
-        unable += has_no_disk || (judge_is_away(cluster, broker) && !has_no_replicas(cluster, i));
+        unable += has_full_disk(cluster, broker) || strcmp(broker->disk_state, "out") == 0 ||
+                  (judge_is_away(cluster, broker) && !has_no_replicas(cluster, i));
     }
     return unable > 1 ? OUTAGE : PROBLEM;
 }
 
 static void judge_space(struct judge *judge, const struct weir_broker_status *broker,
-                        uint64_t reserve_bytes, enum severity if_full)
+                        uint64_t reserve_bytes, const struct weir_cluster *cluster)
 {
     static const char todo[] =
         "free space on that disk, or lower disk-reserve; 'weirctl space' shows "
@@ -198,6 +216,7 @@ static void judge_space(struct judge *judge, const struct weir_broker_status *br
     text_size(broker->disk_free_bytes, free_text);
     text_size(reserve_bytes, reserve);
     bool is_full = strcmp(broker->disk_state, "full") == 0;
+    enum severity if_full = is_full ? severity_of_full_disk(cluster) : PROBLEM;
     if (is_full && reserve_bytes == 0) {
         judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
                   "%s rejects records: its disk is full", broker->name);
@@ -227,17 +246,6 @@ static bool is_nearly_full(uint64_t free_bytes, uint64_t bytes)
     return free_bytes < bytes / 100 * DISK_LOW_PERCENT;
 }
 
-/* Shards have their replicas on matching disks, so full disks on two brokers stop some. */
-static enum severity severity_of_full_group(const struct weir_cluster *cluster, uint32_t broker)
-{
-    for (size_t i = 0; i < cluster->disk_count; i++) {
-        if (cluster->disks[i].broker != broker && strcmp(cluster->disks[i].state, "full") == 0) {
-            return OUTAGE;
-        }
-    }
-    return PROBLEM;
-}
-
 /* A disk that has turned read-only, or has lost its mount, still has its records. */
 static const char *advice_for_failed_disk(bool may_wipe)
 {
@@ -256,15 +264,16 @@ static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
         "weirctl disk drain";
     bool differs = strcmp(disk->state, broker->disk_state) != 0;
     bool is_full = strcmp(disk->state, "full") == 0;
-    if (is_full && disk->draining && disk->assigned_replicas == 0) {
-        return; /* nothing is written to it any more */
+    if (is_full && is_drained(disk)) {
+        return;
     }
     if (differs && is_full) {
-        enum severity severity = severity_of_full_group(cluster, broker->id);
-        judge_add(judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"), severity,
-                  make_room, "%s rejects records for %s: that disk is full%s", broker->name,
-                  disk->path,
-                  severity == OUTAGE ? ", and shards on two full disks take no records" : "");
+        enum severity severity = severity_of_full_disk(cluster);
+        judge_add(
+            judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"), severity,
+            make_room, "%s rejects records for %s: that disk is full%s", broker->name, disk->path,
+            severity == OUTAGE ? ", and shards on two full or unavailable disks take no records"
+                               : "");
     } else if (differs) {
         judge_add(judge, ABOUT("disk_lost", "broker", broker->name, "weirctl disk list"), WARNING,
                   advice_for_failed_disk(may_wipe), "%s runs without %s: %s", broker->name,
@@ -332,7 +341,7 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
         judge_space(
             judge, broker,
             cluster->broker_details == NULL ? 0 : cluster->broker_details[at].disk_reserve_bytes,
-            severity_of_full_disk(cluster));
+            cluster);
     }
     judge_disks(judge, cluster, broker, may_wipe);
     if (lacks_a_disk(cluster, at) && cluster->shards_without_majority == 0) {

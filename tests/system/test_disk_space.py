@@ -38,6 +38,8 @@ def test_only_what_fits_goes_to_a_disk(cluster, admin, mounts):
     wait_for("the disk is full", 30, lambda: "is full" in cluster.run("weirctl", "events").stdout)
     cluster.create("small", 4)
     assert disks(cluster) == [("full", 1), ("ok", 5)]
+    check = cluster.run("weirctl", "upgrade", "check", check=False)
+    assert check.returncode == 1 and f"{second}/weir of broker-1 is full" in check.stdout
     cluster.run("fallocate", "-l", str(shutil.disk_usage(third).free - (30 << 20)), f"{third}/ballast")
 
     def is_rejected(*command):

@@ -63,6 +63,19 @@ static void judge_controllers(struct verdict *v, const struct weir_cluster *clus
     }
 }
 
+/* A broker's state is that of its best disk. Replicas on a full one stay in sync until the next put. */
+static void judge_full_disks(struct verdict *v, const struct weir_cluster *cluster,
+                             const struct weir_broker_status *broker)
+{
+    for (size_t i = 0; i < cluster->disk_count; i++) {
+        const struct weir_disk *disk = &cluster->disks[i];
+        if (disk->broker == broker->id && disk->assigned_replicas > 0 &&
+            strcmp(disk->state, "full") == 0) {
+            against(v, "the disk %s of %s is full", disk->path, broker->name);
+        }
+    }
+}
+
 static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
 {
     for (size_t i = 0; i < cluster->broker_count; i++) {
@@ -72,6 +85,8 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
                 against(v, "%s is not there", b->name);
             } else if (strcmp(b->disk_state, "ok") != 0) {
                 against(v, "the disk of %s is %s", b->name, b->disk_state);
+            } else {
+                judge_full_disks(v, cluster, b);
             }
         }
     }

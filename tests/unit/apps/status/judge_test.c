@@ -322,6 +322,20 @@ TEST(one_of_several_disks_is_named)
     expect(true, "broker-2 rejects records for /b: that disk is full, and shards on two full");
 }
 
+TEST(one_full_disk_of_several_stops_records_when_another_broker_is_down)
+{
+    static struct weir_disk disks[] = {
+        {.broker = 1, .path = "/a", .state = "full", .assigned_replicas = 9},
+        {.broker = 3, .path = "/a", .state = "full", .draining = true},
+    };
+    begin();
+    cluster.disks = disks;
+    cluster.disk_count = 2;
+    expect(false, "broker-1 rejects records for /a");
+    brokers[1].session = false;
+    expect(true, "broker-1 rejects records for /a");
+}
+
 TEST(disks_that_were_not_mounted_are_not_taken_for_a_network_fault)
 {
     static struct weir_disk disks[] = {
