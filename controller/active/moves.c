@@ -306,7 +306,8 @@ static void fill_brokers(const struct controller *c, struct plan_input *in)
     uint64_t wall_ms = controller_clock_ms(c);
     for (size_t i = 0; i < count; i++) {
         const struct db_broker *row = &rows[i];
-        bool here = row->alive && brokers_client(c, row->id) != NULL;
+        const struct client *client = brokers_client(c, row->id);
+        bool here = row->alive && client != NULL;
         struct placement_disks disks = {0};
         describe_disks(c, row, &disks);
         for (uint32_t d = 0; d < disks.count; d++) {
@@ -317,6 +318,7 @@ static void fill_brokers(const struct controller *c, struct plan_input *in)
             .disks = disks,
             .zone = row->zone,
             .alive = row->alive,
+            .is_unreported = client == NULL || client->beat->disk_state[0] == '\0',
             .takes = here && row->mode == DB_BROKER_NORMAL && !is_full(c, row->id) &&
                      placement_choose_disk(&disks, PLACEMENT_ANY_INDEX, 0) != NULL,
             .leaves = row->mode != DB_BROKER_NORMAL,

@@ -174,6 +174,26 @@ def test_a_stopped_rebalance_fails(blocked):
 
 
 @pytest.mark.cluster(controllers=1)
+def test_a_rebalance_outlasts_a_restart_and_relieves_a_full_broker(own_cluster):
+    def plans():
+        return c.json("weirctl", "moves", "list")["brokers"]
+    c = own_cluster
+    c.create("orders", 4)
+    c.run("weir", "put", "orders", stdin="kept\n")
+    c.configure("broker-1", "disk-reserve = 1000000GiB")
+    wait_health(c, "disk_full")
+    c.local("add")
+    c.local("term", "broker-4")
+    wait_for("it counts as dead", 30, lambda: plans()[3]["down_since_ms"] != 0)
+    with Running(c.env, "weirctl", "rebalance") as rebalance:
+        wait_for("it waits", 30, lambda: "broker-4 is down" in c.json("weirctl", "moves", "list")["waits_for"])
+        c.local("start", "broker-4")
+        assert rebalance.wait(patient(60)) == 0
+    assert [plan["replicas"] for plan in plans()] == [2, 4, 4, 2]
+    assert c.run("weir", "get", "orders").stdout == "kept\n"
+
+
+@pytest.mark.cluster(controllers=1)
 def test_a_disk_drain_ends_when_it_is_cancelled(own_cluster):
     c = own_cluster
     c.create("orders", 1)

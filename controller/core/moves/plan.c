@@ -294,10 +294,10 @@ static void plan_urgent(const struct plan_input *in, enum urgency urgency, struc
     }
 }
 
-/* How many more replicas `from` has; 0 if a move between them would not help. */
+/* How many more replicas `from` has; 0 if a move between them would not help. A full one may give. */
 static uint32_t gap_of(const struct plan_broker *from, const struct plan_broker *to)
 {
-    return from->replicas >= to->replicas + 2 && from->alive && from->takes && to->alive &&
+    return from->replicas >= to->replicas + 2 && from->alive && !from->leaves && to->alive &&
                    to->takes
                ? from->replicas - to->replicas
                : 0;
@@ -514,6 +514,23 @@ static void spread(const struct plan_input *in, const struct plan_shard *shard,
     }
 }
 
+/* A broker that restarts takes nothing meanwhile, which does not make the cluster even. */
+static void await_brokers(const struct plan_input *in, struct plan_output *out)
+{
+    for (size_t i = 0; out->even && i < in->broker_count; i++) {
+        const struct plan_broker *b = &in->brokers[i];
+        bool is_expected =
+            b->alive ? b->is_unreported : b->dead_ms > 0 && b->dead_ms < in->replace_after_ms;
+        if (is_expected && !b->leaves) {
+            out->even = false;
+            (void)snprintf(
+                out->waits_for, sizeof(out->waits_for),
+                "broker-%u is down or starting: start or replace it, or run weirctl moves stop",
+                b->id);
+        }
+    }
+}
+
 void plan_moves(const struct plan_input *in, struct plan_output *out)
 {
     out->count = 0;
@@ -536,4 +553,5 @@ void plan_moves(const struct plan_input *in, struct plan_output *out)
         }
     }
     out->even = out->even && in->under_way + out->count == 0;
+    await_brokers(in, out);
 }

@@ -27,11 +27,12 @@ struct plan_broker {
     const char *zone;     /* borrowed */
     uint32_t zone_number; /* private */
     bool alive;
-    bool takes;        /* replicas: it stays, and one of its disks takes them */
-    bool leaves;       /* its replicas are to go, now */
-    uint64_t dead_ms;  /* for so long; 0: it is alive */
-    uint32_t replicas; /* placed on it, those on their way included; plan_moves() counts on */
-    uint32_t learners; /* on their way to it; ditto */
+    bool is_unreported; /* no heartbeat has described its disks */
+    bool takes;         /* replicas: it stays, and one of its disks takes them */
+    bool leaves;        /* its replicas are to go, now */
+    uint64_t dead_ms;   /* for so long; 0: it is alive */
+    uint32_t replicas;  /* placed on it, those on their way included; plan_moves() counts on */
+    uint32_t learners;  /* on their way to it; ditto */
     struct placement_disks disks; /* ditto, their replicas and room */
 };
 
@@ -66,7 +67,7 @@ struct plan_output {
     uint32_t missing;                /* replicas that should move and are not on their way */
     bool even;                       /* rebalancing has nothing left to do */
     bool can_spread;                 /* some do, and another zone has a broker */
-    char waits_for[PLAN_TEXT_BYTES]; /* why the first of the missing ones waits; "": it does not */
+    char waits_for[PLAN_TEXT_BYTES]; /* why a missing one, or rebalancing, waits; or "" */
 };
 
 /* Adds 1 or -1 to the replicas of its broker and its disk, as far as those are in the input. */

@@ -152,6 +152,23 @@ TEST_IN(set_up, NULL, an_added_broker_gets_its_share)
     assert_true(out.even);
 }
 
+TEST_IN(set_up, NULL, rebalancing_waits_for_a_broker_that_may_return)
+{
+    in.rebalance = true;
+    broker[3].takes = false;
+    broker[3].is_unreported = true;
+    plan();
+    assert_false(out.even);
+    broker[3].alive = false;
+    broker[3].dead_ms = 999;
+    plan();
+    assert_false(out.even);
+    assert_non_null(strstr(out.waits_for, "broker-4"));
+    broker[3].dead_ms = 1000;
+    plan();
+    assert_true(out.even);
+}
+
 TEST_IN(set_up, NULL, a_move_joins_when_its_leader_stays_and_is_over_when_stable)
 {
     struct move move = {.state = MOVE_COPYING, .from = {1, 1}, .to = {4, 1}};
