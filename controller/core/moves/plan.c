@@ -180,7 +180,8 @@ static struct plan_broker *choose_target(const struct plan_input *in,
         struct plan_broker *b = &in->brokers[i];
         /* Another disk there is the natural place. */
         bool here = (why == DISK_LOST || why == DISK_LEAVES) && own != NULL && b == own;
-        if (!b->alive || !b->takes || zones_have(&barred, b->zone_number) ||
+        bool is_full = !b->leaves && b->disks.disk[0].space == PLACEMENT_FULL;
+        if (!b->alive || (!b->takes && !is_full) || zones_have(&barred, b->zone_number) ||
             (!here && is_voter(shard, b->id))) {
             continue;
         }

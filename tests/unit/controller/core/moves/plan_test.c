@@ -330,3 +330,13 @@ TEST_IN(set_up, NULL, a_lost_disk_is_rebuilt_on_another_broker_if_its_own_has_no
     assert_int_equal(out.count, 1);
     assert_int_equal(moves[0].to, 4);
 }
+
+TEST_IN(set_up, NULL, a_full_target_is_named)
+{
+    broker[0].leaves = true;
+    broker[0].takes = broker[3].takes = false;
+    broker[3].disks.disk[0].space = PLACEMENT_FULL;
+    plan();
+    assert_int_equal(out.count, 0);
+    assert_non_null(strstr(out.waits_for, "broker-4 has no room"));
+}
