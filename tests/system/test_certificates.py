@@ -103,6 +103,10 @@ def test_an_interrupted_first_run_can_be_repeated(office):
         assert "1=a:7301,2=b:7301,3=c:7301\n" in (office.folder / "other" / host / "controller.conf").read_text()
 
 
+def test_renumbering_warns_against_overwriting_settings(office):
+    assert "copy only *.{crt,key}" in office.run("weirctl certificates a,b,c --renumber")
+
+
 def test_repeated_renumbering_keeps_the_former_settings(office):
     office.run("for run in 1 2; do weirctl certificates 10.0.0.1,b,c --renumber; done")
     assert "zone = a" in (office.out / HOSTS[0] / "broker.conf.old").read_text()

@@ -524,7 +524,10 @@ static void print_steps(const struct job *job)
     if (job->machines.are_renumbered) {
         (void)printf(
             "\nThese machines replace the former ones, and their IDs start at 1.\n"
-            "Do not start them beside a running cluster: a list that adds machines also has one of its hosts.\n");
+            "Do not start them beside a running cluster: a list that adds machines also has one of its hosts.\n"
+            "\nIf the machines keep their data and only change addresses, copy only *.{crt,key}, and edit\n"
+            "controllers and advertised-host there. The other files would reset zones, disks and cluster keys.\n"
+            "The steps below are for empty machines.\n");
     } else if (job->is_in_use) {
         print_copies(job);
         return;
