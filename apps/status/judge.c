@@ -200,8 +200,9 @@ static enum severity severity_of_full_disk(const struct weir_cluster *cluster)
     size_t unable = 0;
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct weir_broker_status *broker = &cluster->brokers[i];
-        unable += has_full_disk(cluster, broker) || strcmp(broker->disk_state, "out") == 0 ||
-                  (judge_is_away(cluster, broker) && !has_no_replicas(cluster, i));
+        unable += !has_no_replicas(cluster, i) &&
+                  (has_full_disk(cluster, broker) || strcmp(broker->disk_state, "out") == 0 ||
+                   judge_is_away(cluster, broker));
     }
     return unable > 1 ? OUTAGE : PROBLEM;
 }

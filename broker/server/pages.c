@@ -11,8 +11,9 @@
 /* ---- readiness ---- */
 
 struct readiness {
-    _Atomic uint32_t working; /* groups */
-    _Atomic uint32_t halted;  /* replicas */
+    _Atomic uint32_t working;     /* groups */
+    _Atomic uint32_t halted;      /* replicas */
+    _Atomic uint32_t full_broker; /* 0: none */
 };
 
 /* Leaves the reason in l->error. The replicas of a failed disk are rebuilt elsewhere. */
@@ -26,6 +27,10 @@ static void check_groups(struct server_loop *l, void *context)
         }
         all->working++;
         all->halted += peers_halted(g->peers, g->orders.disk_gen);
+        uint32_t full_broker = peers_full_broker(g->peers, g->orders.disk_gen);
+        if (full_broker != 0) {
+            all->full_broker = full_broker;
+        }
         if (l->error.status == STATUS_OK &&
             !peers_are_whole(g->peers, g->orders.disk_gen, l->error.text, sizeof(l->error.text))) {
             l->error.status = STATUS_UNAVAILABLE;
@@ -71,6 +76,12 @@ static const char *why_unready(void *context, char why[PROCESS_WHY_BYTES])
         if (s->loops[i].error.status != STATUS_OK) {
             code = explain_unready(why, "under_replicated", s->loops[i].error.text);
         }
+    }
+    uint32_t full_broker = all.full_broker;
+    if (code == NULL && full_broker != 0) {
+        (void)snprintf(why, PROCESS_WHY_BYTES,
+                       "its shards have replicas on a full disk of broker-%u", full_broker);
+        return PROCESS_DISK_FULL;
     }
     return code;
 }

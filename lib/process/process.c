@@ -48,7 +48,8 @@ static bool could_start_again(const struct process *p, bool tells_cause,
 static const char *unready_code(const struct process *p, char why[PROCESS_WHY_BYTES])
 {
     const char *code = p->options.unready(p->options.context, why);
-    return code != NULL || could_start_again(p, false, why) ? code : "cannot_restart";
+    bool comes_first = code != NULL && strcmp(code, PROCESS_DISK_FULL) != 0;
+    return comes_first || could_start_again(p, false, why) ? code : "cannot_restart";
 }
 
 /* ---- metrics of any process ---- */

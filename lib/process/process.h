@@ -14,6 +14,9 @@
 
 enum { PROCESS_WHY_BYTES = 200 };
 
+/* A code of `unready` that Kubernetes' probes let pass, so every other reason comes before it. */
+#define PROCESS_DISK_FULL "disk_full"
+
 struct process_options {
     struct net_loop *loop;
     const struct net_tls *tls[NET_RELOAD_MAX]; /* with which it serves; NULL: none */

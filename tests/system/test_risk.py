@@ -246,6 +246,26 @@ def test_replicas_in_one_zone_are_moved_apart(c):
     assert zones() == {3} and sorted(read(c)) == records
 
 
+def test_a_full_disk_holds_scripts_but_no_pod(c):
+    service = c.env["AWS_ENDPOINT_URL"].removeprefix("https://")
+    records = fill(c, 20)
+    c.wait_in_sync("s")
+    c.configure("broker-2", "disk-reserve = 1000TiB")
+    for name in BROKERS:
+        wait_until(lambda name=name: "full disk of broker-2" in why_not_ready(c, name) and passes_probe(c, name, "--ready")
+                   and passes_probe(c, name, "--in-service", service), 40, lambda name=name: why_not_ready(c, name))
+    assert "full disk of broker-2" in objections(c) and sorted(read(c)) == records
+
+    config = pathlib.Path(c.dir, "broker-2", "config")
+    sound = config.read_text()
+    config.write_text(f"{sound}\nno-such-key = 1\n")
+    wait_until(lambda: "could not start again" in why_not_ready(c, "broker-2"), 20, "the full disk hides another reason")
+    assert not passes_probe(c, "broker-2", "--ready")
+    config.write_text(sound)
+    c.configure("broker-2", "disk-reserve = 64MiB")
+    wait_until(lambda: not objections(c) and not any(why_not_ready(c, name) for name in BROKERS), 40, lambda: objections(c))
+
+
 # ---- advice ----
 
 def test_a_failed_disk_may_be_wiped_only_while_others_have_its_records(c):

@@ -63,7 +63,7 @@ static void judge_controllers(struct verdict *v, const struct weir_cluster *clus
     }
 }
 
-/* A broker's state is that of its best disk. Replicas on a full one stay in sync until the next put. */
+/* A broker's state is that of its best disk. Up to release 1.0, its readiness ignores full ones. */
 static void judge_full_disks(struct verdict *v, const struct weir_cluster *cluster,
                              const struct weir_broker_status *broker)
 {
@@ -81,9 +81,10 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct weir_broker_status *b = &cluster->brokers[i];
         if (b->replicas > 0 || b->alive) {
+            bool is_full_and_unused = b->replicas == 0 && strcmp(b->disk_state, "full") == 0;
             if (!b->alive || !b->session) {
                 against(v, "%s is not there", b->name);
-            } else if (strcmp(b->disk_state, "ok") != 0) {
+            } else if (strcmp(b->disk_state, "ok") != 0 && !is_full_and_unused) {
                 against(v, "the disk of %s is %s", b->name, b->disk_state);
             } else {
                 judge_full_disks(v, cluster, b);

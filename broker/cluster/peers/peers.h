@@ -121,6 +121,8 @@ bool peers_take_suspicion(struct peers *peers);
 
 /* The replicas on this group's disk that have halted (R12) while another broker leads their shard. */
 uint32_t peers_halted(const struct peers *peers, uint32_t disk_gen);
+/* A broker, perhaps this one, that has a voter of this group's shards on a full disk; 0: none. */
+uint32_t peers_full_broker(const struct peers *peers, uint32_t disk_gen);
 
 /* Whether every shard that is assigned to this group's disk has an open leader and all its replicas,
  * as far as we and its leader know: then this broker may be stopped without a shard being down to

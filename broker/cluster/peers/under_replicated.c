@@ -121,6 +121,25 @@ uint32_t peers_halted(const struct peers *peers, uint32_t disk_gen)
     return count;
 }
 
+uint32_t peers_full_broker(const struct peers *peers, uint32_t disk_gen)
+{
+    const struct replica_id disk = {.broker = peers->options.broker, .disk_gen = disk_gen};
+    struct assigned_cursor cursor = {0};
+    struct store_status own;
+    store_status(shards_store(peers->options.shards), &own);
+    for (const struct route_shard *row;
+         (row = assigned_next(peers->options.route, disk, &cursor)) != NULL;) {
+        for (uint32_t i = 0; i < row->config.count; i++) {
+            const struct replica_id voter = {.broker = row->config.broker[i],
+                                             .disk_gen = row->config.disk_gen[i]};
+            if (voter.broker == disk.broker ? own.full : peers_disk(peers, voter).full) {
+                return voter.broker;
+            }
+        }
+    }
+    return 0;
+}
+
 /* What speaks against a shard that another broker leads; NULL: nothing. */
 static const char *trouble_with_leader(const struct peers *peers, const struct shard *shard,
                                        const struct route_shard *row)

@@ -240,6 +240,17 @@ TEST(a_full_disk_is_told_with_its_reserve)
     expect_text(judge.finding[0].todo, "lower disk-reserve");
 }
 
+TEST(a_full_broker_without_replicas_stops_no_records)
+{
+    begin_with_details();
+    for (size_t i = 0; i < 2; i++) {
+        (void)snprintf(brokers[i].disk_state, sizeof(brokers[i].disk_state), "full");
+    }
+    expect(true, "broker-1 rejects records");
+    details[1].assigned_replicas = 0;
+    expect(false, "broker-1 rejects records");
+}
+
 TEST(a_full_disk_stops_records_only_with_a_second_fault)
 {
     begin();
