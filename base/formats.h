@@ -118,7 +118,7 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 /* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */
 #define FORMAT_SQL_STATE 2
 #define OLDEST_SQL_STATE 1
-/* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes and two flags where
+/* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts and flags where
  * earlier releases do not read, so a record's header still says 1: the version needed to read it. */
 #define FORMAT_SQL_TASKS 3
 #define OLDEST_SQL_TASKS 1

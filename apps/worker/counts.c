@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "apps/worker/internal.h"
-#include "base/cleanup.h"
 #include "base/clock.h"
 #include "client/admin/admin.h"
 #include "lib/flow/totals.h"
@@ -14,7 +13,6 @@ struct waiting_count {
     struct idmap_node node;
     struct list in_order;
     uint64_t ticket;
-    bool is_sealed;                /* a later one of its lane waits too */
     Weir__FlowIncrement increment; /* owns its reason, which may be NULL */
     uint8_t subscription[UUID_BYTES];
     uint8_t exceptions[];
@@ -53,7 +51,7 @@ static struct waiting_count *find_waiting(struct count_outbox *box, const Weir__
                    (subscription.size > 0 ? get_u64(subscription.data) : 0);
     IDMAP_FOR_KEY (node, &box->waiting, key) {
         struct waiting_count *waiting = CONTAINER_OF(node, struct waiting_count, node);
-        if (!waiting->is_sealed && is_same_lane(&waiting->increment, like)) {
+        if (is_same_lane(&waiting->increment, like)) {
             return waiting;
         }
     }
@@ -104,7 +102,12 @@ static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *
     if (from->lane != 0 && !is_later) {
         return;
     }
-    to->offset = from->offset;
+    if (from->run != FLOW_RUN_TOTALS) {
+        to->offset = from->offset;
+    } else if (from->offset != 0) { /* they replace the totals that wait */
+        to->offset = from->offset;
+        to->delivered = to->errors = 0;
+    }
     to->sub_sequence = from->sub_sequence;
     to->destination = from->destination;
     to->delivered += from->delivered;
@@ -136,10 +139,6 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
     (void)pthread_mutex_lock(&box->lock);
     bool wakes = box->waiting.count == 0;
     struct waiting_count *waiting = find_waiting(box, increment);
-    if (priority == COUNT_SEPARATE && waiting->ticket != 0 && !box->is_refused) {
-        waiting->is_sealed = true;
-        waiting = find_waiting(box, increment);
-    }
     if (priority >= COUNT_URGENT ||
         (increment->lane | increment->rejected | increment->given_up) != 0) {
         make_urgent(box, waiting);
@@ -180,23 +179,6 @@ bool worker_count_wait(struct worker_process *process, uint64_t ticket, uint32_t
 bool worker_counts_are_refused(struct worker_process *process)
 {
     return worker_count_wait(process, UINT64_MAX, 0); /* no such ticket is ever stored */
-}
-
-enum weir_status worker_counted_position(struct worker_process *process,
-                                         Weir__GetFlowPosition *query, uint64_t *out_offset,
-                                         struct weir_error *error)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    struct count_outbox *box = &runtime_of(process)->counts;
-    struct admin_read read = {RPC_FLOW_POSITION, &query->base, &weir__flow_position__descriptor,
-                              &arena, NULL};
-    (void)pthread_mutex_lock(&box->lock);
-    uint64_t ticket = box->tickets;
-    (void)pthread_mutex_unlock(&box->lock);
-    (void)worker_count_wait(process, ticket, WORKER_CALL_MS);
-    enum weir_status status = admin_read(process->client, &read, WORKER_CALL_MS, error);
-    *out_offset = status == WEIR_OK ? ((const Weir__FlowPosition *)read.reply)->offset : 0;
-    return status == WEIR_UNSUPPORTED ? WEIR_OK : status;
 }
 
 /* ---- the thread; all with the lock ---- */

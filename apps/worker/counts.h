@@ -16,9 +16,8 @@ void increment_add(Weir__FlowIncrement *increment, enum flow_outcome outcome, ui
  * ticket. Others follow within a quarter of a second, at up to 2,000 flows a second. Those for
  * a bucket are never merged, so the caller limits how many wait. */
 uint64_t worker_count(struct worker_process *process, const Weir__FlowIncrement *increment);
-/* The same. An URGENT one always gets a ticket, unless it is empty. So does a SEPARATE one, which is
- * not merged into earlier ones while the controllers take counts. */
-enum count_priority { COUNT_NORMAL, COUNT_URGENT, COUNT_SEPARATE };
+/* The same. An URGENT one always gets a ticket, unless it is empty. */
+enum count_priority { COUNT_NORMAL, COUNT_URGENT };
 uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncrement *increment,
                          enum count_priority priority);
 /* A ticket for all increments so far. They are sent at once. Does not block. */
@@ -27,8 +26,3 @@ uint64_t worker_counts_flush(struct worker_process *process);
  * as during their upgrade from 1.0. */
 bool worker_count_wait(struct worker_process *process, uint64_t ticket, uint32_t ms);
 bool worker_counts_are_refused(struct worker_process *process);
-
-/* FLOW_POSITION, after this worker's own increments. Blocks. 0 from controllers of 1.0. */
-NODISCARD enum weir_status worker_counted_position(struct worker_process *process,
-                                                   Weir__GetFlowPosition *query,
-                                                   uint64_t *out_offset, struct weir_error *error);

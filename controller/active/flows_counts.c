@@ -50,9 +50,7 @@ void handle_flow_position(struct controller *c, struct session_call *call,
                           Weir__GetFlowPosition *in)
 {
     Weir__FlowPosition reply = WEIR__FLOW_POSITION__INIT;
-    reply.offset = in->run == FLOW_RUN_LAST_RECEIVES
-                       ? db_flow_receives(c->db, in->owner, in->run, INT64_MAX)
-                       : db_flow_position(c->db, in);
+    reply.offset = db_flow_receives(c->db, in->owner, in->run, INT64_MAX);
     reply_message(call, &reply.base);
 }
 

@@ -19,11 +19,12 @@ size_t flow_increment_rows(const Weir__FlowIncrement *increment)
 bool flow_increment_is_empty(const Weir__FlowIncrement *increment)
 {
     return (increment->delivered | increment->filtered | increment->rejected | increment->given_up |
-            increment->errors) == 0;
+            increment->errors) == 0 &&
+           increment->run != FLOW_RUN_TOTALS;
 }
 
-void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
-                     uint64_t now_ms)
+static void add_to_totals(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
+                          uint64_t now_ms)
 {
     uint64_t failures = increment->rejected + increment->errors;
     if (now_ms >= totals->period_at_ms + PERIOD_MS && totals->period_records >= PERIOD_RECORDS) {
@@ -42,6 +43,30 @@ void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increm
     totals->rejected_at_ms = failures > 0 ? now_ms : totals->rejected_at_ms;
     totals->given_up_at_ms = increment->given_up > 0 ? now_ms : totals->given_up_at_ms;
     totals->reason = increment->reason[0] != '\0' ? increment->reason : totals->reason;
+}
+
+/* Returns by how much the mark has risen. */
+static uint64_t raise_reported(uint64_t *mark, uint64_t total)
+{
+    uint64_t rise = total - min_u64(total, *mark);
+    *mark += rise;
+    return rise;
+}
+
+void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
+                     uint64_t now_ms)
+{
+    Weir__FlowIncrement rise = *increment;
+    if (increment->run == FLOW_RUN_TOTALS) {
+        if (increment->offset > totals->reported_since_ms) {
+            totals->reported_since_ms = increment->offset;
+            totals->reported_records = totals->reported_errors = 0;
+        }
+        bool is_current = increment->offset == totals->reported_since_ms;
+        rise.delivered = is_current ? raise_reported(&totals->reported_records, rise.delivered) : 0;
+        rise.errors = is_current ? raise_reported(&totals->reported_errors, rise.errors) : 0;
+    }
+    add_to_totals(totals, &rise, now_ms);
 }
 
 static bool is_much(uint64_t rejected, uint64_t records)

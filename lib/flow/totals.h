@@ -15,6 +15,10 @@ enum {
  * FLOW_ABANDONED_MS become rejected. FLOW_POSITION of this run is the sum over all lanes. */
 enum { FLOW_RUN_LAST_RECEIVES = INT32_MAX, FLOW_ABANDONED_MS = 30 * 1000 };
 
+/* The run of increments whose `delivered` and `errors` are totals since the time in `offset`. Only what
+ * exceeds earlier reports is added, so they may be repeated or late. With offset 0 it has only a reason. */
+enum { FLOW_RUN_TOTALS = INT32_MAX - 1 };
+
 /* Of increments for a bucket of subscriptions (docs/decisions/0134-counts-of-queues-and-topics.md). */
 enum { FLOW_BUCKETS = 256, FLOW_EXCEPTION_BYTES = 24, FLOW_EXCEPTIONS_MAX = 2048 };
 

@@ -5,6 +5,7 @@ import json
 import re
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from console_client import Browser
@@ -495,26 +496,54 @@ def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tas
     cluster.run("weirctl", "sql", "delete", name)
 
 
-def test_sql_counts_what_arrives_while_its_reader_is_replaced(cluster, admin, name):
-    sent = 0
+WINDOW = "SUM(n) OVER (PARTITION BY k RANGE INTERVAL '{}' SECOND PRECEDING)"
 
-    def send_and_count_tasks():
-        nonlocal sent
-        for _ in range(20):
-            records = [{"Data": json.dumps({"n": n}), "PartitionKey": f"{sent}{n}"} for n in (1, 2, 0, "text")]
-            assert admin.kinesis.put_records(StreamName=name, Records=records)["FailedRecordCount"] == 0
-            sent += 1
-            time.sleep(0.01)  # within the shards' quota
-        return len(cluster.json("weirctl", "sql", "describe", name)["tasks"])
 
+@pytest.mark.parametrize("kills", [False, True], ids=["calm", "killed"])
+@pytest.mark.parametrize("column, steps", [("n + {}", ["2", "4", "3", "update", "2", "1"]),
+                                           (WINDOW, ["2+1", "3+1", "update", "1", "update"]),
+                                           (WINDOW, ["2+2", "3+2", "update", "2+3", "1", "2+2"])], ids=["by-shard", "readers", "by-key"])
+def test_sql_counts_once_what_arrives_during_updates_and_rescales(cluster, admin, name, column, steps, kills):
+    def text():
+        return (f"CREATE INPUT t (k INT, n INT) FROM STREAM '{name}-in' FORMAT JSON; CREATE STREAM c (k INT, q INT, total BIGINT);"
+                f"CREATE PUMP p AS INSERT INTO c SELECT STREAM k, 6 / n, {column.format(version)} FROM t;"
+                f"CREATE OUTPUT FROM c TO STREAM '{name}-out' FORMAT JSON KEY (k);")
+
+    def send():
+        rounds = 0
+        while not done.wait(0.02):  # within the shards' quota
+            records = [{"Data": json.dumps({"k": rounds % 16, "n": n}), "PartitionKey": f"{rounds}{n}"} for n in (1, 2, 0, "text")]
+            assert admin.kinesis.put_records(StreamName=name + "-in", Records=records)["FailedRecordCount"] == 0
+            rounds += 1
+        return rounds
+
+    def wait_for_progress():
+        wanted = sum(map(int, tasks.split("+")))
+        wait_for(f"{tasks} tasks", 90, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) == wanted)
+        enough = counts_of(cluster, f"sql/{name}")["delivered"] + 300
+        wait_for("further counts", 90, lambda: counts_of(cluster, f"sql/{name}")["delivered"] >= enough)
+
+    version, tasks, done = 1, steps[0], threading.Event()
+    cluster.create(name + "-in", 4)
     cluster.create(name + "-out", 1)
-    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", "2",
-                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS "
-                      "SELECT 6 / n AS q, SUM(n) OVER (PARTITION BY n ROWS UNBOUNDED PRECEDING) AS total FROM t;")
-    wait_for("one reader", 60, lambda: send_and_count_tasks() == 2)
-    cluster.run("weirctl", "sql", "scale", name, "3")
-    wait_for("two readers", 60, lambda: send_and_count_tasks() == 3)
-    expect_counts(cluster, f"sql/{name}", delivered=2 * sent, rejected=2 * sent)
+    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", tasks, stdin=text())
+    with ThreadPoolExecutor(1) as pool:
+        sent = pool.submit(send)
+        try:
+            wait_for_progress()
+            for step in steps[1:]:
+                if step == "update":
+                    version += 1
+                    cluster.run("weirctl", "sql", "update", name, "-", stdin=text())
+                else:
+                    tasks = step
+                    cluster.run("weirctl", "sql", "scale", name, tasks)
+                if kills:
+                    crash(cluster, "analyst-1")
+                wait_for_progress()
+        finally:
+            done.set()
+    expect_counts(cluster, f"sql/{name}", delivered=2 * sent.result(), rejected=2 * sent.result())
     cluster.run("weirctl", "sql", "delete", name)
 
 
@@ -536,6 +565,8 @@ def test_sql_keeps_the_counts_that_its_worker_could_not_send(cluster, admin, nam
         cluster.local("kill", "analyst-1")
     finally:
         cluster.local("start", "controller-1")
+    cluster.run("weirctl", "sql", "update", name, "-",
+                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT n + 1 AS n FROM t;")
     cluster.local("start", "analyst-1")
     send()
     expect_counts(cluster, f"sql/{name}", delivered=15, rejected=5)

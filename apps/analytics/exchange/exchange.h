@@ -17,9 +17,13 @@
  * An EVENT is sent for each row whose event time is the highest so far of its RANGE in its
  * millisecond of arrival. No other row can raise the watermark.
  *
+ * Of several writers, none sees every record. So the first gets the reader's counts ahead of each block:
+ * time, records and errors of each millisecond. Their pieces span 0 to 0, which release 1.0 skips.
+ *
  * Values are encoded as in operator/codec.h. */
 #pragma once
 
+#include "apps/analytics/exchange/moments.h"
 #include "lib/sql/task/task.h"
 
 enum { EXCHANGE_PIECE_BYTES = 512 * 1024 };
@@ -36,6 +40,7 @@ struct sender_options {
     size_t piece_bytes;
     void (*on_piece)(void *context, uint32_t writer, struct bytes piece); /* borrowed */
     void *context;
+    struct moments *moments; /* in the order of time; flushes take them. May be NULL */
 };
 
 struct sender;
@@ -64,7 +69,9 @@ struct lane {
     struct task_record record; /* valid until lane_settle() after the next lane_advance() */
     size_t input;
     uint32_t shard;
+    struct moments *moments; /* gets each of the reader's counts once; may be NULL */
     /* Private: */
+    int64_t counted_ms; /* the time of the latest of those */
     struct buf block;
     int64_t from_ms, until_ms;
     struct reader items;

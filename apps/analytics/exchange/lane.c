@@ -100,6 +100,20 @@ enum status lane_advance(struct lane *lane)
     return STATUS_OK;
 }
 
+static enum status receive_moments(struct lane *lane, struct reader *in)
+{
+    while (lane->moments && in->rest.size > 0 && !in->failed) {
+        struct moment_counts moment = {.time_ms = integer_decode(in)};
+        moment.records = (uint64_t)integer_decode(in);
+        moment.errors = (uint64_t)integer_decode(in);
+        if (!in->failed && moment.time_ms > lane->counted_ms) {
+            lane->counted_ms = moment.time_ms;
+            moments_add(lane->moments, moment);
+        }
+    }
+    return in->failed ? STATUS_CORRUPT : STATUS_OK;
+}
+
 enum status lane_add(struct lane *lane, struct bytes piece)
 {
     struct reader in = reader_of(piece);
@@ -114,6 +128,9 @@ enum status lane_add(struct lane *lane, struct bytes piece)
     }
     if (from_ms > lane->time_ms) {
         return STATUS_OUT_OF_ORDER;
+    }
+    if (until_ms == 0) {
+        return receive_moments(lane, &in);
     }
     /* Pieces of two readers may mix. Blocks of the same span have the same bytes. */
     bool continues =

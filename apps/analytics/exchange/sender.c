@@ -8,7 +8,7 @@
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/plan/partition.h"
 
-enum { ALL_WRITERS = INT32_MAX };
+enum { ALL_WRITERS = INT32_MAX, MOMENTS_A_PIECE = 4096 };
 
 struct outgoing {
     struct encoder block;
@@ -224,6 +224,13 @@ static void on_row(void *context)
     }
 }
 
+static void tell_observer(const struct sender *sender, const char *error)
+{
+    if (sender->record->counted_ms == 0) {
+        task_observer_tell(&sender->observer, sender->record->time_ms, error);
+    }
+}
+
 /* A plan that is divided by key has no use for its error stream. */
 static void on_error(void *context, const struct record_error *error)
 {
@@ -231,7 +238,7 @@ static void on_error(void *context, const struct record_error *error)
     sender->has_errors = sender->options.writers == 1;
     if (!sender->has_errors) {
         sender->counts.errors++;
-        task_observer_tell(&sender->observer, sender->record->time_ms, error->name);
+        tell_observer(sender, error->name);
     }
 }
 
@@ -255,7 +262,7 @@ void sender_put(struct sender *sender, size_t input, uint32_t shard,
     sender->shard = shard;
     sender->has_errors = false;
     sender->counts.records++;
-    task_observer_tell(&sender->observer, record->time_ms, NULL);
+    tell_observer(sender, NULL);
     record_read(sender->options.plan->inputs[input].reader, record->data, &sink);
     for (uint32_t i = 0; i < sender->options.writers; i++) {
         /* The marks of a single writer count records without rows too. */
@@ -294,9 +301,41 @@ static void send_block(struct sender *sender, uint32_t writer, int64_t until_ms)
     lane->earlier = 0;
 }
 
+static void send_moments(struct sender *sender, struct moments *moments, int64_t until_ms)
+{
+    struct encoder list = {0};
+    size_t count = 0;
+    while (count < moments->count && moments->list[count].time_ms < until_ms) {
+        count++;
+    }
+    for (size_t at = 0; at < count && !sender->failed;) {
+        struct encoder *piece = encoder_reset(&sender->piece);
+        (void)encoder_reset(&list);
+        for (size_t end = min_u64(count, at + MOMENTS_A_PIECE); at < end; at++) {
+            integer_encode(&list, moments->list[at].time_ms);
+            integer_encode(&list, (int64_t)moments->list[at].records);
+            integer_encode(&list, (int64_t)moments->list[at].errors);
+        }
+        const int64_t head[] = {OLDEST_SQL_BLOCK, 0, 0, (int64_t)list.buf.size, 0};
+        for (size_t i = 0; i < sizeof(head) / sizeof(head[0]); i++) {
+            integer_encode(piece, head[i]);
+        }
+        raw_encode(piece, encoded(&list));
+        sender->failed |= piece->failed || list.failed;
+        if (!sender->failed) {
+            sender->options.on_piece(sender->options.context, 0, encoded(piece));
+        }
+    }
+    (void)moments_take(moments, until_ms);
+    buf_release(&list.buf);
+}
+
 bool sender_flush(struct sender *sender, int64_t until_ms)
 {
     if (until_ms > sender->options.from_ms) {
+        if (sender->options.moments) {
+            send_moments(sender, sender->options.moments, until_ms);
+        }
         for (uint32_t i = 0; i < sender->options.writers; i++) {
             send_block(sender, i, until_ms);
         }

@@ -28,6 +28,16 @@ static void on_piece(void *context, uint32_t writer, struct bytes piece)
 
 /* ---- records ---- */
 
+static void mark_if_counted(const struct live *live, size_t input, uint32_t shard,
+                            struct task_record *record)
+{
+    const struct live_tally *tally = live->options->tally;
+    if (tally && shard < tally->inputs[input].count &&
+        record->time_ms < tally->inputs[input].until_ms[shard]) {
+        record->counted_ms = tally->inputs[input].until_ms[shard];
+    }
+}
+
 static void put_record(struct live *live, const struct shard *shard)
 {
     const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
@@ -43,6 +53,7 @@ static void put_record(struct live *live, const struct shard *shard)
         weir_sequence_number(&record->position, number);
         out.sequence_number = arena_copy(&live->texts, bytes_of_string(number));
     }
+    mark_if_counted(live, shard->input, shard->shard, &out);
     course_put(&live->course, shard->number, shard->input, &out);
 }
 
@@ -60,6 +71,7 @@ static bool next_record(struct live *live, struct shard *shard)
 {
     if (live->stage == STAGE_COMPUTE) {
         struct task_record record = shard->lane.record;
+        mark_if_counted(live, shard->lane.input, shard->lane.shard, &record);
         course_put(&live->course, shard->number, shard->lane.input, &record);
         return shard_advance_lane(shard);
     }
@@ -262,6 +274,8 @@ static bool init_course(struct live *live)
                                           .from_ms = options->resume_ms,
                                           .piece_bytes = EXCHANGE_PIECE_BYTES,
                                           .on_piece = on_piece,
+                                          .moments =
+                                              options->tally ? &options->tally->moments : NULL,
                                           .context = live};
     live->sender = live->stage == STAGE_READ ? sender_new(&sender) : NULL;
     const struct course_options course = {.plan = options->plan,

@@ -25,6 +25,15 @@ struct live_part {
     struct output_end ends[SCHEDULE_STREAMS_MAX];
 };
 
+/* For counting each record once. Zeroed, it is empty. */
+struct live_tally {
+    struct moments moments; /* a reader sends them, and a writer's lanes add to them */
+    struct counted_shards {
+        int64_t *until_ms; /* up to which former layouts have counted each shard */
+        uint32_t count;
+    } inputs[PLAN_INPUTS_MAX];
+};
+
 struct live_options {
     struct weir_client *client; /* that runs its own thread */
     struct plan *plan;
@@ -55,6 +64,7 @@ struct live_options {
      * then or later was read: false ends the run. NULL: nobody asks. */
     bool (*position)(void *context, int64_t time_ms);
     struct live_counts *counts; /* kept up to date for other threads to look at; may be NULL */
+    struct live_tally *tally;   /* `on_start` may fill it; may be NULL */
     struct live_part part;
     /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
     const struct drain *drain;

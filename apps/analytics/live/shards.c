@@ -95,6 +95,7 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
         source = bytes_of_string(live->options->part.exchange);
         shard->lane =
             (struct lane){.plan = live->options->plan, .time_ms = course_start(&live->course)};
+        shard->lane.moments = live->options->tally ? &live->options->tally->moments : NULL;
     }
     char stream[WEIR_STREAM_NAME_BYTES];
     (void)snprintf(stream, sizeof(stream), "%.*s", (int)source.size, (const char *)source.data);

@@ -11,6 +11,14 @@ bool layout_is_valid(const struct layout *layout);
 /* Until that migration ends, the stored snapshots still contain the rows that were drained. */
 bool app_migrates_after_drain(const struct scheduled_app *app);
 
+/* tallies.c */
+/* Adds what is new in a writer's report to the application's counts. Returns the tally to keep. */
+struct task_tally tallies_accept(struct scheduled_app *app, const struct task_status *last,
+                                 struct task_tally reported, int64_t now_ms);
+/* Sets where the writers of the next layout begin to count. `inherits`: as they inherit checkpoints.
+ * False: out of memory. */
+bool tallies_hand_over(struct scheduled_app *app, bool inherits, struct scheduled_task *next);
+
 /* sizing.c: the layout that a running application should have. Updates app.trend. */
 struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,
                             const struct scaling *scaling);

@@ -2,7 +2,7 @@
  *
  *     record   4 bytes "WSQE" (entries) or "WSQS" (a whole schedule), the format needed to read it, the rest
  *     entries  the author, then entries up to the end
- *     schedule workers, applications, [fallbacks, [the writer's format (3 or later), crashes]]
+ *     schedule workers, applications, [fallbacks, [the writer's format (3 or later), crashes, [counts]]]
  *
  * Numbers and byte arrays are encoded as in operator/codec.h, the arrays without trailing zeros. One
  * function for each struct both writes and reads it, so the two cannot differ. */
@@ -105,21 +105,20 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
     code_bytes(c, checkpoint->snapshot, sizeof(checkpoint->snapshot));
 }
 
-static void code_increment(struct codec *c, struct task_increment *increment)
+static void code_tally(struct codec *c, struct task_tally *tally)
 {
-    CODE(c, increment->position_ms);
-    CODE(c, increment->records);
-    CODE(c, increment->errors);
+    CODE(c, tally->until_ms);
+    CODE(c, tally->records);
+    CODE(c, tally->errors);
 }
 
-/* Format 3 puts unconfirmed counts behind the zero that ends the text, where release 1.0 does not
- * look. They shorten a text that leaves no room. */
+/* Format 3 puts the tally behind the zero that ends the text, where release 1.0 does not look. It
+ * shortens a text that leaves no room. */
 static void write_trouble_and_counts(struct encoder *out, struct task_status *status)
 {
     struct encoder counts = {0};
     char field[sizeof(status->trouble) - 1] = "";
-    code_increment(&(struct codec){.out = &counts}, &status->unconfirmed.sent);
-    code_increment(&(struct codec){.out = &counts}, &status->unconfirmed.next);
+    code_tally(&(struct codec){.out = &counts}, &status->tally);
     out->failed |= counts.failed;
     if (!counts.failed) {
         size_t length = strnlen(status->trouble, sizeof(field) - 1 - counts.buf.size);
@@ -135,7 +134,7 @@ static void write_trouble_and_counts(struct encoder *out, struct task_status *st
 
 static void code_trouble_and_counts(struct codec *c, struct task_status *status)
 {
-    if (c->out && status->unconfirmed.sent.position_ms != 0) {
+    if (c->out && status->tally.until_ms != 0) {
         write_trouble_and_counts(c->out, status);
         return;
     }
@@ -143,8 +142,7 @@ static void code_trouble_and_counts(struct codec *c, struct task_status *status)
     size_t used = strlen(status->trouble) + 1, rest = sizeof(status->trouble) - used;
     if (!c->out && rest > 0 && status->trouble[used] != '\0') {
         struct codec counts = {.in = reader_of(bytes_of(status->trouble + used, rest))};
-        code_increment(&counts, &status->unconfirmed.sent);
-        code_increment(&counts, &status->unconfirmed.next);
+        code_tally(&counts, &status->tally);
     }
 }
 
@@ -308,26 +306,49 @@ static void code_fallback(struct codec *c, struct fallback *fallback)
     }
 }
 
-/* Fallbacks, and then crashes. They come last, where earlier releases do not look, and only if there
+static void code_counts(struct codec *c, struct app_counts *counts)
+{
+    CODE(c, counts->since_ms);
+    CODE(c, counts->records);
+    CODE(c, counts->errors);
+    counts->formers =
+        code_array(c, counts->formers, &counts->former_count, sizeof(*counts->formers));
+    counts->former_capacity = c->out ? counts->former_capacity : counts->former_count;
+    for (size_t i = 0; i < counts->former_count; i++) {
+        struct former_layout *former = &counts->formers[i];
+        code_layout(c, &former->layout);
+        c->in.failed |= !layout_is_valid(&former->layout);
+        for (size_t k = 0; k < APPLICATION_TASKS_MAX; k++) {
+            CODE(c, former->until_ms[k]);
+        }
+    }
+}
+
+/* Fallbacks, crashes and counts. They come last, where earlier releases do not look, and only if there
  * is one. */
 static void code_additions(struct codec *c, struct schedule *s)
 {
-    bool has_any = c->in.rest.size > 0, has_crash = false;
+    bool has_any = c->in.rest.size > 0, has_crash = false, has_counts = false;
     for (size_t i = 0; i < s->app_count; i++) {
         has_crash |= s->apps[i].crashed_ms != 0;
-        has_any |= has_crash || app_has_fallback(&s->apps[i]);
+        has_counts |= s->apps[i].counts.since_ms != 0;
+        has_any |= has_crash || has_counts || app_has_fallback(&s->apps[i]);
     }
     for (size_t i = 0; has_any && i < s->app_count; i++) {
         if (code_number(c, app_has_fallback(&s->apps[i]))) {
             code_fallback(c, &s->apps[i].fallback);
         }
     }
-    if (!has_crash && c->in.rest.size == 0) {
+    if (!has_crash && !has_counts && c->in.rest.size == 0) {
         return;
     }
     uint64_t format = code_number(c, FORMAT_SQL_TASKS);
     for (size_t i = 0; format >= FORMAT_WITH_CRASHES && i < s->app_count; i++) {
         CODE(c, s->apps[i].crashed_ms);
+    }
+    has_counts |= format >= FORMAT_WITH_CRASHES && c->in.rest.size > 0;
+    for (size_t i = 0; has_counts && i < s->app_count; i++) {
+        code_counts(c, &s->apps[i].counts);
     }
 }
 

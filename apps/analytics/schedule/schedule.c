@@ -8,6 +8,7 @@ void schedule_release(struct schedule *schedule)
 {
     for (size_t i = 0; i < schedule->app_count; i++) {
         free(schedule->apps[i].tasks);
+        free(schedule->apps[i].counts.formers);
     }
     free(schedule->apps);
     free(schedule->workers);
@@ -161,7 +162,8 @@ static bool next_layout_may_repeat(const struct scheduled_app *app)
 static bool switch_layout(struct scheduled_app *app)
 {
     struct scheduled_task *tasks = calloc(layout_tasks(&app->next), sizeof(*tasks));
-    if (!tasks) {
+    if (!tasks || !tallies_hand_over(app, inherits_checkpoints(app), tasks)) {
+        free(tasks);
         return false;
     }
     const struct checkpoint last = app_checkpoint(app);
@@ -260,6 +262,7 @@ static struct scheduled_app *add_app(struct schedule *schedule, uint64_t id)
 static void start_over(struct schedule *schedule, struct scheduled_app *app, uint32_t begin)
 {
     app->profile.begin = begin;
+    app->counts.former_count = 0;
     app->epoch = ++schedule->last_number;
     app->limit_ms = app->epoch_ms = app->crashed_ms = 0;
     app->fallback = (struct fallback){0};
@@ -400,7 +403,10 @@ static bool apply_of_holder(struct schedule *schedule, uint64_t author, const st
         return true;
     }
     if (entry->type == ENTRY_STATUS) {
+        const struct task_tally tally =
+            tallies_accept(app, &task->status, entry->status.tally, schedule->time_ms);
         task->status = entry->status;
+        task->status.tally = tally;
     } else if (entry->type == ENTRY_RELEASE) {
         end_lease(task);
     } else if (entry->type == ENTRY_OUTPUT_END) {
@@ -459,6 +465,7 @@ static bool apply_of_coordinator(struct schedule *schedule, const struct entry *
         return true;
     } else if (entry->type == ENTRY_DELETE) {
         free(app->tasks);
+        free(app->counts.formers);
         memmove(app, app + 1,
                 (--schedule->app_count - (size_t)(app - schedule->apps)) * sizeof(*app));
     } else if (entry->type == ENTRY_LEASE) {

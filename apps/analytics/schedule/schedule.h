@@ -75,17 +75,27 @@ struct checkpoint {
     uint8_t snapshot[CHECKPOINT_SNAPSHOT_BYTES];
 };
 
-/* A task's records and errors since its previous increment. Zeroed: none. */
-struct task_increment {
-    int64_t position_ms;
+/* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,
+ * although an update may rewind the checkpoint. Zeroed: unknown. */
+struct task_tally {
+    int64_t until_ms;
     uint64_t records, errors;
 };
 
-/* Counts from before a checkpoint that the controllers have not confirmed. The next run sends them
- * again. No entry's effect depends on them, since release 1.0 lacks them. */
-struct unconfirmed_counts {
-    struct task_increment sent;
-    struct task_increment next; /* grows until `sent` is confirmed */
+/* A replaced layout by shard, some of whose writers had counted further than the present ones. */
+struct former_layout {
+    struct layout layout;
+    int64_t until_ms[APPLICATION_TASKS_MAX]; /* of each writer's tally */
+};
+
+/* The sum of all tallies that an application has had (docs/decisions/0132). Nothing else in the
+ * schedule depends on counts, since release 1.0 lacks them. */
+struct app_counts {
+    int64_t since_ms; /* of the first tally; 0: there was none */
+    uint64_t records, errors;
+    struct former_layout *formers;
+    size_t former_count, former_capacity;
+    uint64_t reported; /* records + errors that this worker has sent; not replicated */
 };
 
 /* What the holder of a lease reports. */
@@ -103,7 +113,7 @@ struct task_status {
     /* An update may have repeated records. It passes to later leases and layouts, until a task has
      * reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;
-    struct unconfirmed_counts unconfirmed;
+    struct task_tally tally;
     char trouble[DEFINITION_TROUBLE_BYTES];
 };
 
@@ -153,6 +163,7 @@ struct scheduled_app {
     struct output_end ends[SCHEDULE_STREAMS_MAX];
     struct scheduled_task *tasks; /* layout_tasks() of them */
     struct fallback fallback;
+    struct app_counts counts;
     /* A single writer has crashed, and may have put rows up to this time, which its checkpoint has not
      * reached; 0: none has. No entry's effect depends on it, since release 1.0 lacks it. */
     int64_t crashed_ms;

@@ -1,8 +1,10 @@
 /* Keeps this worker's threads in step with its leases, and the schedule with its threads. */
 #include "apps/analytics/server/server.h"
+#include "apps/worker/counts.h"
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/trace.h"
+#include "lib/flow/totals.h"
 
 enum {
     READ_MS = 25,
@@ -88,6 +90,7 @@ static struct task_view view_of(const struct keeper *k, const struct scheduled_a
         view.peer_records += app->tasks[i].status.records;
     }
     view.app.tasks = NULL;
+    view.app.counts.formers = NULL;
     return view;
 }
 
@@ -103,8 +106,9 @@ static bool may_run(const struct keeper *k, const struct scheduled_app *app, uin
 static void start_task(struct keeper *k, const struct scheduled_app *app, uint32_t index, size_t at)
 {
     const struct task_status *last = &app->tasks[index].status;
+    size_t former_bytes = app->counts.former_count * sizeof(struct former_layout);
     struct task_thread *task =
-        ARRAY_ROOM(k->tasks, k->count, k->capacity) ? malloc(sizeof(*task)) : NULL;
+        ARRAY_ROOM(k->tasks, k->count, k->capacity) ? malloc(sizeof(*task) + former_bytes) : NULL;
     if (!task) {
         return;
     }
@@ -119,7 +123,11 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                                  .time_ms = last->time_ms,
                                                  .millicores = last->millicores,
                                                  .may_repeat = last->may_repeat,
-                                                 .unconfirmed = last->unconfirmed}};
+                                                 .tally = last->tally},
+                                 .former_count = app->counts.former_count};
+    if (former_bytes > 0) {
+        memcpy(task->formers, app->counts.formers, former_bytes);
+    }
     memcpy(task->name, wanted_app(&k->server->wanted, app->id)->name, sizeof(task->name));
     if (pthread_create(&task->thread, NULL, task_run, task) != 0) {
         trace(TRACE_WARNING, "sql", "%s: cannot start a thread", task->name);
@@ -247,6 +255,23 @@ static void report(struct keeper *k, bool is_heartbeat)
     }
 }
 
+static void report_totals(struct server *server)
+{
+    for (size_t i = 0; i < server->log.schedule.app_count; i++) {
+        struct scheduled_app *app = &server->log.schedule.apps[i];
+        struct app_counts *counts = &app->counts;
+        if (counts->reported != counts->records + counts->errors) {
+            counts->reported = counts->records + counts->errors;
+            Weir__FlowIncrement totals = increment_of(app->id);
+            totals.run = FLOW_RUN_TOTALS;
+            totals.offset = (uint64_t)counts->since_ms;
+            totals.delivered = counts->records;
+            totals.errors = counts->errors;
+            (void)worker_count(server->process, &totals);
+        }
+    }
+}
+
 /* A new coordinator first fetches the definitions, so that it undoes nothing of the last one. */
 static void lead(struct keeper *k)
 {
@@ -259,6 +284,7 @@ static void lead(struct keeper *k)
         trace(TRACE_INFO, "sql", "this worker coordinates the tasks");
         wake_locked(server);
     } else if (server->wanted_term == server->term) {
+        report_totals(server);
         coordinate(schedule, &server->wanted, &server->scaling, &server->outbox);
         if (k->seen_number != schedule->last_number) { /* a layout may need an exchange */
             k->seen_number = schedule->last_number;

@@ -4,7 +4,7 @@
  *     profile.c    how the application can be divided
  *     tasks.c      the run itself
  *     tenancy.c    its share of the worker
- *     counts.c     its records and errors, for the controllers
+ *     counts.c     its records and errors
  *     migration.c  taking over the state of the version before
  *     snapshots.c  saving and restoring its state */
 #pragma once
@@ -91,19 +91,11 @@ struct migration {
     struct task *unused_task;
 };
 
-/* Records and errors that no position has passed yet. Zeroed, nothing is counted. */
-struct run_tally {
-    struct tally_moment *moments;
-    size_t count, capacity;
-    int64_t records_from_ms; /* readers count the earlier ones */
-    const char *last_error;
-    uint64_t lane, ticket;
-};
-
 struct run {
     struct runner *runner;
     struct tenancy tenancy;
-    struct run_tally tally;
+    struct live_tally tally;
+    const char *last_error; /* the name of one that the controllers have not been told */
     struct app_text text;
     struct migration migration;
     bool is_stalled;                        /* see report_stall() */
@@ -124,7 +116,7 @@ struct run {
 
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
-/* Sends the counts from before a position, or leaves them in the status with its checkpoint. */
+/* Adds the counts from before a position to the status, which stores them with its checkpoint. */
 void tally_store(struct run *run, int64_t position_ms);
 void tally_end(struct run *run);
 

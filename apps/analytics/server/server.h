@@ -70,6 +70,9 @@ struct task_thread {
     pthread_mutex_t lock;  /* of the rest */
     struct task_view view;
     struct task_news news;
+    /* The application's when the thread started. They never change, so they need no lock. */
+    size_t former_count;
+    struct former_layout formers[];
 };
 
 /* What the tasks of this worker have missed of an application's input. */

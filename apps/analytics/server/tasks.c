@@ -260,12 +260,7 @@ static bool on_round(void *context)
     tenancy_tend(run);
     sample_load(run);
     follow_schedule(run, false);
-    bool is_over = is_stopped(run->runner);
-    if (is_over && run->course->options.sender) {
-        /* Writers may have its rows up to here, even if this is no position for a checkpoint. */
-        tally_store(run, run->course->last);
-    }
-    return is_over;
+    return is_stopped(run->runner);
 }
 
 static void note_ends(struct run *run)
@@ -430,6 +425,7 @@ static void process(struct run *run)
         .generations = body->handover.generations,
         .since_ms = body->since_ms,
         .counts = &run->counts,
+        .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
         .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
         .idle_ms = idle_pause_ms(run)};

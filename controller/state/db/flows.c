@@ -156,12 +156,6 @@ bool db_flow_lane_advance(struct db *db, const Weir__FlowIncrement *increment)
     return db_has_changed_rows(db);
 }
 
-uint64_t db_flow_position(struct db *db, const Weir__GetFlowPosition *query)
-{
-    return DB_NUMBER(db, DB_FLOW_LANE_POSITION, query->owner, query->run, query->first_lane,
-                     query->last_lane);
-}
-
 uint64_t db_flow_receives(struct db *db, uint64_t owner, uint32_t run, int64_t before_ms)
 {
     return DB_NUMBER(db, DB_FLOW_RECEIVES_SUM, owner, run, before_ms);

@@ -35,7 +35,8 @@ struct task {
     bool is_one_by_one; /* rows do not come in batches, or only in runs */
     struct feed *last;  /* that has read the last record */
     struct task_counts counts;
-    struct task_observer observer;
+    struct task_observer observer;   /* whose from_ms is the later of these two: */
+    int64_t observed_ms, counted_ms; /* of task_observe(), and of the latest record */
     void (*output)(void *context, size_t stream, const struct batch *rows);
     void *context;
 };
@@ -320,6 +321,11 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
         record->time_ms >= task->observer.from_ms) {
         task_settle(task, INT64_MIN); /* errors of earlier rows must not get this record's time */
     }
+    if (record->counted_ms != task->counted_ms) {
+        task_settle(task, INT64_MIN);
+        int64_t counted_ms = task->counted_ms = record->counted_ms;
+        task->observer.from_ms = counted_ms > task->observed_ms ? counted_ms : task->observed_ms;
+    }
     task->last = feed;
     if (task->is_one_by_one && record->time_ms > task->now) {
         advance(task, record->time_ms);
@@ -571,6 +577,7 @@ const char *task_failure(const struct task *task)
 void task_observe(struct task *task, struct task_observer observer)
 {
     task->observer = observer;
+    task->observed_ms = observer.from_ms;
 }
 
 struct task_counts task_counts(const struct task *task)

@@ -23,6 +23,8 @@ struct task_record {
     bool is_foreign;
     unsigned event_side;
     int64_t event_ms;
+    /* Its shard was counted up to this later time, so no observer is told of it; 0: it was not. */
+    int64_t counted_ms;
 };
 
 /* From a shard's first and last hash key, in decimal. False: they are no such range. */

@@ -64,3 +64,22 @@ TEST(a_loss_is_added_once_also_when_its_counter_restarts)
                          without_gaps = {.given_up = 1001};
     assert_int_equal(flow_loss_sum(&mixed, &without_gaps), 1);
 }
+
+TEST(reported_totals_count_once_in_any_order)
+{
+    static const struct {
+        uint64_t since_ms, total, expected;
+    } reports[] = {{5, 10, 10}, {5, 10, 10}, {5, 30, 30}, {5, 20, 30},
+                   {0, 0, 30},  {9, 4, 34},  {5, 30, 34}, {9, 6, 36}};
+    Weir__FlowCounts row = WEIR__FLOW_COUNTS__INIT;
+    for (size_t i = 0; i < sizeof(reports) / sizeof(reports[0]); i++) {
+        Weir__FlowIncrement report = WEIR__FLOW_INCREMENT__INIT;
+        report.run = FLOW_RUN_TOTALS;
+        report.offset = reports[i].since_ms;
+        report.delivered = reports[i].total;
+        report.errors = reports[i].total / 2;
+        flow_totals_add(&row, &report, 1000);
+        assert_int_equal(row.delivered, reports[i].expected);
+        assert_int_equal(row.errors, reports[i].expected / 2);
+    }
+}

@@ -3,6 +3,7 @@
 #include "apps/analytics/exchange/exchange.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/crc32c.h"
 #include "lib/sql/plan/partition.h"
@@ -88,8 +89,8 @@ static void on_piece(void *context, uint32_t writer, struct bytes piece)
 static struct plan *send_all(uint64_t keys, struct buf pieces[WRITERS])
 {
     struct plan *plan = plan_of("", "k, n FROM s", "");
-    struct sender *sender = sender_new(
-        &(struct sender_options){plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, on_piece, pieces});
+    struct sender *sender = sender_new(&(struct sender_options){
+        plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, on_piece, pieces, NULL});
     for (int i = 0; i < RECORDS; i++) {
         char text[64];
         (void)snprintf(text, sizeof(text), "{\"k\": \"k%d\", \"n\": %d}", i, i);
@@ -140,4 +141,39 @@ TEST(a_lane_reports_gaps_and_foreign_bytes)
         buf_release(&pieces[i]);
     }
     plan_free(plan);
+}
+
+static void add_to_first_lane(void *lane, uint32_t writer, struct bytes piece)
+{
+    if (writer == 0) {
+        assert_int_equal(lane_add(lane, piece), STATUS_OK);
+    }
+}
+
+TEST(the_first_writer_gets_the_counts_of_a_restarted_reader_once)
+{
+    const uint64_t keys = 1;
+    struct moments received = {.from_ms = 1000};
+    struct lane lane = {.time_ms = 10, .moments = &received};
+    for (int64_t until_ms = 5000; until_ms <= 10000; until_ms += 5000) {
+        struct moments read = {0};
+        struct plan *plan = plan_of("", "k, n FROM s", "");
+        struct sender *sender = sender_new(&(struct sender_options){
+            plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, add_to_first_lane, &lane, &read});
+        lane.plan = plan;
+        for (int64_t time_ms = 10; time_ms <= until_ms; time_ms++) {
+            moments_add(&read, (struct moment_counts){time_ms, 2, 1});
+        }
+        assert_true(sender_flush(sender, until_ms));
+        assert_int_equal(read.count, 1);
+        assert_int_equal(lane.time_ms, until_ms);
+        sender_free(sender);
+        plan_free(plan);
+        free(read.list);
+    }
+    const struct moment_counts sum = moments_take(&received, INT64_MAX);
+    assert_int_equal(sum.records, 18000);
+    assert_int_equal(sum.errors, 9000);
+    free(received.list);
+    lane_release(&lane);
 }

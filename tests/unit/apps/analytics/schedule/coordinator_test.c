@@ -509,19 +509,3 @@ TEST(format_1_keeps_its_bytes)
     assert_int_equal(crc32c(0, saved.buf.data, saved.buf.size), 0x1d2e9204);
     buf_release(&saved.buf);
 }
-
-TEST(unconfirmed_counts_pass_through_the_log_beside_any_trouble)
-{
-    begin(1, 1, DIVISION_NONE);
-    pass(5);
-    const struct scheduled_task *task = s.schedule.apps->tasks;
-    struct task_status status = {.unconfirmed = {{s.now_ms, 300, 2}, {s.now_ms + 1, 7, 0}}};
-    for (size_t length = 0; length < sizeof(status.trouble); length++) {
-        memset(status.trouble, 'x', length);
-        post(task->worker,
-             (struct entry){ENTRY_STATUS, 0, s.schedule.apps->id, task->lease, .status = status});
-        assert_memory_equal(&task->status.unconfirmed, &status.unconfirmed,
-                            sizeof(status.unconfirmed));
-        assert_true(strlen(task->status.trouble) >= (length < 200 ? length : 200));
-    }
-}
