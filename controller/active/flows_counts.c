@@ -11,6 +11,7 @@
 #include "proto/schema/flow_history.h"
 
 enum { INCREMENT_BITS = 40 /* so that no sum overflows */, HISTORY_PERIODS_MAX = 24 * 60 + 1 };
+enum { TOTAL_BITS = 60 }; /* a million records a second pass INCREMENT_BITS in two weeks */
 
 /* ---- workers ---- */
 
@@ -18,7 +19,8 @@ static bool is_valid_increment(const Weir__FlowIncrement *in)
 {
     uint64_t bits =
         in->delivered | in->filtered | in->rejected | in->given_up | in->errors | in->unconverted;
-    return bits >> INCREMENT_BITS == 0 && strlen(in->reason) < FLOW_REASON_BYTES &&
+    int most_bits = in->run == FLOW_RUN_TOTALS ? TOTAL_BITS : INCREMENT_BITS;
+    return bits >> most_bits == 0 && strlen(in->reason) < FLOW_REASON_BYTES &&
            (uint32_t)in->destination < 32 && in->bucket < FLOW_BUCKETS;
 }
 

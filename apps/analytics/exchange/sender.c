@@ -224,13 +224,6 @@ static void on_row(void *context)
     }
 }
 
-static void tell_observer(const struct sender *sender, const char *error)
-{
-    if (sender->record->counted_ms == 0) {
-        task_observer_tell(&sender->observer, sender->record->time_ms, error);
-    }
-}
-
 /* A plan that is divided by key has no use for its error stream. */
 static void on_error(void *context, const struct record_error *error)
 {
@@ -238,7 +231,7 @@ static void on_error(void *context, const struct record_error *error)
     sender->has_errors = sender->options.writers == 1;
     if (!sender->has_errors) {
         sender->counts.errors++;
-        tell_observer(sender, error->name);
+        task_observer_tell_read(&sender->observer, sender->record, error->name);
     }
 }
 
@@ -262,7 +255,7 @@ void sender_put(struct sender *sender, size_t input, uint32_t shard,
     sender->shard = shard;
     sender->has_errors = false;
     sender->counts.records++;
-    tell_observer(sender, NULL);
+    task_observer_tell_read(&sender->observer, record, NULL);
     record_read(sender->options.plan->inputs[input].reader, record->data, &sink);
     for (uint32_t i = 0; i < sender->options.writers; i++) {
         /* The marks of a single writer count records without rows too. */

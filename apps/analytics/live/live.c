@@ -128,6 +128,10 @@ static bool is_whole(const struct live *live)
 
 static bool task_is_good(struct live *live)
 {
+    if (live->options->tally && live->options->tally->moments.failed) {
+        live->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        return false;
+    }
     const char *failure = task_failure(live->course.task);
     if (failure) {
         live->error.status = WEIR_INVALID;
@@ -200,10 +204,13 @@ static bool tell_position(struct live *live, bool is_end)
             outputs_forget(live->outputs, shard);
         }
     }
+    int64_t end_ms = options->tally ? options->tally->moments.end_ms : 0;
+    bool must_reread = end_ms != 0 && position >= end_ms;
+    position = must_reread ? end_ms : position;
     if (options->counts) {
         options->counts->from_ms = course_from(&live->course, position);
     }
-    return options->position(options->context, position);
+    return options->position(options->context, position) && !must_reread;
 }
 
 static bool step(struct live *live)

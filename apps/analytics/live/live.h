@@ -32,6 +32,7 @@ struct live_tally {
         int64_t *until_ms; /* up to which former layouts have counted each shard */
         uint32_t count;
     } inputs[PLAN_INPUTS_MAX];
+    uint32_t turns[PLAN_INPUTS_MAX]; /* the run sets them, for task_tally */
 };
 
 struct live_options {

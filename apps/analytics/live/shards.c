@@ -42,12 +42,24 @@ static bool fail(struct live *live, enum weir_status status, const char *text)
     return false;
 }
 
+/* The counts of records beyond the position take memory. */
+static bool is_too_far_ahead(const struct shard *shard)
+{
+    const struct live *live = shard->live;
+    return live->options->tally && moments_are_full(&live->options->tally->moments) &&
+           live->course.merge.items[shard->number].time > course_available(&live->course);
+}
+
 static bool ask(struct shard *shard)
 {
     struct live *live = shard->live;
     bool rests = shard->rests_until != 0 && clock_steady_ms() < shard->rests_until;
     if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
         !shard->reader) {
+        return true;
+    }
+    if (is_too_far_ahead(shard)) {
+        shard->rests_until = 1; /* each round asks again */
         return true;
     }
     enum weir_status status = weir_reader_get_async(shard->reader, READ_WAIT_MS, on_records, shard);
@@ -319,6 +331,9 @@ bool shards_begin(struct live *live)
             return false;
         }
         live->input_gaps += resumes_after_expiry(live, stream);
+        if (live->options->tally) {
+            live->options->tally->turns[input] = turn;
+        }
         bool has_all = group_count(live) <= 1;
         bool is_good = has_all || begin_group(live, input, stream, &turn);
         for (uint32_t i = 0; has_all && is_good && i < stream->shard_count; i++) {

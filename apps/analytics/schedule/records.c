@@ -105,11 +105,24 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
     code_bytes(c, checkpoint->snapshot, sizeof(checkpoint->snapshot));
 }
 
+static void code_turns(struct codec *c, uint32_t turns[SCHEDULE_STREAMS_MAX])
+{
+    size_t count = SCHEDULE_STREAMS_MAX;
+    while (count > 0 && turns[count - 1] == 0) {
+        count--;
+    }
+    CODE(c, count);
+    for (size_t i = 0; i < count && i < SCHEDULE_STREAMS_MAX; i++) {
+        CODE(c, turns[i]);
+    }
+}
+
 static void code_tally(struct codec *c, struct task_tally *tally)
 {
     CODE(c, tally->until_ms);
     CODE(c, tally->records);
     CODE(c, tally->errors);
+    code_turns(c, tally->turns);
 }
 
 /* Format 3 puts the tally behind the zero that ends the text, where release 1.0 does not look. It
@@ -311,12 +324,14 @@ static void code_counts(struct codec *c, struct app_counts *counts)
     CODE(c, counts->since_ms);
     CODE(c, counts->records);
     CODE(c, counts->errors);
+    CODE(c, counts->read_ms);
     counts->formers =
         code_array(c, counts->formers, &counts->former_count, sizeof(*counts->formers));
     counts->former_capacity = c->out ? counts->former_capacity : counts->former_count;
     for (size_t i = 0; i < counts->former_count; i++) {
         struct former_layout *former = &counts->formers[i];
         code_layout(c, &former->layout);
+        code_turns(c, former->turns);
         c->in.failed |= !layout_is_valid(&former->layout);
         for (size_t k = 0; k < APPLICATION_TASKS_MAX; k++) {
             CODE(c, former->until_ms[k]);

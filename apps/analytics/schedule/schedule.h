@@ -80,12 +80,15 @@ struct checkpoint {
 struct task_tally {
     int64_t until_ms;
     uint64_t records, errors;
+    /* The `turn` of shard_owners() at each input. It depends on earlier inputs, which may be deleted. */
+    uint32_t turns[SCHEDULE_STREAMS_MAX];
 };
 
 /* A replaced layout by shard, some of whose writers had counted further than the present ones. */
 struct former_layout {
     struct layout layout;
     int64_t until_ms[APPLICATION_TASKS_MAX]; /* of each writer's tally */
+    uint32_t turns[SCHEDULE_STREAMS_MAX];
 };
 
 /* The sum of all tallies that an application has had (docs/decisions/0132). Nothing else in the
@@ -93,6 +96,7 @@ struct former_layout {
 struct app_counts {
     int64_t since_ms; /* of the first tally; 0: there was none */
     uint64_t records, errors;
+    int64_t read_ms; /* up to which replaced layouts by key have counted for their readers */
     struct former_layout *formers;
     size_t former_count, former_capacity;
     uint64_t reported; /* records + errors that this worker has sent; not replicated */

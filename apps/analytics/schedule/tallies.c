@@ -54,10 +54,16 @@ bool tallies_hand_over(struct scheduled_app *app, bool inherits, struct schedule
     const struct layout *now = &app->layout;
     bool moves_shards = !inherits && now->readers == 0 && now->writers > 1;
     for (uint32_t i = 0; i < app->next.writers; i++) {
-        /* Where keys move, the first writer has counted all records. */
-        const struct scheduled_task *old = &app->tasks[inherits ? i % now->writers : 0];
-        next[i].status.tally.until_ms =
-            moves_shards ? counted_by_all_ms(app) : old->status.tally.until_ms;
+        struct task_tally *tally = &next[i].status.tally;
+        if (inherits) {
+            *tally = app->tasks[i % now->writers].status.tally;
+            tally->records = tally->errors = 0;
+        } else {
+            tally->until_ms = counted_by_all_ms(app);
+        }
+    }
+    if (layout_is_by_key(now) && app->tasks[0].status.tally.until_ms > counts->read_ms) {
+        counts->read_ms = app->tasks[0].status.tally.until_ms;
     }
     if (!moves_shards || counts->since_ms == 0) {
         return true;
@@ -68,7 +74,11 @@ bool tallies_hand_over(struct scheduled_app *app, bool inherits, struct schedule
     struct former_layout *former = &counts->formers[counts->former_count++];
     *former = (struct former_layout){.layout = *now};
     for (uint32_t i = 0; i < now->writers; i++) {
-        former->until_ms[i] = app->tasks[i].status.tally.until_ms;
+        const struct task_tally *tally = &app->tasks[i].status.tally;
+        former->until_ms[i] = tally->until_ms;
+        for (size_t k = 0; k < SCHEDULE_STREAMS_MAX; k++) {
+            former->turns[k] |= tally->turns[k]; /* equal, or 0 before its first position */
+        }
     }
     drop_passed_layouts(app);
     return true;

@@ -6,6 +6,7 @@
 #include "apps/analytics/server/run.h"
 #include "apps/worker/counts.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "lib/flow/totals.h"
 
 static void count_event(void *context, int64_t time_ms, const char *error)
@@ -35,12 +36,11 @@ static struct counted_shards *same_input(struct run *run, const struct app_text 
     return NULL;
 }
 
-/* `turn` is that of shard_owners(), and `shards` may be NULL. False: out of memory. */
+/* False: out of memory. */
 static bool raise_counted(const struct former_layout *former, size_t input,
-                          const struct weir_stream *stream, uint32_t *turn,
-                          struct counted_shards *shards)
+                          const struct weir_stream *stream, struct counted_shards *shards)
 {
-    if (shards && !shards->until_ms) {
+    if (!shards->until_ms) {
         shards->until_ms = calloc(stream->shard_count + (size_t)1, sizeof(*shards->until_ms));
         if (!shards->until_ms) {
             return false;
@@ -51,8 +51,9 @@ static bool raise_counted(const struct former_layout *former, size_t input,
     if (!owners) {
         return false;
     }
-    shard_owners(stream, former->layout.shards[input], former->layout.writers, turn, owners);
-    for (uint32_t i = 0; shards && i < shards->count && i < stream->shard_count; i++) {
+    uint32_t turn = former->turns[input];
+    shard_owners(stream, former->layout.shards[input], former->layout.writers, &turn, owners);
+    for (uint32_t i = 0; i < shards->count && i < stream->shard_count; i++) {
         int64_t until_ms = former->until_ms[owners[i]];
         shards->until_ms[i] = until_ms > shards->until_ms[i] ? until_ms : shards->until_ms[i];
     }
@@ -76,17 +77,19 @@ static bool skip_counted(struct run *run, const struct former_layout *former)
                                          runner->task->app, former->layout.version, &error);
     const struct app_text *old = status == WEIR_OK ? &fetched : &run->text;
     bool is_good = status == WEIR_OK || is_gone_for_good(status);
-    uint32_t turn = 0;
     for (size_t i = 0; is_good && i < old->plan->input_count; i++) {
+        struct counted_shards *shards = same_input(run, old, i);
+        if (!shards) {
+            continue;
+        }
         struct weir_stream *stream = NULL;
         status = weir_stream_describe(runner->client, old->inputs[i], false, RUN_CALL_MS, &stream,
                                       &error);
         if (status == WEIR_OK && former->layout.shards[i] <= stream->shard_count) {
-            is_good = raise_counted(former, i, stream, &turn, same_input(run, old, i));
+            is_good = raise_counted(former, i, stream, shards);
             error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
         } else {
-            is_good = status == WEIR_OK || is_gone_for_good(status);
-            turn += former->layout.shards[i]; /* exact unless some were closed */
+            is_good = status == WEIR_OK;
         }
         weir_stream_free(stream);
     }
@@ -111,7 +114,7 @@ bool tally_begin(struct run *run)
     int64_t from_ms = status->tally.until_ms > status->checkpoint.time_ms
                           ? status->tally.until_ms
                           : status->checkpoint.time_ms;
-    struct task_observer observer = {from_ms, count_event, run};
+    struct task_observer observer = {from_ms, count_event, run, runner->view.app.counts.read_ms};
     bool is_by_key = layout_is_by_key(&runner->view.app.layout);
     run->tally.moments.from_ms = from_ms;
     if (!run->course->options.sender) {
@@ -124,13 +127,27 @@ bool tally_begin(struct run *run)
     return true;
 }
 
+void tally_tend(struct run *run)
+{
+    const struct course *course = run->course;
+    if (!course->options.sender) {
+        moments_compact(&run->tally.moments, course->last);
+    }
+    /* In one order all shards wait anyway, and a recovery must reach its position in one run. */
+    if (!course->is_in_order && run->migration.time_ms == 0) {
+        moments_limit(&run->tally.moments, course->last, clock_steady_ms());
+    }
+}
+
 void tally_store(struct run *run, int64_t position_ms)
 {
     struct task_tally *tally = &run->runner->news.status.tally;
     if (!run->course->options.sender && position_ms > tally->until_ms) {
         const struct moment_counts sum = moments_take(&run->tally.moments, position_ms);
-        *tally = (struct task_tally){position_ms, tally->records + sum.records,
-                                     tally->errors + sum.errors};
+        tally->until_ms = position_ms;
+        tally->records += sum.records;
+        tally->errors += sum.errors;
+        memcpy(tally->turns, run->tally.turns, sizeof(tally->turns));
     }
     if (run->last_error) {
         Weir__FlowIncrement only_reason = increment_of(run->runner->task->app);

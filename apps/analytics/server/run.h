@@ -116,6 +116,8 @@ struct run {
 
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
+/* Between rounds: bounds the memory of counts that no position has passed. */
+void tally_tend(struct run *run);
 /* Adds the counts from before a position to the status, which stores them with its checkpoint. */
 void tally_store(struct run *run, int64_t position_ms);
 void tally_end(struct run *run);

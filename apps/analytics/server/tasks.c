@@ -258,6 +258,7 @@ static bool on_round(void *context)
     struct run *run = context;
     publish_counts(run);
     tenancy_tend(run);
+    tally_tend(run);
     sample_load(run);
     follow_schedule(run, false);
     return is_stopped(run->runner);

@@ -272,7 +272,7 @@ static void on_error(void *context, const struct record_error *error)
 {
     struct feed *feed = context;
     feed->task->counts.errors++;
-    task_observer_tell(&feed->task->observer, feed->record.time_ms, error->name);
+    task_observer_tell_read(&feed->task->observer, &feed->record, error->name);
     errors_add_record(feed->task->errors, error, feed->record.time_ms, feed->record.data);
 }
 
@@ -337,7 +337,7 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
         return;
     }
     task->counts.records++;
-    task_observer_tell(&task->observer, record->time_ms, NULL);
+    task_observer_tell_read(&task->observer, record, NULL);
     feed->record = *record;
     struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row, on_error, feed};
     if (record->read) {

@@ -42,13 +42,13 @@ static void report(uint32_t task, struct task_status status)
 
 static void count(uint32_t task, int64_t until_ms, uint64_t records)
 {
-    report(task, (struct task_status){.tally = {until_ms, records, records / 10}});
+    report(task, (struct task_status){.tally = {until_ms, records, records / 10, {0, 3}}});
 }
 
 TEST(a_tally_passes_through_the_log_beside_any_trouble)
 {
     begin(1, 0);
-    struct task_status status = {.tally = {1800000000000, 300, 0}};
+    struct task_status status = {.tally = {1800000000000, 300, 0, {0, 3}}};
     const struct task_status *stored = &schedule.apps->tasks->status;
     for (size_t length = 0; length < sizeof(status.trouble); length++) {
         memset(status.trouble, 'x', length);
@@ -66,19 +66,20 @@ TEST(late_reports_and_those_without_a_lease_add_nothing)
     count(0, 100, 10);
     count(0, 0, 0); /* as release 1.0 reports */
     post((struct entry){
-        .type = ENTRY_STATUS, .number = schedule.last_lease, .status.tally = {900, 90, 9}});
+        .type = ENTRY_STATUS, .number = schedule.last_lease, .status.tally = {900, 90, 9, {0}}});
     count(0, 300, 30);
     assert_int_equal(schedule.apps->counts.records, 30);
     assert_int_equal(schedule.apps->counts.errors, 3);
 }
 
-TEST(moved_keys_continue_from_the_first_writer)
+TEST(moved_keys_count_records_from_the_first_writer_and_errors_from_the_slowest)
 {
     begin(2, 2);
     count(0, 200, 20);
     count(1, 100, 0);
     resize(1, 0);
-    assert_int_equal(schedule.apps->tasks->status.tally.until_ms, 200);
+    assert_int_equal(schedule.apps->tasks->status.tally.until_ms, 100);
+    assert_int_equal(schedule.apps->counts.read_ms, 200);
     count(0, 300, 10);
     assert_int_equal(schedule.apps->counts.records, 30);
 }
@@ -105,6 +106,8 @@ TEST(layouts_by_shard_are_remembered_until_they_are_passed)
     assert_int_equal(schedule.apps->tasks->status.tally.until_ms, 100);
     assert_int_equal(counts->former_count, 2);
     assert_int_equal(counts->formers[1].until_ms[2], 300);
+    assert_int_equal(counts->formers[0].turns[1], 3); /* inherited */
+    assert_int_equal(counts->formers[1].turns[1], 3); /* from the one writer that has reported */
     count(0, 400, 10);
     count(0, 500, 10);
     assert_int_equal(counts->former_count, 1);
