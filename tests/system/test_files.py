@@ -241,6 +241,23 @@ def test_a_join_by_event_time_warns_of_the_times_of_sqls_deletions(stream, rig):
     assert " 0 errors" in said and "time of the deleted row" not in said
 
 
+@pytest.mark.parametrize("is_insert", [False, True])
+def test_a_row_that_sql_deletes_is_joined_until_then(stream, rig, is_insert):
+    cheap, orders, start = Stream(rig), Stream(rig), 1700000000000
+    changes = [{"price": 5}, {"price": 50}, {"price": 6}, {"__deleted": True}]
+    stream.put_records(*(json.dumps({"id": 1, "t": start + 2000 * i} | change) for i, change in enumerate(changes)))
+    orders.put_records(*(json.dumps({"id": 1, "t": start + 2000 * i + 1000}) for i in range(4)))
+    columns = "id INT PRIMARY KEY NOT ENFORCED, price INT, t TIMESTAMP"
+    table = f"CREATE TABLE $s ({columns}, WATERMARK FOR t AS t);"
+    options = f"WITH ('stream' = '{cheap.name}', 'deletions' = 'true')"
+    output = f"({columns}) {options}; INSERT INTO o" if is_insert else f"{options} AS"
+    said = stream.sql(f"{table} CREATE TABLE o {output} SELECT * FROM $s WHERE price < 10")[1]
+    assert len(cheap.get()) == 4, said
+    rows, said = cheap.sql(f"""{table} CREATE TABLE {orders.name} (id INT, t TIMESTAMP, WATERMARK FOR t AS t);
+        SELECT p.price FROM {orders.name} o LEFT JOIN $s FOR SYSTEM_TIME AS OF o.t AS p ON o.id = p.id""")
+    assert rows == [(5,), (None,), (6,), (None,)], said
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

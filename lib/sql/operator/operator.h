@@ -87,6 +87,8 @@ struct flow {
     struct straggler straggler;
     /* The rows that are pushed now have records that an op.predecessor still held. */
     bool is_overdue;
+    /* The event time of the row that causes the retractions which are pushed now; NULL: unknown. */
+    const union cell *change_time;
     /* Set while rows are pushed only to count their steps: they reach no state and no output. */
     struct budget *dry_run;
     void (*fault)(void *context, const struct flow_fault *fault);

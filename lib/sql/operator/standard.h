@@ -126,6 +126,7 @@ struct top_options {
     bool is_final;    /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
     const struct table_options *table; /* whose latest rows it emits; NULL: it is another top */
+    size_t event_time;                 /* the column for flow.change_time; 0: none */
 };
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */
 struct op *top_new(struct arena *arena, const struct top_options *options);

@@ -308,6 +308,17 @@ static void top_restate(struct op *op, int64_t time)
     map_rehash(map);
 }
 
+/* Passes on what this row of the batch has changed. */
+static void finish_change(struct top *top, size_t row)
+{
+    size_t at = top->options.event_time;
+    const struct column *time = &top->batch->columns[at];
+    top->op.flow->change_time = at != 0 && !time->nulls[row] ? &time->cells[row] : NULL;
+    outlet_flush(&top->outlet);
+    operator_end_change(&top->op);
+    top->op.flow->change_time = NULL;
+}
+
 /* ---- the latest rows of a table ---- */
 
 /* With op.table, it has no rows of its own. */
@@ -317,8 +328,7 @@ static void emit_table_change(struct top *top)
         emit(top, encoded(encode_value(top, map_value(&top->rows))), 1,
              top->row + 1 < top->batch->count);
     }
-    outlet_flush(&top->outlet);
-    operator_end_change(&top->op);
+    finish_change(top, top->batch->count - 1);
 }
 
 /* ---- windows ---- */
@@ -406,8 +416,7 @@ static void add_row(struct top *top)
         append_row(top);
     }
     if (o->changes.retracts) {
-        outlet_flush(&top->outlet);
-        operator_end_change(&top->op);
+        finish_change(top, top->row);
     }
 }
 

@@ -190,6 +190,35 @@ static void emit_upserted(struct upsert *u, struct bytes row, bool is_deletion)
     outlet_add(&u->outlet, row, u->time);
 }
 
+/* The old row with the event time of the change. With its own, a join by event time would take it for
+ * a row that never existed. The result may lie in u.row. */
+static struct bytes deletion_of(struct upsert *u, struct bytes old)
+{
+    const struct upsert_options *o = &u->options;
+    const union cell *time = u->op.flow->change_time;
+    if (!time) {
+        return old;
+    }
+    struct reader in = reader_of(old);
+    (void)encoder_reset(&u->row);
+    for (size_t i = 0; i + 1 < o->width; i++) {
+        struct bytes rest = in.rest;
+        union cell cell = {0};
+        (void)cell_decode(&in, o->types[i], &cell);
+        if (o->has_event_time[i] && o->types[i].kind == TYPE_TIMESTAMP &&
+            cell.integer < time->integer) {
+            cell_encode(&u->row, o->types[i], *time, false);
+        } else {
+            raw_encode(&u->row, bytes_of(rest.data, rest.size - in.rest.size));
+        }
+    }
+    if (u->row.failed) {
+        flow_fail(u->op.flow, "out of memory");
+        return old;
+    }
+    return encoded(&u->row);
+}
+
 void operator_end_change(struct op *op)
 {
     while (op && op->kind->rows != upsert_rows) {
@@ -205,7 +234,7 @@ void operator_end_change(struct op *op)
         bool had_row = integer_decode(&in) != 0;
         struct bytes old = bytes_decode(&in), row = current_row(u);
         if (!had_row || !bytes_equal(old, row)) {
-            emit_upserted(u, row.size > 0 ? row : old, row.size == 0);
+            emit_upserted(u, row.size > 0 ? row : deletion_of(u, old), row.size == 0);
         }
     }
     (void)encoder_reset(&u->pending);

@@ -9,9 +9,10 @@ struct upsert_options {
     size_t width;             /* the last column marks retractions, and in its output deletions */
     struct expression **keys; /* plain columns */
     size_t key_count;
-    const bool *reads_time; /* of each column: so a retraction may have another value */
-    uint32_t columns_sum;   /* of their names and types */
-    uint64_t identity;      /* of the table and its key: an update that keeps it keeps the state */
+    const bool *reads_time;     /* of each column: so a retraction may have another value */
+    const bool *has_event_time; /* of each column: in a deletion it advances to flow.change_time */
+    uint32_t columns_sum;       /* of their names and types */
+    uint64_t identity; /* of the table and its key: an update that keeps it keeps the state */
 };
 
 /* Emits at most one row for each key that a change touches. Of several current rows with one key, the

@@ -80,8 +80,13 @@ bool stream_allow_deletions(struct planner *planner, const struct statement *tab
     size_t flag = COLUMN_FIRST + stream->count;
     struct type *types = plan_take(planner, (flag + 1) * sizeof(*types));
     stream->reads_time = plan_take(planner, (flag + 1) * sizeof(bool));
-    if (!types || !stream->key || !stream->reads_time) {
+    stream->has_event_time = plan_take(planner, (flag + 1) * sizeof(bool));
+    if (!types || !stream->key || !stream->reads_time || !stream->has_event_time) {
         return false;
+    }
+    for (size_t i = 0; rows && i < stream->count && i < rows->count; i++) {
+        stream->has_event_time[COLUMN_FIRST + i] =
+            rows->columns[i].copies_event_time && !stream_has_key_column(stream, i);
     }
     check_deleting_table(planner, table, stream);
     if (planner->errors->count > errors || stream->key_count > GROUP_KEYS_MAX) {
@@ -104,6 +109,7 @@ static struct op *upsert_of(struct planner *planner, const struct plan_stream *s
         .keys = plan_take(planner, stream->key_count * sizeof(struct expression *)),
         .key_count = stream->key_count,
         .reads_time = stream->reads_time,
+        .has_event_time = stream->has_event_time,
         .identity = lineage_mix_text(0, deleting_table_find(planner, stream->name)->target)};
     for (size_t i = 0; options.keys && i < stream->key_count; i++) {
         const struct record_column *column = &stream->columns[stream->key[i]];

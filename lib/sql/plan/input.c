@@ -164,6 +164,7 @@ bool relation_of_input(struct planner *planner, const struct plan_stream *stream
         return false;
     }
     out->columns[input->time_column].is_event_time = true;
+    out->columns[input->time_column].copies_event_time = true;
     column_set_offset(planner, &out->columns[input->time_column],
                       (struct time_offset){.is_known = true});
     return true;

@@ -38,8 +38,9 @@ struct visible {
     struct time_offset offset;
     bool
         is_event_time; /* `rising` and `offset` hold only behind the watermark: see note_time_use() */
-    struct bytes spelling; /* {NULL, 0}: as `name` */
-    size_t key_part;       /* which column of its relation's key it is, from 1; 0: none */
+    bool copies_event_time; /* it is an input's event time unchanged, or the MAX of that */
+    struct bytes spelling;  /* {NULL, 0}: as `name` */
+    size_t key_part;        /* which column of its relation's key it is, from 1; 0: none */
     size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
     bool is_rank;   /* of top N */
 };
@@ -281,6 +282,10 @@ uint32_t node_checksum(struct planner *planner, uint32_t sum, const struct node 
 bool is_time_call(const struct node *node);
 struct time_offset time_offset_of(const struct binder *binder, const struct node *node);
 bool mentions_event_time(const struct binder *binder, const struct node *node);
+bool copies_event_time(const struct binder *binder,
+                       const struct node *node); /* as in struct visible */
+/* The index of the first such column; 0: there is none. */
+size_t relation_event_time(const struct relation *rows);
 /* An operator relies on rows coming in the order of this value. */
 void note_time_use(const struct binder *binder, const struct node *node);
 /* Sets the column's `offset`, and the `rising` that follows from it. */

@@ -71,6 +71,26 @@ bool mentions_event_time(const struct binder *binder, const struct node *node)
     return found;
 }
 
+bool copies_event_time(const struct binder *binder, const struct node *node)
+{
+    if (is_call(node, "MAX") && node->arguments.count == 1) {
+        node = node->arguments.list[0];
+    }
+    const struct visible *column =
+        node->kind == NODE_NAME ? name_resolve(binder, node, true) : NULL;
+    return column && column->copies_event_time;
+}
+
+size_t relation_event_time(const struct relation *rows)
+{
+    for (size_t i = 0; i < rows->count; i++) {
+        if (rows->columns[i].copies_event_time && rows->columns[i].type.kind == TYPE_TIMESTAMP) {
+            return rows->columns[i].index;
+        }
+    }
+    return 0;
+}
+
 void note_time_use(const struct binder *binder, const struct node *node)
 {
     if (mentions_event_time(binder, node)) {

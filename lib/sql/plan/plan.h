@@ -34,8 +34,9 @@ struct plan_stream {
     size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */
     size_t *key;     /* places among the columns */
     size_t key_count;
-    bool *reads_time;  /* of all `width` columns: some query computes it from ROWTIME */
-    struct op *upsert; /* NULL: no query retracts rows */
+    bool *reads_time;     /* of all `width` columns: some query computes it from ROWTIME */
+    bool *has_event_time; /* likewise: some query copies an input's event time into it */
+    struct op *upsert;    /* NULL: no query retracts rows */
 };
 
 static inline bool row_is_deletion(const struct plan_stream *stream, const struct batch *rows,

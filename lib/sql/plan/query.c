@@ -292,6 +292,10 @@ static bool check_retractions(const struct query *query)
         bool is_compared = !to || !to->stream->deletion || stream_has_key_column(to->stream, place);
         *(is_compared ? &reads_after : &to->stream->reads_time[COLUMN_FIRST + place]) |=
             reads_time(query->results[i].value);
+        if (!is_compared && query->results[i].node) {
+            to->stream->has_event_time[COLUMN_FIRST + place] |=
+                copies_event_time(&query->binder, query->results[i].node);
+        }
     }
     if ((query->rows.retraction && reads_before) || (query->retraction && reads_after)) {
         plan_error(query->planner, query->select->place,

@@ -426,6 +426,7 @@ bool query_result(struct query *query, struct relation *out)
             .rising = rising[i].kind != TERM_KEY ? &rising[i] : NULL,
             .offset = keeps_times ? time_offset_of(&query->binder, query->results[i].node)
                                   : (struct time_offset){.is_known = rising[i].is_time},
+            .copies_event_time = copies_event_time(&query->binder, query->results[i].node),
             .is_event_time = mentions_event_time(&query->binder, query->results[i].node)};
     }
     out->columns[out->count++] = (struct visible){.name = bytes_of_string("ROWTIME"),

@@ -147,7 +147,8 @@ static bool choose_time(struct table_join *join)
     return offset.is_known && offset.high_ms <= 0;
 }
 
-/* Debezium's deletions and those of SQL have the columns of the old row, including its time. */
+/* Debezium's deletions have the old row's time. So do those of SQL if their writer has no event time,
+ * which a reader cannot know. */
 static void warn_of_deletion_times(struct plan *plan, const struct statement *table)
 {
     if (!table || !(table->format.is_debezium || table->deletions == DELETIONS_WRITTEN)) {
@@ -162,8 +163,8 @@ static void warn_of_deletion_times(struct plan *plan, const struct statement *ta
         plan, table->name_place,
         table->format.is_debezium
             ? "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'value.source.timestamp'"
-            : "declare the WATERMARK for a column t TIMESTAMP METADATA FROM 'timestamp'",
-        "a deletion in this table has the time of the deleted row, so earlier rows lose their partner");
+            : "let its writer select its input's WATERMARK column, or use METADATA FROM 'timestamp'",
+        "if a deletion in this table has the time of the deleted row, earlier rows lose their partner");
 }
 
 static bool bind_times(struct table_join *join)
@@ -318,7 +319,7 @@ bool plan_table_join(struct planner *planner, const struct source *source,
         if (i < stream->count) {
             column->rising = stream->columns[i].rising;
         } else {
-            column->is_event_time = column->is_rowtime = false;
+            column->is_event_time = column->copies_event_time = column->is_rowtime = false;
             column_set_offset(planner, column, (struct time_offset){0});
         }
     }

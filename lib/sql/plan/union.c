@@ -15,6 +15,7 @@ static void merge_offsets(struct planner *planner, struct relation *all,
         struct time_offset both = {true, a.low_ms < b.low_ms ? a.low_ms : b.low_ms,
                                    a.high_ms > b.high_ms ? a.high_ms : b.high_ms};
         column->is_event_time |= part->columns[i].is_event_time;
+        column->copies_event_time &= part->columns[i].copies_event_time;
         column_set_offset(planner, column, is_known ? both : (struct time_offset){0});
     }
 }
