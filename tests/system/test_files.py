@@ -258,6 +258,14 @@ def test_a_row_that_sql_deletes_is_joined_until_then(stream, rig, is_insert):
     assert rows == [(5,), (None,), (6,), (None,)], said
 
 
+def test_a_group_is_deleted_at_the_time_of_its_last_record(stream, rig):
+    out = Stream(rig)
+    stream.put_records(*(json.dumps({"id": 1, "t": f"{year}-01-01 00:00:00"}) for year in (2020, 2021)))
+    said = stream.sql(f"""CREATE TABLE $s (id INT, t TIMESTAMP, WATERMARK FOR t AS t);
+        CREATE TABLE o WITH ('stream' = '{out.name}', 'deletions' = 'true') AS SELECT id, MAX(t) AS seen FROM $s GROUP BY id HAVING COUNT(*) < 2""")[1]
+    assert [(row["seen"][:4], "__deleted" in row) for row in map(json.loads, out.get())] == [("2020", False), ("2021", True)], said
+
+
 def test_later_lines_keep_the_delimiter_of_the_sample(stream):
     assert stream.put(b"1,\n" * 200 + b"a;b;c,100\nb,9\n")[0] == 0
     assert stream.sql("SELECT MAX(COL_2) FROM $s")[0][-1] == (100,)

@@ -98,6 +98,7 @@ int64_t session_oldest_start(struct op *op);
 struct changes {
     struct expression *retracted; /* that column of the input; NULL: it has no retractions */
     bool retracts;                /* a result is retracted before it is replaced */
+    size_t event_time;            /* the input's column for flow.change_time; 0: none */
 };
 
 /* GROUP BY without a window. Emits [time, key, keys…, aggregates…, is_retraction] whenever a
@@ -126,7 +127,6 @@ struct top_options {
     bool is_final;    /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
     const struct table_options *table; /* whose latest rows it emits; NULL: it is another top */
-    size_t event_time;                 /* the column for flow.change_time; 0: none */
 };
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */
 struct op *top_new(struct arena *arena, const struct top_options *options);

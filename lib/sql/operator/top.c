@@ -311,9 +311,7 @@ static void top_restate(struct op *op, int64_t time)
 /* Passes on what this row of the batch has changed. */
 static void finish_change(struct top *top, size_t row)
 {
-    size_t at = top->options.event_time;
-    const struct column *time = &top->batch->columns[at];
-    top->op.flow->change_time = at != 0 && !time->nulls[row] ? &time->cells[row] : NULL;
+    top->op.flow->change_time = change_time_of(top->batch, top->options.changes.event_time, row);
     outlet_flush(&top->outlet);
     operator_end_change(&top->op);
     top->op.flow->change_time = NULL;

@@ -84,8 +84,10 @@ static void close_group(struct totals *t, const struct batch *batch, size_t row)
         accept_row(out, false, batch->origins[row]);
     }
     if (t->changes.retracts && !t->changes.retracted) {
+        t->op.flow->change_time = change_time_of(batch, t->changes.event_time, row);
         aggregation_flush(g);
         operator_end_change(&t->op);
+        t->op.flow->change_time = NULL;
     } else if (out->count + 2 > BATCH_ROWS) {
         aggregation_flush(g);
     }

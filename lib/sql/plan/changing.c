@@ -181,7 +181,7 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
                                     .key_count = rows->key_count,
                                     .limit = 1,
                                     .prefers_later = true,
-                                    .event_time = relation_event_time(rows),
+                                    .changes.event_time = relation_event_time(rows),
                                     .changes.retracts = planner->demand.retractions,
                                     .table = held};
     struct op *op = arena->failed ? NULL : top_new(arena, &top);

@@ -158,6 +158,7 @@ static struct op *running_totals(struct query *query)
     }
     query->retraction = changes.retracts ? COLUMN_FIRST + g->terms.count + g->count : 0;
     planner->plan->has_unbounded = true;
+    changes.event_time = relation_event_time(&query->rows);
     return totals_new(&planner->plan->arena, &g->terms, g->aggregates, g->count, changes);
 }
 

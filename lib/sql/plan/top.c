@@ -292,7 +292,7 @@ static bool add_operator(struct ranked *r)
     r->rows.is_updating = options->is_updating = take_order(r);
     options->is_final = !options->window && !r->rows.is_updating;
     options->changes.retracts &= r->rows.is_updating;
-    options->event_time = relation_event_time(&r->rows);
+    options->changes.event_time = relation_event_time(&r->rows);
     if (!options->window && options->ranking != RANKING_ROW_NUMBER) {
         plan_error(planner, r->call->place,
                    "use ROW_NUMBER(), or PARTITION BY window_start, window_end",
