@@ -373,23 +373,6 @@ def test_a_snapshot_that_is_lost_before_an_update_is_rebuilt(own_cluster):
     assert "both versions" not in c.log("analyst-1")
 
 
-def test_a_failed_drain_is_reported(own_cluster):
-    c = own_cluster
-    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
-    for name in "eop":
-        c.create(name, 1)
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql + "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;")
-    c.run("weir", "put", "e", stdin=lines({"k": 1, "ts": stamp(i)} for i in range(90)))
-    wait_for("a closed window", 60, lambda: rows_of(c, "o"))
-    c.local("kill", "analyst-1")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("TUMBLE", "SESSION"))
-    c.run("weirctl", "stream", "delete", "p")
-    c.local("start", "analyst-1")
-    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
-    assert describe(c)["state"] == "RUNNING"
-    wait_for("the finding", 120, lambda: "both versions" in health(c))
-
-
 @pytest.mark.parametrize("new", ["k, COUNT(*) FROM e GROUP BY k, STEP(e.ROWTIME BY INTERVAL '1' SECOND)", "k, 1 FROM e"])
 def test_a_union_without_snapshots_is_drained(own_cluster, new):
     c = own_cluster

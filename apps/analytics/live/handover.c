@@ -363,6 +363,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
                        old->streams[old->outputs[p.old].stream].upsert;
         out->needs_snapshot |= repeats || refills || deletes;
+        out->changes_marks |= p.is_same && old->streams[old->outputs[p.old].stream].op->has_state !=
+                                               plan->streams[plan->outputs[i].stream].op->has_state;
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
     }

@@ -31,6 +31,7 @@ struct transition {
         needs_snapshot; /* of the old version, at the update: some output repeats records without it */
     bool rewinds;       /* an output that is not drained needs the time of handover_position() */
     bool reroutes;      /* see drain_finds_rerouting(): outputs change even if all state is kept */
+    bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating; /* bits of the outputs that may have a record in both versions */
     struct drain drain;
 };

@@ -69,7 +69,8 @@ struct live_options {
     struct live_part part;
     /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
     const struct drain *drain;
-    uint32_t idle_ms; /* between two questions to an idle shard, up to 900; 0: 50 */
+    uint32_t skipped_outputs; /* bits of those that are neither opened nor written */
+    uint32_t idle_ms;         /* between two questions to an idle shard, up to 900; 0: 50 */
     /* Before anything is read. The course may be restored here, and used in the other callbacks.
      * False ends the run. May be NULL. */
     bool (*on_start)(void *context, struct course *course);

@@ -85,7 +85,8 @@ static bool open_output(struct outputs *outputs, size_t number, struct weir_erro
     for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
         output->end = options->part.ends[i].output == sum ? options->part.ends[i].end : output->end;
     }
-    return open_producer(options, output, NULL, &output->producer, error);
+    return (options->skipped_outputs >> number & 1) ||
+           open_producer(options, output, NULL, &output->producer, error);
 }
 
 /* Without an identity: writers skip what comes twice. */
@@ -236,8 +237,8 @@ void outputs_put(struct outputs *outputs, const struct shard *from, size_t strea
     struct weir_error error;
     for (size_t i = 0; i < outputs->count; i++) {
         const struct drain *drain = outputs->options->drain;
-        if (outputs->list[i].plan->stream == stream && (!drain || (drain->old_outputs >> i & 1)) &&
-            outputs_are_good(outputs, &error)) {
+        if (outputs->list[i].plan->stream == stream && outputs->list[i].producer &&
+            (!drain || (drain->old_outputs >> i & 1)) && outputs_are_good(outputs, &error)) {
             put_rows(outputs, &outputs->list[i], from, rows, marks);
         }
     }

@@ -171,7 +171,10 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .restated = diff.restated,
                                                .follows_drain = out->follows_drain,
                                                .has_snapshots = has_new_workers};
-        bool is_planned = handover_plan(&update, &body->handover, &out->warnings);
+        struct transition transition = {0};
+        bool is_planned = handover_transition(&update, &transition) &&
+                          handover_plan(&update, &body->handover, &out->warnings);
+        out->needs_old_version = transition.needs_snapshot || transition.changes_marks;
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
         status = is_planned && !p->plan->arena.failed

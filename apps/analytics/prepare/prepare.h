@@ -35,7 +35,8 @@ struct forecast {
     size_t count, lost;
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
-    const char *old_rules; /* why it does not get the newest rules; NULL: it does */
+    bool needs_old_version; /* it may have to recover or drain */
+    const char *old_rules;  /* why it does not get the newest rules; NULL: it does */
     bool
         lacks_correction; /* it keeps the rules of 1.0, although newer ones correct one of its calls */
     struct sql_errors warnings; /* of rows that may be repeated */

@@ -5,7 +5,8 @@ enum {
     TASK_MILLICORES = 10, /* added for each task, so that idle ones spread too */
     MOVES_MAX = 16,       /* under way at a time */
     SETTLE_MS = 60000,    /* that an update waits for the old version */
-    MIGRATE_MS = 600000,  /* and for one that is rebuilding after a drain */
+    STUCK_MS = 8000, /* for a stuck one, which may run without an output that the update removes */
+    MIGRATE_MS = 600000, /* and for one that is rebuilding after a drain */
 };
 
 struct round {
@@ -84,7 +85,7 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
     bool migrates = app_migrates_after_drain(app);
     bool is_ready = !migrates && (!layout_is_by_key(&app->layout) || app_is_settled(app));
     if (version == app->layout.version || is_ready || app_has_fallback(app) ||
-        app->next.version == version || is_stuck) {
+        app->next.version == version || (is_stuck && migrates)) {
         app->update_due_ms = 0;
         return false;
     }
@@ -92,7 +93,7 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
         app->update_due_ms = r->schedule->clock_ms + (migrates ? MIGRATE_MS : SETTLE_MS);
         app->awaits_migration = migrates;
     }
-    return r->schedule->clock_ms < app->update_due_ms;
+    return r->schedule->clock_ms < app->update_due_ms - (is_stuck ? SETTLE_MS - STUCK_MS : 0);
 }
 
 static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t version)

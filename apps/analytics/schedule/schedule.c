@@ -227,7 +227,7 @@ static void follow_writers(struct scheduled_app *app)
 static bool advance(struct scheduled_app *app)
 {
     follow_writers(app);
-    if (app->tasks[0].status.checkpoint.time_ms >= app->crashed_ms) {
+    if (app->crashed_ms != 0 && app_checkpoint(app).time_ms >= app->crashed_ms) {
         app->crashed_ms = 0;
     }
     if (!is_draining(app)) {
@@ -281,12 +281,45 @@ static void end_lease(struct scheduled_task *task)
     task->is_revoked = false;
 }
 
-/* A writer that still migrates has not passed the old version's checkpoint. */
+static bool is_failing(const struct task_status *status)
+{
+    return status->trouble[0] != '\0' && !status->is_advice;
+}
+
+/* Whether one task writes, in one order. One that still migrates has not passed the old version's checkpoint. */
+static bool is_single_writer(const struct scheduled_app *app)
+{
+    return app->layout.writers == 1 && app->profile.division != DIVISION_UNKNOWN &&
+           app->profile.division != DIVISION_BY_SHARD &&
+           app->tasks[0].status.checkpoint.text_sum == app->profile.text_sum;
+}
+
+/* By shard, a checkpoint is that of the slowest shard, even after an orderly stop. */
+static void note_shards_ahead(struct scheduled_app *app, const struct task_status *status,
+                              int64_t now_ms)
+{
+    if (app->profile.division == DIVISION_BY_SHARD && (status->put > 0 || !is_failing(status))) {
+        app->crashed_ms = now_ms;
+    }
+}
+
+/* A run that fails leaves rows beyond its checkpoint, as a crash does. */
+static void note_failure(struct scheduled_app *app, const struct task_status *status,
+                         int64_t now_ms)
+{
+    if (!is_failing(status) || status->put == 0) {
+        return;
+    }
+    note_shards_ahead(app, status, now_ms);
+    if (is_single_writer(app) && status == &app->tasks[0].status &&
+        status->time_ms > app->crashed_ms) {
+        app->crashed_ms = status->time_ms + (status->time_ms != app->limit_ms);
+    }
+}
+
 static void note_crash(struct scheduled_app *app, int64_t now_ms)
 {
-    const struct checkpoint *checkpoint = &app->tasks[0].status.checkpoint;
-    if (app->layout.writers == 1 && app->profile.division != DIVISION_UNKNOWN &&
-        checkpoint->text_sum == app->profile.text_sum) {
+    if (is_single_writer(app)) {
         bool has_limit = app->profile.division != DIVISION_NONE; /* which reads by shard */
         app->crashed_ms = has_limit && app->limit_ms < now_ms ? app->limit_ms : now_ms;
     }
@@ -302,6 +335,7 @@ static bool remove_worker(struct schedule *schedule, struct scheduled_worker *wo
         }
         for (uint32_t k = 0; k < layout_tasks(&app->layout); k++) {
             if (app->tasks[k].worker == worker->id) {
+                note_shards_ahead(app, &app->tasks[k].status, schedule->time_ms);
                 end_lease(&app->tasks[k]);
             }
         }
@@ -408,7 +442,9 @@ static bool apply_of_holder(struct schedule *schedule, uint64_t author, const st
             tallies_accept(app, &task->status, entry->status.tally, schedule->time_ms);
         task->status = entry->status;
         task->status.tally = tally;
+        note_failure(app, &task->status, schedule->time_ms);
     } else if (entry->type == ENTRY_RELEASE) {
+        note_shards_ahead(app, &task->status, schedule->time_ms);
         end_lease(task);
     } else if (entry->type == ENTRY_OUTPUT_END) {
         note_end(app, entry->end);

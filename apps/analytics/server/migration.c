@@ -87,6 +87,22 @@ static bool holds_results(const struct plan *plan)
     return holds;
 }
 
+/* Whether the old version is yet to pass rows that it may have put beyond its checkpoint. A drain that has
+ * begun fixes the position. */
+static bool must_catch_up(const struct runner *runner)
+{
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    return runner->view.app.crashed_ms > checkpoint->time_ms && !runner->stops_at_checkpoint &&
+           checkpoint->from_ms != FROM_MS_DRAINING;
+}
+
+/* Whether the new version would not recognise such rows. */
+static bool has_shards_ahead(const struct run *run)
+{
+    return run->migration.old.is_by_shard && run->runner->transition.changes_marks &&
+           must_catch_up(run->runner);
+}
+
 /* The position up to which the old version must run first; 0: it need not. After a crash, its snapshot
  * lacks the last closed results, and it may have put rows beyond its position. The marks of the outputs
  * hide those unless the update rewinds or renews them.
@@ -100,6 +116,9 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct app_text *old = &run->migration.old;
     bool needs_snapshot = runner->transition.needs_snapshot;
+    if (has_shards_ahead(run) && !runner->has_tried_recovery) {
+        return app->crashed_ms;
+    }
     if ((run->migration.diff.dropped == 0 && !has_closed_results && !needs_snapshot) ||
         runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {
         return 0;
@@ -109,7 +128,7 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         renews |= handover_generation(run->text.body.handover.generations, i) >
                   run->migration.old_version;
     }
-    if (app->crashed_ms > checkpoint->time_ms &&
+    if (must_catch_up(runner) &&
         (rewinds || renews || needs_snapshot || checkpoint->time_ms == 0)) {
         return app->crashed_ms;
     }
@@ -152,6 +171,8 @@ static void warn_of_inexact_start(struct run *run)
     }
     if (runner->transition.needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms) {
         migration_warn(runner, "the old version has no current snapshot");
+    } else if (has_shards_ahead(run)) {
+        migration_warn(runner, "the old version has read some shards further than others");
     } else if (runner->transition.repeating != 0 &&
                (runner->lacks_starts || run->migration.old_version + 1 != layout->version)) {
         migration_warn(runner, "an output of the version that ran last cannot be drained exactly");
@@ -165,8 +186,7 @@ static bool drain_first(struct run *run)
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct task_view *view = &runner->view;
-    bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms &&
-                      runner->view.app.crashed_ms <= checkpoint->time_ms;
+    bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
         /* One of several writers has no snapshot if it has had no records. */
         if (checkpoint->time_ms != 0 &&
@@ -211,6 +231,10 @@ bool migration_plan(struct run *run, struct position *position)
         transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
     run->runner->recovers_ms =
         recovery_position(run, has_closed_results, position->time_ms < checkpoint->time_ms);
+    /* Neither step can be undone, so a version that cannot start takes none. */
+    if ((run->runner->recovers_ms != 0 || transition->drain.outputs != 0) && !targets_exist(run)) {
+        return false;
+    }
     if (run->runner->recovers_ms != 0) {
         run->runner->recovers_version = m->old_version;
         run->runner->has_tried_recovery = true;

@@ -50,6 +50,24 @@ static bool renew_all(struct server *server)
     return is_good;
 }
 
+/* Whether an old version may still have to run, recover or drain. No newest body names its tables. */
+static bool has_unfinished_update(struct server *server)
+{
+    const struct schedule *schedule = &server->log.schedule;
+    bool has_update = false;
+    (void)pthread_mutex_lock(&server->lock);
+    for (size_t i = 0; i < schedule->app_count; i++) {
+        const struct scheduled_app *app = &schedule->apps[i];
+        const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
+        uint32_t sum = app_checkpoint(app).text_sum;
+        has_update |= wanted && sum != 0 &&
+                      (wanted->version != app->layout.version || sum != app->profile.text_sum ||
+                       app->profile.division == DIVISION_UNKNOWN);
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+    return has_update;
+}
+
 void tables_renew_if_due(void *context)
 {
     struct server *server = context;
@@ -57,6 +75,9 @@ void tables_renew_if_due(void *context)
         server->renew_at_ms = clock_steady_ms() + FIRST_MS;
     } else if (clock_steady_ms() >= server->renew_at_ms && server_is_coordinator(server)) {
         server->renew_at_ms = clock_steady_ms() + (renew_all(server) ? EVERY_MS : AFTER_FAILURE_MS);
-        tables_delete_abandoned(server->client, worker_confirmed_time_ms(server->process), CALL_MS);
+        if (!has_unfinished_update(server)) {
+            tables_delete_abandoned(server->client, worker_confirmed_time_ms(server->process),
+                                    CALL_MS);
+        }
     }
 }

@@ -6,6 +6,7 @@
  *     tenancy.c    its share of the worker
  *     counts.c     its records and errors
  *     migration.c  taking over the state of the version before
+ *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
 #pragma once
 
@@ -56,6 +57,7 @@ struct runner {
     uint32_t recovers_version;
     int64_t recovers_ms; /* ... at this position */
     bool has_tried_recovery;
+    bool stops_at_checkpoint;     /* the old version has failed to recover beyond it */
     unsigned recovery_retries;    /* after errors that may pass */
     struct transition transition; /* from the checkpoint's version to this one */
     enum drain_state
@@ -151,6 +153,11 @@ bool run_write_snapshot(struct run *run,
 bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a `save` */
 /* At the position of the checkpoint: adds a snapshot to it, if one is due. */
 void run_snapshot(struct run *run);
+
+/* Whether no output stream is known to be missing. False: run.error. */
+bool targets_exist(struct run *run);
+/* For live_options.skipped_outputs: the missing streams that an update removes from this old version. */
+uint32_t targets_to_skip(const struct run *run);
 
 /* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
  * where the run starts. False: run.error, or the old version must recover or drain first. */

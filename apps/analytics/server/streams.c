@@ -14,6 +14,7 @@ enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 struct request {
     struct wanted_app app;
     struct layout layout, present;
+    bool follows_drain; /* only the present writers know which records it has emitted */
 };
 
 /* The first application after that of *request whose next layout lacks its exchange. */
@@ -28,7 +29,8 @@ static bool next_request(struct server *server, struct request *request)
         is_found =
             wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
         if (is_found) {
-            *request = (struct request){*wanted, app->next, app->layout};
+            *request = (struct request){*wanted, app->next, app->layout,
+                                        app_checkpoint(app).from_ms == FROM_MS_DRAINED};
         }
     }
     (void)pthread_mutex_unlock(&server->lock);
@@ -50,7 +52,7 @@ static enum weir_status check_layout(struct server *server, const struct request
         struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
                                  .after = definition_diff_side(&text->body, text->plan)};
         bool keeps_writers =
-            profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
+            request->follows_drain || profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
             memcmp(&profile.parallelism, &old.body.parallelism, sizeof(profile.parallelism)) == 0 ||
             profile.parallelism.tasks == 0 ||
             profile.parallelism.compute == request->layout.writers;
@@ -58,9 +60,9 @@ static enum weir_status check_layout(struct server *server, const struct request
                         profile.begin == old.body.begin &&
                         memcmp(profile.keys, request->layout.keys, sizeof(profile.keys)) == 0 &&
                         task_needs_snapshots(old.plan, server->snapshot_ms);
-        status = !plan_diff(&diff, may_keep) ? WEIR_NO_MEMORY
-                 : diff.kept > 0             ? WEIR_OK
-                                             : WEIR_INVALID;
+        status = !plan_diff(&diff, may_keep)                             ? WEIR_NO_MEMORY
+                 : diff.kept > 0 || (may_keep && request->follows_drain) ? WEIR_OK
+                                                                         : WEIR_INVALID;
         arena_release(&diff.arena);
     }
     text_release(&old);

@@ -429,6 +429,7 @@ static void process(struct run *run)
         .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
         .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
+        .skipped_outputs = targets_to_skip(run),
         .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
@@ -495,6 +496,10 @@ static uint32_t run_once(struct runner *runner)
         runner->has_tried_recovery = false;
     } else if (is_recovery && is_trouble) {
         migration_warn(runner, "the old version cannot recover");
+        if (runner->recovers_ms > status->checkpoint.time_ms) {
+            runner->stops_at_checkpoint = true;
+            runner->has_tried_recovery = false;
+        }
     }
     set_trouble(runner, is_trouble ? run.error.text : "");
     status->millicores = is_trouble ? 0 : status->millicores;

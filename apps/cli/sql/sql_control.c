@@ -412,7 +412,9 @@ static int update(struct program *program, const char *name, const char *path)
                           "%s: no worker has loaded the new SQL yet: is a weir-analyst running?\n",
                           program->name);
         }
-        delete_tables(program, &body, draft.is_upgrade ? &body : NULL);
+        if (!draft.forecast.needs_old_version) { /* else the workers delete them later */
+            delete_tables(program, &body, draft.is_upgrade ? &body : NULL);
+        }
     }
     exit_code = exit_code == EXIT_CODE_OK ? forecast_print(program, name, draft.version,
                                                            draft.is_dry_run, &draft.forecast)

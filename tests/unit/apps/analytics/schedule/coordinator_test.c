@@ -254,6 +254,8 @@ TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
     ASSERT_TASKS(5, 3);
     s.apps[0].version++;
     pass(5);
+    ASSERT_TASKS(5, 3);
+    pass(10);
     ASSERT_TASKS(0, 1);
     assert_true(s.schedule.apps->tasks->status.may_repeat);
 }
@@ -342,6 +344,19 @@ TEST(a_crash_is_saved_until_the_checkpoint_has_passed_it)
     pass(3);
     assert_int_equal(s.schedule.apps->crashed_ms, 0);
     buf_release(&saved.buf);
+}
+
+TEST(a_failed_run_counts_as_a_crash_if_it_has_put_rows)
+{
+    begin(1, 1, DIVISION_NONE);
+    pass(5);
+    const struct scheduled_app *app = s.schedule.apps;
+    struct task_status status = {
+        .checkpoint = app->tasks->status.checkpoint, .time_ms = s.now_ms, .trouble = "no output"};
+    for (; status.put < 2; status.put++) {
+        post(1, (struct entry){ENTRY_STATUS, 0, app->id, app->tasks->lease, .status = status});
+        assert_int_equal(app->crashed_ms, status.put > 0 ? s.now_ms + 1 : 0);
+    }
 }
 
 TEST(a_warning_does_not_stop_automatic_scaling)

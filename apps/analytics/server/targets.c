@@ -1,0 +1,71 @@
+/* Output streams that are missing during an update. The update may be meant to correct just that, so the
+ * old version recovers and drains without them. */
+#include <stdio.h>
+
+#include "apps/analytics/server/run.h"
+
+/* Other errors are left to the producer that opens it. */
+static bool is_missing(const struct run *run, struct bytes target, struct weir_error *error)
+{
+    char name[WEIR_STREAM_NAME_BYTES];
+    struct weir_stream *stream = NULL;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)target.size, (const char *)target.data);
+    enum weir_status status =
+        weir_stream_describe(run->runner->client, name, false, RUN_CALL_MS, &stream, error);
+    weir_stream_free(stream);
+    return status == WEIR_NOT_FOUND;
+}
+
+/* Bits of the plan's outputs whose streams `other` does not write. */
+static uint32_t outputs_only_in(const struct plan *plan, const struct plan *other)
+{
+    uint32_t outputs = 0;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        bool is_common = false;
+        for (size_t k = 0; k < other->output_count; k++) {
+            is_common |= bytes_equal(plan->outputs[i].target, other->outputs[k].target);
+        }
+        outputs |= is_common ? 0 : 1U << i;
+    }
+    return outputs;
+}
+
+bool targets_exist(struct run *run)
+{
+    for (size_t i = 0; i < run->text.plan->output_count; i++) {
+        struct weir_error error = {0};
+        if (is_missing(run, run->text.plan->outputs[i].target, &error)) {
+            run->error = error;
+            return false;
+        }
+    }
+    return true;
+}
+
+uint32_t targets_to_skip(const struct run *run)
+{
+    const struct runner *runner = run->runner;
+    const struct plan *plan = run->text.plan;
+    bool is_recovery = run->migration.is_recovery;
+    if (!is_recovery && !runner->view.is_settling) {
+        return 0;
+    }
+    struct app_text next = {0};
+    struct weir_error error = {0};
+    uint32_t version = is_recovery ? runner->view.app.layout.version : 0; /* 0: the newest */
+    uint32_t dropped = 0, skipped = 0;
+    bool advances = !is_recovery || run->migration.time_ms > runner->news.status.checkpoint.time_ms;
+    /* An added stream may replace the missing one, and then needs all rows from the checkpoint on. */
+    if (text_fetch(&next, runner->client, runner->task->name, runner->task->app, version, &error) ==
+            WEIR_OK &&
+        (!advances || outputs_only_in(next.plan, plan) == 0)) {
+        dropped = outputs_only_in(plan, next.plan);
+    }
+    text_release(&next);
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if ((dropped >> i & 1) && is_missing(run, plan->outputs[i].target, &error)) {
+            skipped |= 1U << i;
+        }
+    }
+    return skipped;
+}
