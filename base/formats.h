@@ -116,8 +116,10 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 /* What SQL workers store in internal streams. Brokers and controllers do not read it, so it is not
  * in their list. Applications under SQL_RULES_1 still write version 1, for older workers. */
 /* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */
-#define FORMAT_SQL_STATE 2
+#define FORMAT_SQL_STATE 3
 #define OLDEST_SQL_STATE 1
+/* Version 3 adds op.drained_ms, and is written only if an operator has one. */
+#define USUAL_SQL_STATE 2
 /* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts and flags where
  * earlier releases do not read, so a record's header still says 1: the version needed to read it. */
 #define FORMAT_SQL_TASKS 3

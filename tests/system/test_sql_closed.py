@@ -310,7 +310,7 @@ def test_an_output_takes_over_the_window_of_another(own_cluster, is_swap):
 
 @pytest.mark.parametrize("has_totals", [False, True])
 def test_an_output_starts_to_share_a_watermark(own_cluster, has_totals):
-    """Totals must stay right, so beside them the records in the watermark's buffer may count twice."""
+    """Totals must stay right, so beside them the watermark keeps its records."""
     c = own_cluster
     beside = f"SELECT k, SUM(n) AS n FROM ({minutes(1)}) GROUP BY k" if has_totals else minutes(1)
     sql = f"""{TABLES.splitlines()[0]}
@@ -325,12 +325,12 @@ def test_an_output_starts_to_share_a_watermark(own_cluster, has_totals):
     feed(range(200))
     wait_for("closed windows", 60, lambda: 198 in sums_of(c, "o"))
     warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql % minutes(2)).stderr
-    assert "drains" in warnings and ("both versions" in warnings) == has_totals
+    assert "drains" in warnings and "both versions" not in warnings
     wait_for("the migration", 60, lambda: "the update keeps" in c.log("analyst-1"))
     feed([*range(200, 230), 900])
     wait_for("the last windows", 60, lambda: all(sums_of(c, name).keys() >= set(range(230)) for name in "op"))
     assert sums_of(c, "p") == Counter(range(230))
-    assert sums_of(c, "o") - Counter(range(230)) <= Counter(range(194, 200) if has_totals else ())
+    assert sums_of(c, "o") == Counter(range(230))
 
 
 def lose_snapshots(cluster):

@@ -265,6 +265,10 @@ void course_empty(struct course *course, const struct drain *drain, struct plan_
             diff->after.operators[i].other = keeps_own ? NULL : unused->operators[i];
             diff->after.operators[i].recoding = NULL;
         }
+        if (drain->skips[i]) {
+            unused->operators[i]->drained_ms = course->closed.time_ms;
+            course->options.plan->flow.drained_ms = course->closed.time_ms;
+        }
     }
 }
 

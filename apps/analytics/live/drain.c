@@ -141,6 +141,47 @@ static void add_overlapping(const struct drain_side *before, const struct drain_
     }
 }
 
+/* As mark_downstream(), but it stops before operators with state. */
+static void mark_stateless(struct op *op, void *context)
+{
+    bool *marks = context;
+    if (op->kind->takes_any_order && !marks[op->number]) {
+        marks[op->number] = true;
+        operator_each_reader(op, mark_stateless, marks);
+    }
+}
+
+/* Ends the overlap if only the watermark stays full. Unlike a window it knows its records, so the
+ * outputs' own windows can ignore those that the old version has emitted. */
+static void skip_held_rows(const struct drain_side *before, const struct drain_side *after,
+                           struct drain *drain)
+{
+    const struct plan *old = before->diff->plan, *plan = after->diff->plan;
+    bool skips[PLAN_OPERATORS_MAX] = {0}, is_direct[PLAN_OPERATORS_MAX] = {0}, is_exact = true;
+    for (size_t i = 0; i < old->operator_count; i++) {
+        is_exact &= !(before->feeds[i] & drain->overlapping) || !is_drainable(old->operators[i]) ||
+                    drain->closes[i];
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (watermark_side_at(op, 0)) {
+            operator_each_reader(op, mark_stateless, is_direct);
+        } else if ((after->feeds[i] & drain->overlapping) && !op->kind->takes_any_order) {
+            skips[i] = true;
+            is_exact &= shape_is_window(op) && drain->empties[i] &&
+                        !(after->feeds[i] & ~drain->overlapping);
+        }
+    }
+    for (size_t i = 0; i < plan->output_count; i++) {
+        is_exact &= !(drain->overlapping >> i & 1) ||
+                    !is_direct[plan->streams[plan->outputs[i].stream].op->number];
+    }
+    if (is_exact) {
+        memcpy(drain->skips, skips, sizeof(skips));
+        drain->overlapping = 0;
+    }
+}
+
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs, struct drain *out)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
@@ -187,6 +228,7 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         out->empties[i] =
             is_drainable(own->op) && (after.feeds[i] != 0 ? out->empties[i] : !own->other);
     }
+    skip_held_rows(&before, &after, out);
 }
 
 /* A checksum of the operators that hold results for the output, and keep their state. */

@@ -18,6 +18,7 @@ struct drain {
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
+    bool skips[PLAN_OPERATORS_MAX];   /* those of `empties` that get an op.drained_ms */
 };
 
 /* `diff` may keep state. `outputs`: one for each of the new plan's. Every inexact output is drained. It

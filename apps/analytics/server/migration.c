@@ -158,7 +158,7 @@ const char *migration_warning(struct runner *runner)
                : "";
 }
 
-/* Of repeats that `update` could not announce. */
+/* Also of repeats that `update` has announced: AWS's API returns no warnings. */
 static void warn_of_inexact_start(struct run *run)
 {
     struct runner *runner = run->runner;
@@ -173,8 +173,7 @@ static void warn_of_inexact_start(struct run *run)
         migration_warn(runner, "the old version has no current snapshot");
     } else if (has_shards_ahead(run)) {
         migration_warn(runner, "the old version has read some shards further than others");
-    } else if (runner->transition.repeating != 0 &&
-               (runner->lacks_starts || run->migration.old_version + 1 != layout->version)) {
+    } else if (runner->transition.repeating != 0) {
         migration_warn(runner, "an output of the version that ran last cannot be drained exactly");
     }
 }

@@ -39,7 +39,7 @@ void archive_begin(struct archive *archive)
 {
     const uint32_t expected = get_u32((const uint8_t *)"WSQL");
     uint32_t magic = expected;
-    archive->version = archive->version ? archive->version : FORMAT_SQL_STATE;
+    archive->version = archive->version ? archive->version : USUAL_SQL_STATE;
     if (!transfer_head(archive, &magic, &archive->version) || magic != expected) {
         archive_fail(archive, STATUS_CORRUPT);
     } else if (archive->version > FORMAT_SQL_STATE || archive->version < OLDEST_SQL_STATE) {

@@ -87,6 +87,8 @@ struct flow {
     struct straggler straggler;
     /* The rows that are pushed now have records that an op.predecessor still held. */
     bool is_overdue;
+    int64_t drained_ms; /* the latest op.drained_ms */
+    int64_t held_since; /* arrival of the row that the watermark pushes, if before that; else 0 */
     /* The event time of the row that causes the retractions which are pushed now; NULL: unknown. */
     const union cell *change_time;
     /* Set while rows are pushed only to count their steps: they reach no state and no output. */
@@ -214,6 +216,9 @@ struct op {
     struct op *predecessor;
     int64_t predecessor_ms;
     bool skips_closed_rows; /* those of the windows that the predecessor has closed */
+    /* It ignores the rows that the watermark has held since before this time, because an update has
+     * drained them for its outputs. 0: none. */
+    int64_t drained_ms;
 };
 
 /* How far time has come when it gets a row of this time. Unlike the times of rows, it never falls. */

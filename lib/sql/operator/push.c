@@ -165,6 +165,9 @@ void operator_take(struct op *op, unsigned side, const struct rows *rows)
     if (op->flow->dry_run && !op->kind->takes_any_order) {
         return;
     }
+    if (op->flow->held_since != 0 && op->flow->held_since < op->drained_ms) {
+        return;
+    }
     struct work work = {.op = op, .side = side};
     if (!op->flow->straggler.is_passing || op->gets_stragglers || rows->count == 0) {
         run_in_groups(&work, rows);

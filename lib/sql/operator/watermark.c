@@ -183,6 +183,15 @@ static void add_to_run(struct watermark *w, struct source *source, struct bytes 
     }
 }
 
+/* For flow.held_since. A stored row starts with its arrival time. */
+static int64_t held_since(const struct flow *flow, const struct source *source, struct reader row)
+{
+    union cell arrival = {0};
+    bool is_known =
+        flow->drained_ms != 0 && !cell_decode(&row, source->side.types[COLUMN_TIME], &arrival);
+    return is_known && arrival.integer < flow->drained_ms ? arrival.integer : 0;
+}
+
 static void release_rows(struct watermark *w, int64_t watermark)
 {
     struct reader *in = &w->reorder.taken;
@@ -194,11 +203,17 @@ static void release_rows(struct watermark *w, int64_t watermark)
     }
     for (int64_t time; (time = reorder_take(&w->reorder)) != TIME_NEVER;) {
         struct source *source = &w->sources[(size_t)integer_decode(in) % w->count];
-        if (source != w->run || time != batch_time(source->out, 0)) {
+        int64_t since = held_since(w->op.flow, source, *in);
+        if (since != 0 || source != w->run || time != batch_time(source->out, 0)) {
             push_run(w);
             advance_followers(w, time);
         }
+        w->op.flow->held_since = since;
         add_to_run(w, source, in->rest, time);
+        if (since != 0) {
+            push_run(w);
+            w->op.flow->held_since = 0;
+        }
     }
     push_run(w);
     advance_followers(w, w->reorder.watermark);

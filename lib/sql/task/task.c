@@ -410,7 +410,7 @@ bool task_needs_snapshots(const struct plan *plan, int64_t budget_ms)
 
 static uint32_t format_of(const struct flow *flow)
 {
-    return flow->rules == SQL_RULES_1 ? OLDEST_SQL_STATE : FORMAT_SQL_STATE;
+    return flow->rules == SQL_RULES_1 ? OLDEST_SQL_STATE : USUAL_SQL_STATE;
 }
 
 /* From format 2 on, each operator's state has a format of its own: that of the plan it comes from. */
@@ -421,6 +421,11 @@ static void persist_operator(struct op *op, struct op *from, struct archive *arc
         archive_flag(archive, &op->refeeds);
         archive_flag(archive, &op->restates);
         archive->version = (uint32_t)archive_count(archive, format_of(from->flow), outer);
+    }
+    if (outer >= 3) {
+        archive_integer(archive, &from->drained_ms);
+        op->flow->drained_ms =
+            (int64_t)max_u64((uint64_t)op->flow->drained_ms, (uint64_t)from->drained_ms);
     }
     operator_persist(from, archive);
     archive->version = outer;
@@ -436,7 +441,10 @@ static void persist(struct task *task, const struct task_migration *migration,
     archive->version = (uint32_t)max_u64(format_of(&plan->flow), format_of(&old->plan->flow));
     for (size_t i = 0; i < plan->operator_count; i++) {
         layout = operator_layout(plan->operators[i], layout);
-        archive->version = plan->operators[i]->refeeds ? FORMAT_SQL_STATE : archive->version;
+        archive->version = plan->operators[i]->refeeds ? USUAL_SQL_STATE : archive->version;
+    }
+    if (plan->flow.drained_ms != 0 || old->plan->flow.drained_ms != 0) {
+        archive->version = FORMAT_SQL_STATE;
     }
     archive_begin(archive);
     if (archive_count(archive, layout, UINT32_MAX) != layout) {
