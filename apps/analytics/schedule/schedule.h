@@ -168,8 +168,9 @@ struct scheduled_app {
     struct scheduled_task *tasks; /* layout_tasks() of them */
     struct fallback fallback;
     struct app_counts counts;
-    /* A single writer has crashed, and may have put rows up to this time, which its checkpoint has not
-     * reached; 0: none has. No entry's effect depends on it, since release 1.0 lacks it. */
+    /* A single writer that has crashed or failed, or tasks that read by shard, may have put rows up to
+     * this time, beyond the checkpoint; 0: none has. No entry's effect depends on it, since release 1.0
+     * lacks it. */
     int64_t crashed_ms;
     struct load_trend trend;
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
