@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/formats.h"
-#include "base/hash_key.h"
 #include "base/minmax.h"
 #include "lib/record/file/objects.h"
 #include "lib/sql/operator/archive.h"
@@ -226,36 +225,6 @@ static void flush(struct feed *feed)
         operator_push(plan->streams[plan->inputs[feed->number].stream].op, 0, feed->batch);
         feed->batch->count = 0;
     }
-}
-
-bool shard_range_parse(const char *first, const char *last, struct shard_range *out)
-{
-    struct hash_range keys;
-    if (hash_key_from_decimal(first, &keys.first) != STATUS_OK ||
-        hash_key_from_decimal(last, &keys.last) != STATUS_OK ||
-        hash_key_compare(keys.first, keys.last) > 0) {
-        return false;
-    }
-    bool carries = keys.last.low == UINT64_MAX && (keys.last.high & 3) == 3;
-    *out = (struct shard_range){(int64_t)(keys.first.high >> 2),
-                                (int64_t)(keys.last.high >> 2) + carries};
-    out->end += out->end == out->first;
-    return true;
-}
-
-void task_record_stamp(const struct task_record *record, struct batch *batch)
-{
-    size_t row = batch->count, hidden = batch->width - 2;
-    const struct bytes texts[] = {record->key, record->sequence_number, record->shard};
-    const size_t places[] = {COLUMN_KEY, hidden, hidden + 1};
-    batch->columns[COLUMN_TIME].cells[row].integer = record->time_ms;
-    batch->origins[row] = record->origin;
-    for (int i = 0; i < 3; i++) {
-        batch->columns[places[i]].cells[row].text = texts[i];
-        batch->columns[places[i]].nulls[row] = texts[i].data == NULL;
-    }
-    batch->columns[COLUMN_KEY].nulls[row] |=
-        record->key.data != NULL && bytes_equal(record->key, bytes_of_string(NULL_PARTITION_KEY));
 }
 
 static void on_row(void *context)
