@@ -79,7 +79,8 @@ def test_a_version_that_cannot_start_drains_nothing(own_cluster):
     assert not finish(c, 90)
 
 
-def test_an_output_gains_state_after_a_crash_by_shard(own_cluster):
+@pytest.mark.parametrize("loses", [False, True])
+def test_an_output_gains_or_loses_state_after_a_crash_by_shard(own_cluster, loses):
     c, keys = own_cluster, itertools.count()
     sql = """CREATE INPUT e (k INTEGER MAPPING '$.k') FROM STREAM 'e' FORMAT JSON;
         CREATE STREAM o (k INTEGER, n BIGINT); CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;
@@ -93,13 +94,16 @@ def test_an_output_gains_state_after_a_crash_by_shard(own_cluster):
     for name in "eo":
         c.create(name, 1)
     c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "1")
+    over = "COUNT(*) OVER (PARTITION BY k RANGE INTERVAL '1' SECOND PRECEDING)"
+    if loses:  # it keeps the order of its first version
+        c.run("weirctl", "sql", "update", "a", "-", stdin=sql % over)
     pass_row()
     for command in ("term", "start"):  # stores a checkpoint
         c.local(command, "analyst-1")
     for _ in range(5):
         pass_row()
     c.local("kill", "analyst-1")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "COUNT(*) OVER (PARTITION BY k RANGE INTERVAL '1' SECOND PRECEDING)")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("1" if loses else over))
     c.local("start", "analyst-1")
     wait_for("the new version", 60, lambda: describe(c)["state"] == "RUNNING")
     pass_row()

@@ -231,6 +231,89 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
     skip_held_rows(&before, &after, out);
 }
 
+/* A walk from the new watermark to its first windows and outputs. */
+struct skip_walk {
+    uint16_t feeds[PLAN_OPERATORS_MAX];
+    bool is_output[PLAN_OPERATORS_MAX], is_seen[PLAN_OPERATORS_MAX];
+    int64_t drained_ms[PLAN_INPUTS_MAX]; /* TIME_NEVER: it is new, and follows the others */
+    bool is_exact;
+};
+
+static void place_skip(struct op *op, void *context)
+{
+    struct skip_walk *walk = context;
+    int64_t earliest = TIME_NEVER, latest = 0;
+    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        int64_t own = walk->drained_ms[i];
+        if ((walk->feeds[op->number] >> i & 1) && own != TIME_NEVER) {
+            earliest = own < earliest ? own : earliest;
+            latest = own > latest ? own : latest;
+        }
+    }
+    if (latest == 0 || walk->is_seen[op->number]) {
+        return;
+    }
+    walk->is_seen[op->number] = true;
+    if (shape_is_window(op) || walk->is_output[op->number]) {
+        op->drained_ms = earliest;
+        walk->is_exact &= earliest == latest;
+    } else if (op->kind->takes_any_order) {
+        operator_each_reader(op, place_skip, walk);
+    } else {
+        walk->is_exact = false;
+    }
+}
+
+/* The latest op.drained_ms on the way to this stream; TIME_NEVER: the plan does not write it. */
+static int64_t skipped_until(struct plan *plan, struct bytes target)
+{
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    int64_t until_ms = TIME_NEVER;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if (bytes_equal(plan->outputs[i].target, target)) {
+            shape_mark_feeders(plan, &plan->outputs[i], 1, feeds);
+            until_ms = 0;
+        }
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        int64_t own = plan->operators[i]->drained_ms;
+        until_ms = feeds[i] != 0 && own > until_ms ? own : until_ms;
+    }
+    return until_ms;
+}
+
+/* If several outputs write a stream, it is not known which of them has had the rows. */
+static bool shares_target(const struct plan *plan, struct bytes target)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        count += bytes_equal(plan->outputs[i].target, target);
+    }
+    return count > 1;
+}
+
+bool drain_inherit_skips(struct plan *old, struct plan *plan)
+{
+    struct skip_walk walk = {.is_exact = true};
+    for (size_t i = 0; i < plan->output_count; i++) {
+        const struct plan_output *output = &plan->outputs[i];
+        const struct plan_stream *stream = &plan->streams[output->stream];
+        shape_mark_feeders(plan, output, (uint16_t)(1U << i), walk.feeds);
+        walk.is_output[stream->op->number] = true;
+        walk.drained_ms[i] = stream->is_updating ? 0 : skipped_until(old, output->target);
+        if (walk.drained_ms[i] != 0 && shares_target(old, output->target)) {
+            walk.drained_ms[i] = 0;
+            walk.is_exact = false;
+        }
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (watermark_side_at(plan->operators[i], 0)) {
+            operator_each_reader(plan->operators[i], place_skip, &walk);
+        }
+    }
+    return walk.is_exact;
+}
+
 /* A checksum of the operators that hold results for the output, and keep their state. */
 static uint64_t kept_holders(const struct diff_side *side, const struct plan_output *output)
 {

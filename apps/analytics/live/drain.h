@@ -26,6 +26,10 @@ struct drain {
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);
 
+/* Passes op.drained_ms from the restored `old` plan to the operators that now feed the same outputs.
+ * False: other state needs those rows, so an output may get them again. */
+bool drain_inherit_skips(struct plan *old, struct plan *plan);
+
 /* Whether an existing output gains or loses an operator that holds results and keeps its state, as when
  * two outputs swap their windows. Running results do not count: they are written again. */
 bool drain_finds_rerouting(const struct plan_diff *diff);

@@ -326,8 +326,8 @@ static bool refills_drained(const struct comparison *c, const struct plan_diff *
                             const struct output_pair *p, const struct plan_output *output)
 {
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
-    bool refills = false;
-    if (!c->update->follows_drain || p->a.windows == 0 || p->b.windows == 0) {
+    bool refills = p->b.windows == 0; /* the records themselves would be written */
+    if (!c->update->follows_drain || p->a.windows == 0) {
         return false;
     }
     shape_mark_feeders(diff->after.plan, output, 1, feeds);

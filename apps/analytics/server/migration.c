@@ -216,11 +216,13 @@ bool migration_plan(struct run *run, struct position *position)
     bool has_state = run->text.plan->has_state;
     bool may_drain =
         run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
+    bool may_be_ahead = run->text.is_by_shard && must_catch_up(run->runner);
     *transition = (struct transition){0};
-    if (checkpoint->text_sum != 0 && (has_state || may_drain) && !compare_texts(run, checkpoint)) {
+    if (checkpoint->text_sum != 0 && (has_state || may_drain || may_be_ahead) &&
+        !compare_texts(run, checkpoint)) {
         return false;
     }
-    if (!has_state && transition->drain.outputs == 0) {
+    if (!has_state && transition->drain.outputs == 0 && !has_shards_ahead(run)) {
         migration_release(m);
     }
     if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
@@ -376,6 +378,10 @@ bool migration_start(struct run *run)
         if (!m->task || (m->reads_input && !find_closed_results(run))) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
+        }
+        if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
+            !drain_inherit_skips(m->old.plan, run->text.plan)) {
+            migration_warn(run->runner, "shared state needs records that were drained before");
         }
         plan_diff_inherit(&m->diff);
     }

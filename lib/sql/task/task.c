@@ -392,9 +392,10 @@ static void persist_operator(struct op *op, struct op *from, struct archive *arc
         archive->version = (uint32_t)archive_count(archive, format_of(from->flow), outer);
     }
     if (outer >= 3) {
-        archive_integer(archive, &from->drained_ms);
+        op->drained_ms = from->drained_ms > op->drained_ms ? from->drained_ms : op->drained_ms;
+        archive_integer(archive, &op->drained_ms);
         op->flow->drained_ms =
-            (int64_t)max_u64((uint64_t)op->flow->drained_ms, (uint64_t)from->drained_ms);
+            (int64_t)max_u64((uint64_t)op->flow->drained_ms, (uint64_t)op->drained_ms);
     }
     operator_persist(from, archive);
     archive->version = outer;
