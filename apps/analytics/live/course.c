@@ -456,6 +456,7 @@ static void pass_update(struct course *course)
     for (size_t i = 0; i < course->options.plan->operator_count; i++) {
         course->options.plan->operators[i]->predecessor = NULL;
     }
+    task_settle(course->task, INT64_MIN); /* emits the errors */
     closed->is_passed = true;
 }
 

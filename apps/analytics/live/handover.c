@@ -102,6 +102,7 @@ struct output_pair {
     struct change change;
     enum timeline timeline;
     bool has_watermark;   /* as its only clock, in both */
+    bool shortens_within; /* and nothing else moves event time */
     bool are_keyed_alike; /* each of shape.keyed has a predecessor at the same index */
 };
 
@@ -168,6 +169,7 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
         p.has_watermark = p.a.clock && p.b.clock && watermark_side_at(p.a.clock, 0) &&
                           watermark_side_at(p.b.clock, 0);
         p.timeline = compare_timelines(c, &p);
+        p.shortens_within = !c->has_new_mapping && shape_shortens_within(&p.a, &p.b);
     }
     p.change = change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
     p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
@@ -362,7 +364,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
                        old->streams[old->outputs[p.old].stream].upsert;
-        out->needs_snapshot |= repeats || refills || deletes;
+        out->needs_snapshot |= repeats || refills || deletes || p.shortens_within;
         out->changes_marks |= p.is_same && old->streams[old->outputs[p.old].stream].op->has_state !=
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->repeating |= (uint32_t)is_inexact << i;
@@ -430,11 +432,12 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
                        : handover_generation(handover->generations, p->old);
 }
 
-/* A watermark that has a predecessor does not pass the rows that this had buffered. */
+/* A clock that has a predecessor does not pass the rows that this had buffered. */
 static bool adds_late_rows(const struct comparison *c, const struct output_pair *p)
 {
     return p->change.rewinds && p->change.adds_late_rows &&
-           !(c->update->has_snapshots && p->has_watermark && p->timeline != TIMELINE_OTHER);
+           !(c->update->has_snapshots && (p->has_watermark || p->shortens_within) &&
+             p->timeline != TIMELINE_OTHER);
 }
 
 bool handover_plan(const struct handover_update *update, struct handover *handover,
@@ -506,7 +509,7 @@ static int64_t link_predecessors(const struct output_pair *p, int64_t arrival_ms
     if (p->a.clock) {
         (void)operator_since(p->a.clock, &clock);
     }
-    if (p->has_watermark) {
+    if (p->has_watermark || p->shortens_within) {
         p->b.clock->predecessor = p->a.clock;
         p->b.clock->predecessor_ms = clock.low;
     }

@@ -265,3 +265,12 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
     }
     return false;
 }
+
+bool shape_shortens_within(const struct shape *before, const struct shape *after)
+{
+    return before->clock_count == 1 && after->clock_count == 1 && !after->has_errors &&
+           is_kind(before->clock, "ORDER BY") && before->clock->kind == after->clock->kind &&
+           before->clock->is_open_ended && before->clocks == after->clocks &&
+           before->front == after->front &&
+           operator_reach(after->clock, 0) < operator_reach(before->clock, 0);
+}

@@ -63,3 +63,6 @@ bool shape_is_window(const struct op *op);
 
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
+
+/* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
+bool shape_shortens_within(const struct shape *before, const struct shape *after);

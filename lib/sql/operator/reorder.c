@@ -166,6 +166,8 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
         (void)operator_settle(op, rows, (uint16_t[BATCH_ROWS]){0});
         return;
     }
+    /* Rows from before an update wait as long as they did then, so that none of them becomes late. */
+    int64_t within_ms = op->predecessor ? operator_reach(op->predecessor, 0) : w->within_ms;
     struct straggler outer = clock_enter(op);
     EACH_ROW(rows, r)
     {
@@ -180,14 +182,16 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
         row_encode(reorder_begin(&w->reorder, time), w->outlet.types, rows->batch, r);
         sort_terms_encode(&w->reorder.rows.key, w->terms + 1, w->count - 1, terms + 1, r);
         reorder_add(&w->reorder, time, batch_time(rows->batch, r), w->count > 1);
-        raise_watermark(w, w->reorder.latest - w->within_ms);
+        raise_watermark(w, w->reorder.latest - within_ms);
     }
     op->flow->straggler = outer;
 }
 
 static void within_advance(struct op *op, int64_t time)
 {
-    raise_watermark(CONTAINER_OF(op, struct within, op), time);
+    struct within *w = CONTAINER_OF(op, struct within, op);
+    int64_t due = op->predecessor ? time_before(w->reorder.latest, w->within_ms) : time;
+    raise_watermark(w, due > time ? due : time);
 }
 
 static void within_finish(struct op *op)

@@ -505,6 +505,17 @@ TEST(a_shorter_within_gives_each_held_row_once_or_its_error)
     expect_exact((struct text){WITHIN(20), WINDOW(5)}, (struct text){WITHIN(2), WINDOW(5)});
 }
 
+TEST(a_shorter_within_repeats_no_error)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        const struct world *w = update_with_state((struct text){WITHIN(20), WINDOW(5)},
+                                                  (struct text){WITHIN(2), WINDOW(5)}, seed);
+        for (size_t id = 0; id < RECORDS; id++) {
+            assert_int_equal(w->rows[id] + w->errors[id], 1);
+        }
+    }
+}
+
 TEST(an_output_goes_on_with_an_event_time_that_is_behind)
 {
     expect_exact((struct text){ARRIVAL, PLAIN}, (struct text){SET("t"), PLAIN});
