@@ -64,3 +64,15 @@ def drain_by_key(cluster):
 def test_compute_tasks_stay_for_a_further_update_that_keeps_no_state(own_cluster):
     update(own_cluster, drain_by_key(own_cluster).replace("'5' SECOND", "'6' SECOND").replace("MINUTE", "HOUR"))
     expect_each_once(own_cluster, "op", 90)
+
+
+def test_the_errors_of_a_drain_count_once(own_cluster):
+    c = own_cluster
+    sql = WINDOWS.replace("COUNT(*)", "COUNT(*) / (MAX(k) - 70)")
+    start(c, sql)
+    assert "drains" in update(c, sql.replace("TUMBLE", "SESSION"))
+    for command in ("kill", "start"):
+        c.local(command, "analyst-1")
+    feed(c, [9000])
+    wait_for("the counts", 90, lambda: describe(c)["counts"]["read"] == 91)
+    assert describe(c)["counts"]["rejected"] == 1

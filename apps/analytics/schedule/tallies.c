@@ -35,7 +35,9 @@ struct task_tally tallies_accept(struct scheduled_app *app, const struct task_st
     struct app_counts *counts = &app->counts;
     const struct task_tally stored = last->tally;
     drop_passed_layouts(app);
-    if (reported.until_ms <= stored.until_ms) {
+    bool adds_drain_errors =
+        reported.until_ms == stored.until_ms && reported.errors > stored.errors;
+    if (reported.until_ms <= stored.until_ms && !adds_drain_errors) {
         return stored;
     }
     counts->since_ms = counts->since_ms != 0 ? counts->since_ms : now_ms;

@@ -127,6 +127,33 @@ bool tally_begin(struct run *run)
     return true;
 }
 
+static void count_drain_error(void *context, int64_t time_ms, const char *error)
+{
+    struct runner *runner = context;
+    (void)time_ms;
+    runner->drain_errors++;
+    runner->drain_error = error;
+}
+
+void tally_begin_drain(struct run *run)
+{
+    run->runner->drain_errors = 0;
+    task_observe(run->course->task,
+                 (struct task_observer){.on_event = count_drain_error, .context = run->runner});
+}
+
+/* Any worker may repeat the drain until the new version has a checkpoint, so they are stored with that. */
+static void add_drain_errors(struct run *run)
+{
+    struct runner *runner = run->runner;
+    if (runner->drain_errors > 0 && runner->drain_state == DRAIN_DONE &&
+        !run->migration.is_recovery) {
+        runner->news.status.tally.errors += runner->drain_errors;
+        runner->drain_errors = 0;
+        run->last_error = runner->drain_error;
+    }
+}
+
 void tally_tend(struct run *run)
 {
     const struct course *course = run->course;
@@ -149,6 +176,7 @@ void tally_store(struct run *run, int64_t position_ms)
         tally->errors += sum.errors;
         memcpy(tally->turns, run->tally.turns, sizeof(tally->turns));
     }
+    add_drain_errors(run);
     if (run->last_error) {
         Weir__FlowIncrement only_reason = increment_of(run->runner->task->app);
         char reason[FLOW_REASON_BYTES];

@@ -337,6 +337,7 @@ static void migration_finish(struct run *run)
     if (!empty_drained(run) || !run_write_snapshot(run, save_both, &run->error)) {
         return;
     }
+    tally_store(run, m->resume_ms);
     checkpoint->text_sum = run->text.sum;
     checkpoint->snapshot_ms = m->time_ms;
     checkpoint->time_ms = m->resume_ms;

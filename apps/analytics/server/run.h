@@ -64,6 +64,8 @@ struct runner {
         drain_state;         /* DRAIN_DUE: the old version's run drains instead of recovering */
     bool lacks_starts;       /* as in handover_update */
     uint64_t warns_until_ms; /* steady; see migration_warning() */
+    uint64_t drain_errors;   /* that no tally has yet */
+    const char *drain_error; /* the name of the last of them */
     uint32_t pruned;         /* snapshots before this generation were deleted */
 };
 
@@ -118,6 +120,8 @@ struct run {
 
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
+/* In its place, for a drain. The new version's first tally_store() adds the errors. */
+void tally_begin_drain(struct run *run);
 /* Between rounds: bounds the memory of counts that no position has passed. */
 void tally_tend(struct run *run);
 /* Adds the counts from before a position to the status, which stores them with its checkpoint. */

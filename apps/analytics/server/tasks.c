@@ -222,6 +222,7 @@ static bool on_start(void *context, struct course *course)
         return false;
     }
     if (run->runner->drain_state == DRAIN_DUE) {
+        tally_begin_drain(run);
         return !migration_must_replan(run->runner, run->text.plan);
     }
     if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !tally_begin(run)) {

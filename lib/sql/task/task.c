@@ -36,6 +36,7 @@ struct task {
     struct task_counts counts;
     struct task_observer observer;   /* whose from_ms is the later of these two: */
     int64_t observed_ms, counted_ms; /* of task_observe(), and of the latest record */
+    int64_t settled_ms, settling_ms; /* of the last task_settle(), and of one under way or 0 */
     void (*output)(void *context, size_t stream, const struct batch *rows);
     void *context;
 };
@@ -76,6 +77,17 @@ static void on_output(void *context, size_t stream, const struct batch *rows)
     }
 }
 
+/* An error counts before a position exactly if a snapshot there would not raise it again. */
+static int64_t counting_time(const struct task *task, const struct flow_fault *fault)
+{
+    int64_t time = errors_fault_time(fault);
+    if (!task->plan->has_state) {
+        return time;
+    }
+    time = task->settling_ms != 0 && time >= task->settling_ms ? task->settling_ms - 1 : time;
+    return time > task->settled_ms ? time : task->settled_ms;
+}
+
 static void on_fault(void *context, const struct flow_fault *fault)
 {
     struct task *task = context;
@@ -84,7 +96,7 @@ static void on_fault(void *context, const struct flow_fault *fault)
         return;
     }
     task->counts.errors++;
-    task_observer_tell(&task->observer, errors_fault_time(fault), fault_name(fault->fault));
+    task_observer_tell(&task->observer, counting_time(task, fault), fault_name(fault->fault));
     errors_add_fault(task->errors, fault);
 }
 
@@ -335,9 +347,12 @@ void task_settle(struct task *task, int64_t now_ms)
         }
     }
     if (now_ms != INT64_MIN) {
+        task->settling_ms = now_ms;
         advance(task, now_ms);
     }
     flush_errors(task);
+    task->settling_ms = 0;
+    task->settled_ms = now_ms > task->settled_ms ? now_ms : task->settled_ms;
 }
 
 void task_turn(struct task *task, struct error_tally *tally)

@@ -124,3 +124,13 @@ TEST(a_tally_whose_predecessor_was_not_saved_is_only_a_baseline)
     count(0, 300, 5010);
     assert_int_equal(schedule.apps->counts.records, 10);
 }
+
+TEST(the_errors_of_a_drain_count_once_at_the_same_position)
+{
+    begin(1, 0);
+    count(0, 200, 20);
+    for (int i = 0; i < 2; i++) {
+        report(0, (struct task_status){.tally = {200, 20, 7, {0}}});
+        assert_int_equal(schedule.apps->counts.errors, 7);
+    }
+}
