@@ -6,7 +6,8 @@ enum {
     MOVES_MAX = 16,       /* under way at a time */
     SETTLE_MS = 60000,    /* that an update waits for the old version */
     STUCK_MS = 8000, /* for a stuck one, which may run without an output that the update removes */
-    MIGRATE_MS = 600000, /* and for one that is rebuilding after a drain */
+    MIGRATE_MS = 600000,   /* and for a rebuild after a drain to advance */
+    SAFE_LAG_MS = 2400000, /* with that wait, it is still below the shortest retention */
 };
 
 struct round {
@@ -76,6 +77,21 @@ static void update(struct round *r, struct scheduled_app *app, uint32_t version,
     }
 }
 
+/* Whether the slowest writer has reread more than ever, so that a restart is no progress. Once unread
+ * input could expire, it must also be faster than time passes. */
+static bool note_rebuild(const struct round *r, struct scheduled_app *app)
+{
+    int64_t end_ms = app_checkpoint(app).time_ms, time_ms = end_ms;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        int64_t own_ms = app->tasks[i].status.time_ms;
+        time_ms = own_ms < time_ms ? own_ms : time_ms;
+    }
+    int64_t step_ms = r->schedule->time_ms - end_ms < SAFE_LAG_MS ? 1 : MIGRATE_MS;
+    bool advances = time_ms < end_ms && time_ms >= app->rebuilt_ms + step_ms;
+    app->rebuilt_ms = advances ? time_ms : app->rebuilt_ms;
+    return advances;
+}
+
 /* Writers for groups of keys cannot recover once their exchange is replaced, so they settle before an
  * update. So does any version that has drained its predecessor.
  * The wait is bounded: the old version may be unable to run, and release 1.0 does not settle. */
@@ -86,10 +102,12 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
     bool is_ready = !migrates && (!layout_is_by_key(&app->layout) || app_is_settled(app));
     if (version == app->layout.version || is_ready || app_has_fallback(app) ||
         app->next.version == version || (is_stuck && migrates)) {
-        app->update_due_ms = 0;
+        app->update_due_ms = app->rebuilt_ms = 0;
         return false;
     }
-    if (app->update_due_ms == 0 || app->awaits_migration != migrates || !is_to_run(r, app)) {
+    bool advances = migrates && note_rebuild(r, app);
+    if (advances || app->update_due_ms == 0 || app->awaits_migration != migrates ||
+        !is_to_run(r, app)) {
         app->update_due_ms = r->schedule->clock_ms + (migrates ? MIGRATE_MS : SETTLE_MS);
         app->awaits_migration = migrates;
     }

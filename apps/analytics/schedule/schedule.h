@@ -175,6 +175,7 @@ struct scheduled_app {
     struct load_trend trend;
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
     bool awaits_migration; /* that deadline is for the rebuild after a drain */
+    int64_t rebuilt_ms;    /* how far that rebuild was when the deadline was set */
 };
 
 static inline bool app_has_fallback(const struct scheduled_app *app)

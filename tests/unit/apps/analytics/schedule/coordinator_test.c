@@ -18,7 +18,7 @@ static struct scene {
     int64_t now_ms, lag_ms;
     int64_t open_ms;             /* for how long the window of the last writer has been open */
     uint32_t reading, computing; /* millicores that each application needs */
-    int64_t snapshot_ms;
+    int64_t snapshot_ms, reread_ms;
     bool is_draining, is_drained, has_advice, has_error;
     bool has_no_exchange, is_stuck, never_settles;
 } s;
@@ -64,7 +64,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         s.apps->version > layout->version && layout_is_by_key(layout) && !s.never_settles;
     struct task_status status = {
         .checkpoint = {time_ms, from_ms, .text_sum = 1, .snapshot_ms = s.snapshot_ms},
-        .time_ms = time_ms,
+        .time_ms = s.reread_ms != 0 ? s.reread_ms : time_ms,
         .wanted_ms = s.apps->is_paused || settles ? 0 : time_ms + 3000,
         .start_ms = 1,
         .millicores = used < 1000 ? used : 1000,
@@ -303,6 +303,22 @@ TEST(an_update_waits_for_the_migration_after_a_drain)
         assert_int_equal(s.schedule.apps->tasks->status.may_repeat, outcome != ENDS);
         assert_false(s.schedule.apps->tasks->status.is_advice);
     }
+}
+
+TEST(an_update_waits_for_as_long_as_the_rebuild_after_a_drain_advances)
+{
+    begin(1, 2, DIVISION_NONE);
+    s.profile.text_sum = 3;
+    s.is_draining = true;
+    pass(5);
+    s.apps[0].version++;
+    for (s.reread_ms = 1000; s.reread_ms < 5000; s.reread_ms += 1000) {
+        pass(500);
+    }
+    assert_int_equal(s.schedule.apps->layout.version, 1);
+    s.reread_ms = 2000; /* it has restarted */
+    pass(120);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
 TEST(an_error_that_may_pass_does_not_shorten_the_wait_after_a_drain)
