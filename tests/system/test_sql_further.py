@@ -76,3 +76,19 @@ def test_the_errors_of_a_drain_count_once(own_cluster):
     feed(c, [9000])
     wait_for("the counts", 90, lambda: describe(c)["counts"]["read"] == 91)
     assert describe(c)["counts"]["rejected"] == 1
+
+
+def test_keys_change_only_after_the_drained_windows_have_closed(own_cluster):
+    c, seconds = own_cluster, iter(range(9000, 9000000, 600))
+    sql = drain_by_key(c).replace("SELECT k,", "SELECT MIN(k) AS id,").replace("BY k,", "BY v,")
+
+    def attempt(*options):
+        return c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql, check=False)
+
+    wait_for("the refusal", 60, lambda: "changes the keys" in attempt("--dry-run").stderr)
+    assert attempt().returncode != 0
+    wait_for("closed windows", 90, lambda: feed(c, [next(seconds)]) or "changes the keys" not in attempt("--dry-run").stderr)
+    update(c, sql)
+    feed(c, [9000000, 9009000])
+    wait_for("the last window", 90, lambda: 9000000 in sums_of(c, "o"))
+    assert {k: n for k, n in sums_of(c, "o").items() if k < 90} == Counter(range(90))
