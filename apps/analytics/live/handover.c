@@ -3,15 +3,10 @@
 #include <stdio.h>
 
 #include "apps/analytics/live/shape.h"
-#include "apps/analytics/live/trail.h"
 #include "base/cleanup.h"
 #include "lib/sql/operator/lineage.h"
 
-enum {
-    /* For so long after an update, a position may still be the old text's. */
-    NOTICE_MS = 5 * MS_MINUTE,
-    GENERATION_BYTES = 12,
-};
+enum { GENERATION_BYTES = 12 };
 
 /* ---- comparing ---- */
 
@@ -340,13 +335,19 @@ static bool refills_drained(const struct comparison *c, const struct plan_diff *
     return refills;
 }
 
+/* Whether a rebuild without the old snapshot may reject rows that the old version still held. */
+static bool may_reject_held(const struct output_pair *p)
+{
+    return p->change.rewinds && p->change.adds_late_rows && p->b.clock_count > 0;
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
     uint32_t rewinding = 0;
-    bool is_traced = plan_diff(&diff, true);
+    bool is_traced = plan_diff(&diff, true), may_reject = false, writes_errors = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
@@ -369,7 +370,10 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
+        may_reject |= may_reject_held(&p);
+        writes_errors |= p.b.has_errors;
     }
+    out->needs_snapshot |= may_reject && writes_errors && changes_state;
     if (out->needs_snapshot && c->update->has_snapshots) {
         drain_plan(&diff, outputs, &out->drain);
     }
@@ -449,7 +453,7 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     uint32_t *generations = arena_take(&plan->arena, (plan->output_count + 1) * sizeof(uint32_t));
     char *text = arena_take(&plan->arena, (plan->output_count + 1) * GENERATION_BYTES);
     struct transition transition;
-    bool repeats_errors = false;
+    bool repeats_errors = false, may_reject = false;
     size_t size = 0;
     if (!generations || !text || !compare(&c, update, &arena) ||
         !find_transition(&c, &transition)) {
@@ -462,11 +466,13 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
              warnings);
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
+        may_reject |= transition.needs_snapshot && may_reject_held(&p);
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
-        if (repeats_errors && shape_of(&c.after, output).has_errors) {
-            generations[i] = update->version;
+        bool renews = (repeats_errors || may_reject) && shape_of(&c.after, output).has_errors;
+        generations[i] = renews ? update->version : generations[i];
+        if (renews && repeats_errors) {
             sql_error_add(
                 warnings, output->target_place, NULL,
                 "warning: rows buffered by the old version may be late for the new one; to report each of them, errors from shortly before the update may be repeated");
@@ -478,22 +484,6 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
 }
 
 /* ---- for workers ---- */
-
-struct position handover_position(const struct handover *handover, struct position stored)
-{
-    struct position position = stored;
-    if (stored.time_ms == 0) {
-        return stored;
-    }
-    if (handover->rewind_ms != 0 && stored.time_ms < handover->rewind_ms + NOTICE_MS) {
-        int64_t held = (handover->holds_open ? stored.from_ms : stored.time_ms) - handover->held_ms;
-        position.time_ms = held > TRAIL_BEGINNING ? held : TRAIL_BEGINNING;
-    }
-    if (handover->reread_ms != 0 && stored.time_ms < handover->reread_ms + NOTICE_MS) {
-        position.from_ms = 0;
-    }
-    return position;
-}
 
 bool handover_transition(const struct handover_update *update, struct transition *out)
 {
@@ -563,7 +553,14 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
     if (!compare(&c, update, &arena)) {
         return false;
     }
+    bool may_reject = false, rejects = false;
     for (size_t i = 0; i < update->after->output_count; i++) {
+        const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
+        may_reject |= may_reject_held(&p);
+        rejects |= !(drain->outputs >> i & 1) && adds_late_rows(&c, &p);
+    }
+    for (size_t i = 0; i < update->after->output_count; i++) {
+        size_t stream = update->after->outputs[i].stream;
         const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, &p, i);
@@ -571,28 +568,20 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
             p.b.opener->predecessor = p.a.opener;
             p.b.opener->predecessor_ms = update->now_ms;
             p.b.opener->skips_closed_rows = true;
-            out->outputs[out->count++] = (struct closed_output){
-                .stream = update->after->outputs[i].stream, .until_ms = INT64_MIN};
+            out->outputs[out->count++] =
+                (struct closed_output){.stream = stream, .until_ms = INT64_MIN};
         } else if (p.timeline != TIMELINE_OTHER && !p.b.has_errors) {
             out->outputs[out->count++] = (struct closed_output){
-                .stream = update->after->outputs[i].stream,
+                .stream = stream,
                 .until_ms = closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms)};
+        } else if (p.b.has_errors && may_reject && !rejects && p.is_same && !p.change.renews &&
+                   !update->after->streams[stream].is_updating) {
+            /* It has new marks only in case the snapshot is missing. */
+            out->outputs[out->count++] = (struct closed_output){
+                .stream = stream, .until_ms = last_ms[update->before->outputs[p.old].stream]};
         }
     }
     return true;
-}
-
-uint32_t handover_generation(struct bytes generations, size_t output)
-{
-    uint32_t number = 0;
-    for (size_t i = 0, at = 0; i < generations.size && at <= output; i++) {
-        if (generations.data[i] == ',') {
-            at++;
-        } else if (at == output) {
-            number = number * 10 + (uint32_t)(generations.data[i] - '0');
-        }
-    }
-    return number;
 }

@@ -9,7 +9,7 @@
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
 #include "tests/unit/apps/analytics/live/queries.h"
 
-enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6 };
+enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6, SNAPSHOT_LOST = 1 << 20 };
 enum { WITHOUT_STARTS = 1000000 }; /* seeds from here on set handover_update.lacks_starts */
 
 struct world {
@@ -184,8 +184,9 @@ static const struct world *update(struct text before, struct text after, uint64_
     w.table = old.tables[0];
     run(&w, before, stop);
     w.table = new.tables[0];
-    const struct handover_update change = {
+    struct handover_update change = {
         plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false, false};
+    change.has_snapshots = seed >= SNAPSHOT_LOST;
     assert_true(handover_plan(&change, &w.handover, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));
     run(&w, after, RECORDS);
@@ -505,13 +506,15 @@ TEST(a_shorter_within_gives_each_held_row_once_or_its_error)
     expect_exact((struct text){WITHIN(20), WINDOW(5)}, (struct text){WITHIN(2), WINDOW(5)});
 }
 
-TEST(a_shorter_within_repeats_no_error)
+TEST(a_shorter_within_repeats_no_error_and_loses_none_without_its_snapshot)
 {
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        const struct world *w = update_with_state((struct text){WITHIN(20), WINDOW(5)},
-                                                  (struct text){WITHIN(2), WINDOW(5)}, seed);
+    const struct text before = {WITHIN(20), WINDOW(5)}, after = {WITHIN(2), WINDOW(5)};
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        const struct world *w = update_with_state(before, after, seed);
+        const struct world *lost = update(before, after, SNAPSHOT_LOST + seed);
         for (size_t id = 0; id < RECORDS; id++) {
             assert_int_equal(w->rows[id] + w->errors[id], 1);
+            assert_true(lost->rows[id] + lost->errors[id] > 0);
         }
     }
 }
