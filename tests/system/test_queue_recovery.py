@@ -8,7 +8,7 @@ import struct
 import time
 
 import pytest
-from harness import ACCOUNT, attempt, wait_for, wait_until
+from harness import ACCOUNT, attempt, error_of, wait_for, wait_until
 from harness.base import FAKETIME
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=["journal-files=3", "ring-bytes=16MiB"])
@@ -131,6 +131,22 @@ def site(own_admin):
 
 
 # ---- restoring the controllers ----
+
+def test_a_broker_that_missed_a_restore_gets_the_access_keys(site):
+    def is_known(user):
+        return error_of(user.client("sqs", broker=2).list_queues).startswith("AccessDenied")
+
+    first, second = site.admin.user(), site.admin.user()
+    site.back_up()
+    site.ctl("key", "delete", first.key[0])
+    wait_for("only the second key is left", 20, lambda: is_known(second) and not is_known(first))
+    site.restore(lambda: site.each("stop", "broker-3"))
+    site.wait_restored()
+    site.ctl("key", "delete", second.key[0])  # as many changes since the backup as that broker has seen
+    site.each("cont", "broker-3")
+    site.wait_healthy()
+    wait_for("the second key is rejected", 20, lambda: not is_known(second))
+
 
 @pytest.mark.main
 def test_a_restore_keeps_what_has_moved_since(site):

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/command/principals.h"
@@ -127,7 +128,7 @@ void command_rights(struct db *db, const Weir__Command *command, struct db_resul
     }
 }
 
-/* Brokers may have rights that the backup has not heard of. */
+/* Brokers may have rights and access keys that the backup has not heard of. */
 void command_renew_rights(struct db *db)
 {
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
@@ -138,6 +139,9 @@ void command_renew_rights(struct db *db)
         settings->rights_version =
             now_ms > settings->rights_version ? now_ms : settings->rights_version + 1;
         settings->rights_since = settings->rights_version;
+        if (settings->command_version >= COMMAND_VERSION_6) {
+            settings->keys_version = max_u64(now_ms, settings->keys_version + 1);
+        }
         db_settings_put(db, settings);
     }
 }
