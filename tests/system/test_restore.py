@@ -782,6 +782,22 @@ def test_a_deleted_stream_comes_back(archive):
 
 
 @pytest.mark.cluster(deliveries=1)
+def test_a_stream_that_comes_back_admits_no_namesake(archive):
+    admin = Administrator(archive.cluster)
+    user = admin.user()
+    archive.create("orders").put(1)
+    arn = admin.kinesis.describe_stream_summary(StreamName="orders")["StreamDescriptionSummary"]["StreamARN"]
+    admin.kinesis.put_resource_policy(ResourceARN=arn, Policy=json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Principal": {"AWS": user.arn}, "Action": "kinesis:ListShards", "Resource": arn}]}))
+    user_id = admin.iam.get_user(UserName=user.name)["User"]["UserId"]
+    wait_safe(archive)
+    for command in "stream delete orders", f"iam delete {user.name} --force", "archive undo orders":
+        ctl(archive, command)
+    wait_restored(archive)
+    text = admin.kinesis.get_resource_policy(ResourceARN=arn)["Policy"]
+    assert user_id in text and user.arn not in text
+
+
 def test_a_stream_that_comes_back_replaces_no_delivered_object(archive):
     records = archive.create("orders", local="24h")
     records.put(50)

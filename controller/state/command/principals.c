@@ -132,16 +132,30 @@ static void on_key(void *context, void *message, uint32_t stream)
     }
 }
 
-static void on_stream(void *context, void *message, uint32_t stream)
+static bool rewrite_stream(struct rewrite *r, Weir__StreamAttributes *attributes)
 {
-    struct rewrite *r = context;
-    Weir__StreamAttributes *attributes = message;
     bool has_changed = rewrite_policy(r, &attributes->policy, POLICY_BYTES_MAX);
     for (size_t i = 0; i < attributes->n_consumers; i++) {
         has_changed |= rewrite_policy(r, &attributes->consumers[i]->policy, POLICY_BYTES_MAX);
     }
-    if (has_changed) {
-        db_attributes_put(r->c.db, stream, attributes);
+    return has_changed;
+}
+
+static void on_stream(void *context, void *message, uint32_t stream)
+{
+    struct rewrite *r = context;
+    if (rewrite_stream(r, message)) {
+        db_attributes_put(r->c.db, stream, message);
+    }
+}
+
+static void on_deleted_stream(void *context, void *message, uint32_t stream)
+{
+    struct rewrite *r = context;
+    const Weir__DeletedStream *deleted = message;
+    (void)stream;
+    if (rewrite_stream(r, deleted->stream->attributes)) {
+        db_deleted_put(r->c.db, deleted);
     }
 }
 
@@ -191,6 +205,7 @@ static void rewrite_all(struct rewrite *r, const Weir__RightsRow *old, const Wei
     db_each_mention(db, DB_OF_ROLES_AND_ENDPOINTS, old->name, on_rights_row, r);
     db_each_mention(db, DB_OF_KEYS, old->name, on_key, r);
     db_each_mention(db, DB_OF_STREAMS, old->name, on_stream, r);
+    db_each_mention(db, DB_OF_DELETED_STREAMS, old->name, on_deleted_stream, r);
     db_each_mention(db, DB_OF_QUEUES, old->name, on_queue, r);
     db_each_mention(db, DB_OF_TOPICS, old->name, on_topic, r);
     if (r->changes > 0) {

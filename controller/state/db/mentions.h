@@ -10,6 +10,7 @@ enum db_policy_holder {
     DB_OF_ROLES_AND_ENDPOINTS, /* RightsRow */
     DB_OF_KEYS,                /* RingKey */
     DB_OF_STREAMS,             /* StreamAttributes; only these have a `stream` */
+    DB_OF_DELETED_STREAMS,     /* DeletedStream */
     DB_OF_QUEUES,              /* QueueRow */
     DB_OF_TOPICS,              /* TopicRow */
 };

@@ -63,6 +63,7 @@ void db_each_mention(struct db *db, enum db_policy_holder holder, const char *na
         [DB_OF_ROLES_AND_ENDPOINTS] = {DB_RIGHTS_MENTIONS, &weir__rights_row__descriptor},
         [DB_OF_KEYS] = {DB_RING_MENTIONS, &weir__ring_key__descriptor},
         [DB_OF_STREAMS] = {DB_STREAM_MENTIONS, &weir__stream_attributes__descriptor},
+        [DB_OF_DELETED_STREAMS] = {DB_DELETED_MENTIONS, &weir__deleted_stream__descriptor},
         [DB_OF_QUEUES] = {DB_QUEUE_MENTIONS, &weir__queue_row__descriptor},
         [DB_OF_TOPICS] = {DB_SNS_MENTIONS, &weir__topic_row__descriptor},
     };
