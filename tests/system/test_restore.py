@@ -781,7 +781,6 @@ def test_a_deleted_stream_comes_back(archive):
     put_and_check(records, range(200), 50)
 
 
-@pytest.mark.cluster(deliveries=1)
 def test_a_stream_that_comes_back_admits_no_namesake(archive):
     admin = Administrator(archive.cluster)
     user = admin.user()
@@ -798,6 +797,7 @@ def test_a_stream_that_comes_back_admits_no_namesake(archive):
     assert user_id in text and user.arn not in text
 
 
+@pytest.mark.cluster(deliveries=1)
 def test_a_stream_that_comes_back_replaces_no_delivered_object(archive):
     records = archive.create("orders", local="24h")
     records.put(50)
