@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "controller/state/db/internal.h"
+#include "proto/schema/command_version.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/rows.h"
 
@@ -88,6 +89,32 @@ static void expect_all_above(const struct db_meta *now, const struct db_meta *be
     assert_true(now->version > before->version);
     assert_true(now->next_stream > before->next_stream);
     assert_true(now->next_producer > before->next_producer);
+}
+
+static uint64_t keys_version_at(uint32_t command_version)
+{
+    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    reached.version = command_version;
+    command.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    command.version_reached = &reached;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+    Weir__ClusterSettings *settings = db_settings_get(rows.db);
+    assert_non_null(settings);
+    uint64_t version = settings->keys_version;
+    weir__cluster_settings__free_unpacked(settings, NULL);
+    return version;
+}
+
+TEST_IN(rows_set_up, rows_tear_down, access_keys_of_an_older_backup_are_renewed_with_version_6)
+{
+    const uint64_t before = keys_version_at(COMMAND_VERSION_5), now_ms = UINT64_C(1798000000000);
+    restore();
+    rows.clock_ms = now_ms;
+    assert_int_equal(keys_version_at(COMMAND_VERSION_5), before);
+    uint64_t after = keys_version_at(COMMAND_VERSION_6);
+    assert_true(after >= now_ms);
+    assert_int_equal(keys_version_at(COMMAND_VERSION_6), after);
 }
 
 TEST_IN(rows_set_up, rows_tear_down, no_number_is_given_out_again_after_a_restore)
