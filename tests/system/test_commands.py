@@ -1,11 +1,15 @@
 """Spellings, filters and --json of weir and weirctl. tests/unit/apps/cli/common/usage_test.c walks their command tables."""
+import fcntl
 import gzip
 import json
+import signal
+import termios
 import time
 
 import pytest
 from console_client import Browser
 from harness import unique, wait_for
+from harness.running import Running
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, console=True)
 
@@ -103,3 +107,18 @@ def test_the_rate_of_bench_is_for_all_producers(cluster, stream):
 def test_bench_prepares_large_records_before_its_time_runs(cluster, stream):
     result = cluster.json("weir", "bench", stream, "--record-bytes", "1MiB", "--rate", "1", "--producers", "8", "--duration", "1s")
     assert result["put"]["records"] == 1
+
+
+def test_rows_of_a_pipe_that_is_never_silent_are_put(cluster, stream):
+    with Running(cluster.env, "weir", "get", stream, "--follow") as get, Running(cluster.env, "weir", "put", stream, "--rows") as put:
+        put.stdin.write("meter,kwh\n")
+        wait_for("a row is stored", 30, lambda: put.stdin.write("m1,3\n") and get.lines('{"meter"'))
+
+
+def test_a_signal_loses_no_row_that_was_taken_from_a_pipe(cluster, stream):
+    with Running(cluster.env, "weir", "put", stream, "--rows") as put:
+        put.stdin.write("meter,kwh\nm1,3\nm2,40\nm3,5")
+        wait_for("the pipe is empty", 30, lambda: fcntl.ioctl(put.stdin, termios.FIONREAD, bytes(4)) == bytes(4))
+        assert put.stop() == -signal.SIGTERM
+    rows = cluster.run("weir", "get", stream).stdout.splitlines()[len(ORDERS):]
+    assert [json.loads(row)["meter"] for row in rows] == ["m1", "m2"]

@@ -6,11 +6,13 @@
 #include <unistd.h>
 
 #include "apps/cli/common/signals.h"
+#include "base/clock.h"
 #include "lib/record/path.h"
 
 enum {
     PIECE_BYTES = 256 * 1024,
     SILENCE_MS = 2000, /* of a pipe: its rows wait no longer for the sample to fill */
+    SAMPLE_MS = 10000, /* the same for a pipe that is never silent, from its first byte */
     HEADER_LINE_MAX = 10000,
 };
 
@@ -59,7 +61,7 @@ static bool feed_piece(struct file_input *input)
     if (input->has_paused) {
         file_pause(input->reader);
     }
-    if (ready[0].revents == 0) {
+    if (ready[0].revents == 0 || signals_received() != 0) { /* the writer may have died mid-row */
         return count >= 0 || errno == EINTR;
     }
     ssize_t size = read(STDIN_FILENO, piece, sizeof(piece));
@@ -67,8 +69,21 @@ static bool feed_piece(struct file_input *input)
         return errno == EINTR || errno == EAGAIN;
     }
     file_feed(input->reader, bytes_of(piece, (size_t)size));
+    if (input->done == 0) {
+        input->first_ms = clock_steady_ms();
+    } else if (!input->options.can_rewind && clock_steady_ms() >= input->first_ms + SAMPLE_MS) {
+        file_pause(input->reader);
+    }
     input->done += size;
     return true;
+}
+
+/* A pipe cannot be read again, so the whole rows that were taken from it are still put. */
+static enum file_event next_after_signal(struct file_input *input, struct file_row *out)
+{
+    file_pause(input->reader);
+    enum file_event event = input->options.can_rewind ? FILE_END : file_next(input->reader, out);
+    return event == FILE_NEEDS_INPUT ? FILE_END : event;
 }
 
 enum file_event file_input_next(struct file_input *input, bool may_wait, struct file_row *out)
@@ -79,7 +94,8 @@ enum file_event file_input_next(struct file_input *input, bool may_wait, struct 
         out->line = 1;
     }
     for (bool is_good = input->reader != NULL; is_good;) {
-        enum file_event event = signals_received() != 0 ? FILE_END : file_next(input->reader, out);
+        enum file_event event =
+            signals_received() != 0 ? next_after_signal(input, out) : file_next(input->reader, out);
         if (event == FILE_REWIND) {
             input->done = 0;
             is_good = lseek(STDIN_FILENO, input->begin, SEEK_SET) >= 0;

@@ -13,6 +13,7 @@ struct file_input {
     int stop;          /* becomes readable at a signal */
     off_t begin, size; /* of a regular file; else 0 */
     bool has_paused;
+    uint64_t first_ms;  /* clock_steady_ms() of the first read */
     _Atomic off_t done; /* bytes read in this pass */
 };
 
