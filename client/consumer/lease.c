@@ -143,6 +143,7 @@ void lease_open(struct weir_lease *lease)
         core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
         return;
     }
+    lease->reader->is_leased = true;
     lease->reader->opening.awaits_reply = true;
     lease->reader->opening.learns_history = true;
     lease->reader->history = lease->history;

@@ -242,6 +242,7 @@ void reader_look(struct weir_reader *reader)
         }
         return;
     }
+    reader_check_expiry(reader, shard_row(reader));
     if (reader->at_end && !is_deleted(reader)) {
         if (reader->get.waiting && !reader_answer_end(reader)) {
             cluster_doubt(reader->client->cluster, reader->stream); /* the children come soon */

@@ -145,7 +145,8 @@ bool reader_answer_end(struct weir_reader *reader)
     const struct route *metadata = cluster_metadata(reader->client->cluster);
     const struct route_stream *stream = route_stream(metadata, reader->stream);
     if (stream == NULL || reader->shard >= stream->shard_count ||
-        !route_is_closed(&stream->shards[reader->shard])) {
+        (!route_is_closed(&stream->shards[reader->shard]) &&
+         !reader_shard_has_expired(reader, &stream->shards[reader->shard]))) {
         return false;
     }
     struct weir_error error = {.status = WEIR_OK};

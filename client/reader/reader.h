@@ -101,6 +101,7 @@ struct weir_reader {
     size_t decoded_max;     /* of one get */
     uint64_t fitting_bytes; /* a read of this size would fill that; 0: not known */
     bool uncounted;         /* weir_reader_options.uncounted */
+    bool is_leased; /* if the shard expires, the controllers end the lease and report the gap */
     bool confirm_tip, deaggregate;
     uint64_t out_of_range, out_of_range_logged; /* user records that were left out */
     uint64_t misrouted;                         /* of those, for the next records_misrouted() */
@@ -171,6 +172,11 @@ bool reader_verify_first(struct weir_reader *reader, struct session *session);
 /* Takes the reply to ASK_VERIFY. It may ask again, or fail the reader. */
 NODISCARD enum status reader_verify_reply(struct weir_reader *reader,
                                           const struct session_reply *reply);
+
+/* expiry.c. `row` is that of the reader's shard, or NULL. */
+bool reader_shard_has_expired(const struct weir_reader *reader, const struct route_shard *row);
+/* If so, the reader is open and at the shard's end. */
+void reader_check_expiry(struct weir_reader *reader, const struct route_shard *row);
 
 /* health.c */
 void reader_note_reply(struct weir_reader *reader, enum status status,

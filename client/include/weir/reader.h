@@ -78,7 +78,7 @@ struct weir_records {
                              * 64 KiB and a batch more */
     uint64_t millis_behind; /* how far the last record is behind the shard's newest; 0 at the tip */
     bool at_tip;            /* whoever answered had no more; with confirm_tip nobody had */
-    bool ended;             /* the shard is closed and all of it was read; then count is 0 */
+    bool ended;             /* the shard is closed, and all was read or has expired; count is 0 */
     size_t child_count;     /* ended: who goes on, at least one */
     const struct weir_child *children;
     bool over;    /* all that the options' end allows was read, these included; later gets bring

@@ -28,7 +28,8 @@ struct image {
     Weir__ControllerInfo controller[FAKE_NODES], *controllers[FAKE_NODES];
     Weir__Address broker_address[FAKE_NODES], controller_address[FAKE_NODES];
     Weir__StreamInfo stream, *streams[1];
-    Weir__ShardInfo shard, *shards[1];
+    Weir__ShardInfo shard, child, *shards[2];
+    uint32_t parent;
     Weir__ReplicaId leader, voter[FAKE_NODES], *voters[FAKE_NODES];
     Weir__ReplicaConfig config;
     uint8_t cluster[CLUSTER_ID_BYTES], first[HASH_KEY_BYTES], last[HASH_KEY_BYTES];
@@ -94,6 +95,19 @@ static void fill_stream(struct fake *fake, struct image *image)
     image->update.streams = image->streams;
     image->update.shards = image->shards;
     image->update.n_streams = image->update.n_shards = 1;
+    if (fake->has_expired) {
+        image->child = image->shard;
+        image->child.number = 1;
+        image->child.parents = &image->parent;
+        image->child.n_parents = 1;
+        image->shards[1] = &image->child;
+        image->update.n_shards = image->stream.shard_count = 2;
+        image->shard.phase = WEIR__SHARD_PHASE__SHARD_DELETED;
+        image->shard.leader = NULL;
+        image->shard.config = NULL;
+        image->shard.final_offset = fake->end;
+        image->shard.closed_ms = UINT64_C(1700000001000);
+    }
 }
 
 static void make_image(struct fake *fake, struct image *image)

@@ -256,6 +256,34 @@ TEST(retention_that_overtakes_a_reader_is_told)
     end();
 }
 
+static void expect_expired_end(void)
+{
+    const struct weir_records *records = get(1000);
+    assert_true(records->ended && records->skipped);
+    assert_int_equal(records->child_count, 1);
+    assert_int_equal(records->children[0].shard, 1);
+    assert_false(get(1000)->skipped);
+}
+
+TEST(a_shard_that_has_expired_ends_and_names_its_children)
+{
+    begin(true);
+    fill(1);
+    assert_int_equal(open_reader(NULL), WEIR_OK);
+    fake_run_ms(&scene.fake, 100); /* it reads the first record ahead */
+    put(1, 1);
+    wait_over();
+    scene.fake.has_expired = true;
+    fake_tell(&scene.fake);
+    fake_run_ms(&scene.fake, 100);
+    assert_int_equal(get(1000)->count, 1);
+    expect_expired_end();
+    weir_reader_close(scene.reader);
+    assert_int_equal(open_reader(NULL), WEIR_OK);
+    expect_expired_end();
+    end();
+}
+
 TEST(a_range_that_expires_whole_is_told)
 {
     begin(true);

@@ -1,0 +1,25 @@
+/* A closed shard that has passed its retention is dropped, so no broker can report its end. */
+#include "client/reader/reader.h"
+
+bool reader_shard_has_expired(const struct weir_reader *reader, const struct route_shard *row)
+{
+    return !reader->is_leased && row != NULL && row->phase == WEIR__SHARD_PHASE__SHARD_DELETED &&
+           row->closed_ms != 0 &&
+           route_stream_alive(cluster_metadata(reader->client->cluster), reader->stream) != NULL;
+}
+
+void reader_check_expiry(struct weir_reader *reader, const struct route_shard *row)
+{
+    if (reader->at_end || !reader_shard_has_expired(reader, row)) {
+        return;
+    }
+    if (reader->opening.opened != NULL) {
+        enum weir_from from = reader->opening.from;
+        reader->offset = from == WEIR_LATEST ? row->final_offset
+                                             : reader->opening.position_offset +
+                                                   (from == WEIR_AFTER_SEQUENCE_NUMBER);
+    }
+    reader->skipped |= reader->offset < row->final_offset && reader->since_ms <= row->closed_ms;
+    reader->at_end = true;
+    reader_opened(reader);
+}
