@@ -3,12 +3,13 @@ import fcntl
 import gzip
 import json
 import signal
+import subprocess
 import termios
 import time
 
 import pytest
 from console_client import Browser
-from harness import unique, wait_for
+from harness import patient, unique, wait_for
 from harness.running import Running
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, console=True)
@@ -122,3 +123,19 @@ def test_a_signal_loses_no_row_that_was_taken_from_a_pipe(cluster, stream):
         assert put.stop() == -signal.SIGTERM
     rows = cluster.run("weir", "get", stream).stdout.splitlines()[len(ORDERS):]
     assert [json.loads(row)["meter"] for row in rows] == ["m1", "m2"]
+
+
+@pytest.mark.parametrize(("first", "code"), [("", 0), ("CREATE nonsense;", 1), ("SELECT n FROM absent;", 1)])
+def test_sql_from_a_pipe_reports_a_failure(cluster, stream, first, code):
+    done = cluster.run("weir", "sql", "--until-now", stdin=f'{first}\nSELECT * FROM "{stream}";\n\n-- done\n', check=False)
+    assert (done.returncode, len(done.stdout.splitlines())) == (code, len(ORDERS)), done.stderr
+
+
+def test_a_stopped_query_until_now_fails(cluster, stream):
+    cluster.run("weir", "put", stream, stdin="\n".join(ORDERS * 20000))  # more than a pipe holds
+    with subprocess.Popen(["weir", "sql", "--until-now", "-c", f'SELECT * FROM "{stream}"'], env=cluster.env,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as query:
+        assert query.stdout.readline()
+        query.terminate()
+        rows, said = query.communicate(timeout=patient(60))
+    assert query.returncode == 1 and b"may be incomplete" in said and rows.endswith(b"}\n")

@@ -586,6 +586,7 @@ def test_an_aggregate_with_keys_of_other_shards_is_a_loss(cluster, admin, name):
     assert not cluster.run("weir", "get", f"{name}-one", "--deaggregate").stderr
     assert "keys of other shards" in cluster.run("weir", "get", name, "--deaggregate").stderr
     assert "keys of other shards" in cluster.run("weir", "consume", name, name, "--count", "1").stderr
+    assert "the results lack records" in cluster.run("weir", "sql", "--until-now", "-c", f"SELECT k FROM \"{name}\"").stderr
     cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--target", name, "--interval", "1s")
     cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon",
                 stdin=f"CREATE TABLE t (k INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT k FROM t;")

@@ -12,6 +12,7 @@
 enum { SAME_MS = 100 };
 
 static void (*stop_command)(int number);
+static atomic_int received;
 static uint64_t first_ms; /* the handler's: both signals are blocked in it */
 
 void signals_end_by(int number)
@@ -24,9 +25,12 @@ static void on_signal(int number)
 {
     int keep = errno;
     uint64_t now_ms = clock_steady_ms();
-    if (first_ms == 0) {
+    if (received == 0) {
         first_ms = now_ms;
-        stop_command(number);
+        received = number;
+        if (stop_command != NULL) {
+            stop_command(number);
+        }
     } else if (now_ms >= first_ms + SAME_MS) {
         signals_end_by(number); /* when the handler returns */
     }
@@ -44,12 +48,17 @@ void signals_take(void (*stop)(int number))
     (void)sigaction(SIGTERM, &action, NULL);
 }
 
+void signals_release(void)
+{
+    (void)signal(SIGINT, SIG_DFL);
+    (void)signal(SIGTERM, SIG_DFL);
+    received = 0;
+}
+
 static int stop_pipe[2] = {-1, -1};
-static atomic_int received;
 
 static void write_to_pipe(int number)
 {
-    received = number;
     if (write(stop_pipe[1], "", 1) < 0) {
         signals_end_by(number); /* nothing else would wake the reader */
     }

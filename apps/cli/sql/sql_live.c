@@ -1,34 +1,16 @@
 /* weir sql: queries on the streams of a cluster. */
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "apps/cli/common/place.h"
+#include "apps/cli/common/signals.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 
 enum { SAMPLE_RECORDS = 200, PROGRESS_EVERY_MS = 500 };
-
-static volatile sig_atomic_t is_stopped;
-
-static void on_signal(int number)
-{
-    (void)number;
-    is_stopped = 1;
-}
-
-/* The first one ends the query, which puts what it has; a second one the process. */
-static void take_signals(void)
-{
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
-    (void)sigemptyset(&action.sa_mask);
-    is_stopped = 0;
-    (void)sigaction(SIGINT, &action, NULL);
-    (void)sigaction(SIGTERM, &action, NULL);
-}
 
 /* ---- what the streams are ---- */
 
@@ -187,9 +169,20 @@ struct running {
     const struct plan *plan;
     struct table_files *tables;
     struct live_counts counts;
-    bool shows_progress, lacks_key;
+    bool shows_progress, lacks_key, has_gaps;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
+
+static void warn_of_gaps(struct running *running, const struct live_counts *counts)
+{
+    if (!running->has_gaps && counts->input_gaps > 0) {
+        running->has_gaps = true;
+        (void)fprintf(
+            stderr,
+            "%s: warning: the results lack records that expired unread, were lost, or were aggregated with keys of other shards\n",
+            running->program->name);
+    }
+}
 
 static void warn_of_missing_key(struct running *running)
 {
@@ -227,9 +220,10 @@ static bool is_over(void *context)
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
         warn_of_missing_key(running);
+        warn_of_gaps(running, &running->counts);
     }
-    return !show_flush(running->show) || is_stopped || running->plan->flow.is_complete ||
-           show_count(running->show) >= running->most;
+    return !show_flush(running->show) || signals_received() != 0 ||
+           running->plan->flow.is_complete || show_count(running->show) >= running->most;
 }
 
 static int take_options(struct program *program, struct live_options *out)
@@ -296,12 +290,17 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     if (exit_code == EXIT_CODE_OK) {
         options.from.uncounted |= mode != SHOW_ALL;
-        take_signals();
+        signals_take(NULL);
         exit_code = live_run(&options, &counts, &error) == WEIR_OK ? EXIT_CODE_OK
                                                                    : program_error(program, &error);
         (void)show_flush(running.show);
         print_progress(&running, &counts);
         warn_of_missing_key(&running);
+        warn_of_gaps(&running, &counts);
+        if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
+            exit_code =
+                program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
+        }
         if (!program->quiet && !running.shows_progress) {
             print_summary(mode, &counts, show_count(running.show));
         }

@@ -1,10 +1,12 @@
 /* weir sql without a file: what is created stays until the prompt ends; a SELECT shows its rows until
  * Ctrl-C. */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "apps/cli/common/signals.h"
 #include "apps/cli/sql/sql.h"
 
 static const char help[] =
@@ -50,29 +52,28 @@ static bool append(struct buf *to, struct bytes text)
     return buf_append(to, text.data, text.size) == STATUS_OK;
 }
 
-/* Definitions that are good are kept; a SELECT or INSERT runs with them. */
-static void take_statement(struct program *program, struct buf *kept, struct bytes text)
+/* Definitions that are good are kept; a SELECT or INSERT runs with them. The exit code. */
+static int take_statement(struct program *program, struct buf *kept, struct bytes text)
 {
     AUTO(buf_release) struct buf whole = {0};
     if (!append(&whole, buf_bytes(kept)) || !append(&whole, text)) {
-        (void)program_fail(program, WEIR_NO_MEMORY, "out of memory");
-        return;
+        return program_fail(program, WEIR_NO_MEMORY, "out of memory");
     }
     if (has_query(text)) {
-        (void)sql_run(program, "sql", buf_bytes(&whole));
-        return;
+        return sql_run(program, "sql", buf_bytes(&whole));
     }
     struct sql_errors errors = {0};
     struct plan_given given = sql_given(program);
     struct plan *plan = plan_new(buf_bytes(&whole), &given, &errors);
     if (!plan) {
         (void)sql_report("sql", buf_bytes(&whole), &errors);
-        return;
+        return EXIT_CODE_FAILED;
     }
     plan_free(plan);
     struct buf old = *kept;
     *kept = whole;
     whole = old;
+    return EXIT_CODE_OK;
 }
 
 static void list_streams(struct program *program, struct bytes kept)
@@ -104,7 +105,8 @@ int run_sql(struct program *program, const char *const *words)
     if (is_terminal) {
         (void)fputs(help, stdout);
     }
-    for (;;) {
+    int exit_code = EXIT_CODE_OK; /* of the first statement that failed */
+    while (signals_received() == 0) {
         if (is_terminal) {
             (void)fputs(text.size > 0 ? "  > " : "sql> ", stdout);
             (void)fflush(stdout);
@@ -122,12 +124,17 @@ int run_sql(struct program *program, const char *const *words)
         } else if (!append(&text, bytes_of(line, (size_t)size))) {
             return program_fail(program, WEIR_NO_MEMORY, "out of memory");
         } else if (is_ended(buf_bytes(&text))) {
-            take_statement(program, &kept, buf_bytes(&text));
+            int code = take_statement(program, &kept, buf_bytes(&text));
+            exit_code = exit_code != EXIT_CODE_OK ? exit_code : code;
             text.size = 0;
+            if (signals_received() == 0 || (is_terminal && signals_received() == SIGINT)) {
+                signals_release(); /* at the prompt, Ctrl-C ends only the query */
+            }
         }
     }
     if (text.size > 0) { /* the last ';' may lack */
-        take_statement(program, &kept, buf_bytes(&text));
+        int code = take_statement(program, &kept, buf_bytes(&text));
+        exit_code = exit_code != EXIT_CODE_OK ? exit_code : code;
     }
-    return EXIT_CODE_OK;
+    return is_terminal ? EXIT_CODE_OK : exit_code;
 }
