@@ -139,3 +139,7 @@ def test_a_stopped_query_until_now_fails(cluster, stream):
         query.terminate()
         rows, said = query.communicate(timeout=patient(60))
     assert query.returncode == 1 and b"may be incomplete" in said and rows.endswith(b"}\n")
+
+
+def test_following_a_quiet_stream_ends_with_its_pipe(cluster, stream):
+    assert cluster.run("bash", "-o", "pipefail", "-c", f"timeout {patient(30)} weir get {stream} --follow | head -n 1").stdout == ORDERS[0] + "\n"

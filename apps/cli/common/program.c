@@ -108,8 +108,7 @@ bool program_confirm(const struct program *program, const char *format, ...)
     return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
-/* Whoever reads our output has all it wanted: "weirctl shard list big | head". */
-static bool reader_is_gone(void)
+bool program_reader_is_gone(void)
 {
     struct pollfd output = {.fd = STDOUT_FILENO};
     return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) != 0;
@@ -117,7 +116,7 @@ static bool reader_is_gone(void)
 
 static int check_output(const struct program *program)
 {
-    if ((fflush(stdout) != 0 || ferror(stdout) != 0) && !reader_is_gone()) {
+    if ((fflush(stdout) != 0 || ferror(stdout) != 0) && !program_reader_is_gone()) {
         return program_fail(program, WEIR_IO, "standard output cannot be written");
     }
     return EXIT_CODE_OK;

@@ -109,6 +109,9 @@ bool program_confirm(const struct program *program, const char *format, ...)
 void program_progress(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void program_progress_end(void);
 
+/* Whoever reads our output has all it wanted: "weirctl shard list big | head". */
+bool program_reader_is_gone(void);
+
 /* Prints what was written, with a line end; releases it. The exit code. */
 int program_print_json(const struct program *program, struct json *json);
 int program_print_table(const struct program *program, struct table *table);

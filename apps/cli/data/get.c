@@ -138,6 +138,7 @@ static int write_out(struct get *get)
         return program_fail(get->program, WEIR_IO, "standard output cannot be written: %s",
                             strerror(errno));
     }
+    get->reader_gone |= out->size == 0 && program_reader_is_gone();
     out->size = 0;
     show_progress(get);
     return EXIT_CODE_OK;
