@@ -19,7 +19,8 @@ void reader_check_expiry(struct weir_reader *reader, const struct route_shard *r
                                              : reader->opening.position_offset +
                                                    (from == WEIR_AFTER_SEQUENCE_NUMBER);
     }
-    reader->skipped |= reader->offset < row->final_offset && reader->since_ms <= row->closed_ms;
+    /* The last offset is that of the SEAL. */
+    reader->skipped |= reader->offset + 1 < row->final_offset && reader->since_ms <= row->closed_ms;
     reader->at_end = true;
     reader_opened(reader);
 }

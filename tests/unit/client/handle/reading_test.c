@@ -284,6 +284,21 @@ TEST(a_shard_that_has_expired_ends_and_names_its_children)
     end();
 }
 
+TEST(a_shard_that_expires_after_its_last_record_was_read_has_no_gap)
+{
+    begin(true);
+    fill(1);
+    assert_int_equal(open_reader(NULL), WEIR_OK);
+    fake_run_ms(&scene.fake, 100);
+    scene.fake.has_expired = true;
+    fake_tell(&scene.fake);
+    fake_run_ms(&scene.fake, 100);
+    assert_int_equal(get(1000)->count, 1);
+    const struct weir_records *records = get(1000);
+    assert_true(records->ended && !records->skipped);
+    end();
+}
+
 TEST(a_range_that_expires_whole_is_told)
 {
     begin(true);
