@@ -866,6 +866,8 @@ def test_a_shortened_retention_deletes_nothing_within_keep(archive, set_clocks):
     ctl(archive, "archive set --keep 1s")
     archive.wait("after keep they go", lambda: not pieces & set(records.objects()))
     assert "nothing to undo" in rejection(archive, "archive undo orders")
+    ctl(archive, "archive set --keep 24h")
+    assert "nothing to undo" in rejection(archive, "archive undo orders")
 
 
 @pytest.mark.cluster(keep="2s")

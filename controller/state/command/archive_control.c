@@ -127,6 +127,25 @@ static bool may_use_copy(const struct request *r, const Weir__ArchiveSettings *a
            db_archive_count(r->db, ARCHIVE_RESTORING) > 0;
 }
 
+/* Records that a shortened retention has deleted do not return with a longer `keep`. */
+static void forget_final_shortenings(struct db *db, uint64_t keep_ms)
+{
+    for (struct archive_row row = {0}; db_archive_next(db, row.shard, &row);
+         row.shard |= UINT32_MAX) {
+        uint32_t stream = (uint32_t)(row.shard >> 32);
+        AUTO(attributes_free) Weir__StreamAttributes *a = db_attributes_get(db, stream);
+        if (a == NULL) {
+            db_abort(db, STATUS_NO_MEMORY, "out of memory");
+            return;
+        }
+        if (a->archive_former_hours != 0 &&
+            db_meta(db)->time_ms >= a->archive_shortened_ms + keep_ms) {
+            a->archive_former_hours = 0;
+            db_attributes_put(db, stream, a);
+        }
+    }
+}
+
 static void set(struct request *r)
 {
     static const Weir__ArchiveSettings none = WEIR__ARCHIVE_SETTINGS__INIT;
@@ -155,6 +174,9 @@ static void set(struct request *r)
     }
     if (old->n_old_lines > 0 && r->settings->command_version >= COMMAND_VERSION_5) {
         next.longest_lag_ms = max_u64(old->longest_lag_ms, old->lag_ms);
+    }
+    if (next.keep_ms > old->keep_ms && r->settings->command_version >= COMMAND_VERSION_6) {
+        forget_final_shortenings(r->db, old->keep_ms);
     }
     if (moves) { /* nothing of its lines is at the new place */
         next.line = 0;
