@@ -61,21 +61,27 @@ static enum status note_object(void *context, const char *name, uint64_t bytes)
     return kind == ARCHIVE_HEAD ? STATUS_OK : add(copies, copy);
 }
 
-enum status copies_list(struct archive_job *job, uint64_t from, struct copies *out)
+enum status copies_visit(struct archive_job *job, archive_visit *visit, void *visitor)
 {
     enum status status = STATUS_OK;
-    *out = (struct copies){.job = job, .from = from};
-    /* A head that the restore has rebuilt says nothing of where the log ended. */
-    if (job->row.state != ARCHIVE_RESTORING || job->row.head.line != job->view.line) {
-        out->newest = job->row.head;
-    }
     for (size_t age = 0; age <= job->view.old_line_count && status == STATUS_OK &&
                          job_shard_is_in(job, job_line(&job->view, age));
          age++) {
         const struct archive_name prefix =
             archive_shard_prefix(job_line(&job->view, age), job->row.shard, "");
-        status = job->io->list(job->io->context, prefix.text, note_object, out, &job->error);
+        status = job->io->list(job->io->context, prefix.text, visit, visitor, &job->error);
     }
+    return status;
+}
+
+enum status copies_list(struct archive_job *job, uint64_t from, struct copies *out)
+{
+    *out = (struct copies){.job = job, .from = from};
+    /* A head that the restore has rebuilt says nothing of where the log ended. */
+    if (job->row.state != ARCHIVE_RESTORING || job->row.head.line != job->view.line) {
+        out->newest = job->row.head;
+    }
+    enum status status = copies_visit(job, note_object, out);
     array_sort(out->all, out->count, sizeof(*out->all), by_begin);
     return status;
 }

@@ -23,6 +23,8 @@ struct copies {
     const struct archive_packs *packs; /* borrowed; NULL: they were not added */
 };
 
+/* Lists the shard's objects in all lines that the cluster knows. */
+NODISCARD enum status copies_visit(struct archive_job *job, archive_visit *visit, void *visitor);
 /* The pieces and pages that end above `from`. *out is to be released even if this fails. */
 NODISCARD enum status copies_list(struct archive_job *job, uint64_t from, struct copies *out);
 NODISCARD enum status copies_add_packs(struct copies *copies, const struct archive_packs *packs);

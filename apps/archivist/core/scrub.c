@@ -1,14 +1,71 @@
 /* Finds damage before a reader does (A19). It only reports; the shard's next job repairs. */
 #include "apps/archivist/core/salvage.h"
+#include "base/array.h"
+#include "base/idmap.h"
 
 #define SCRUB_PERIOD_MS (UINT64_C(90) * 24 * 3600 * 1000)
+
+/* The pieces that the store lists. Only their hashes, since a busy shard adds a million a year. */
+struct inventory {
+    struct archive_job *job;
+    uint64_t *hashes; /* sorted */
+    size_t count, capacity;
+};
+
+static void inventory_release(struct inventory *inventory)
+{
+    free(inventory->hashes);
+}
+
+static uint64_t hash_piece(const struct archive_object *piece)
+{
+    const uint64_t parts[] = {piece->line,  piece->lease, piece->attempt,
+                              piece->begin, piece->end,   piece->bytes};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        hash = idmap_mix(hash + parts[i]);
+    }
+    return hash;
+}
+
+static int compare_piece_hashes(const void *left, const void *right)
+{
+    const uint64_t *a = left, *b = right;
+    return (*a > *b) - (*a < *b);
+}
+
+static enum status inventory_add(void *context, const char *name, uint64_t bytes)
+{
+    struct inventory *inventory = context;
+    enum archive_kind kind;
+    struct archive_object piece;
+    if (!archive_name_parse(name, inventory->job->row.shard, &kind, &piece) ||
+        kind != ARCHIVE_PIECE) {
+        return STATUS_OK;
+    }
+    if (!ARRAY_ROOM(inventory->hashes, inventory->count, inventory->capacity)) {
+        return job_fail(inventory->job, STATUS_NO_MEMORY, "a listing");
+    }
+    piece.bytes = bytes;
+    inventory->hashes[inventory->count++] = hash_piece(&piece);
+    return STATUS_OK;
+}
+
+/* An adopted tree may reach lines that the cluster does not know, and so does not list. */
+static bool inventory_lacks(const struct inventory *inventory, const struct archive_object *piece)
+{
+    uint64_t hash = hash_piece(piece);
+    ARRAY_SEARCH(size_t, at, inventory->count, inventory->hashes[at] < hash);
+    return (at == inventory->count || inventory->hashes[at] != hash) &&
+           job_knows_line(inventory->job, piece->line);
+}
 
 struct scrub {
     struct archive_job *job;
     struct tree *tree;
-    const struct copies *listed; /* pieces are looked for here; NULL: they are read */
-    uint64_t offset, bytes;      /* where it is, and how much it has passed */
-    uint64_t begin;              /* is lowered to that of the first piece */
+    const struct inventory *listed; /* pieces are looked for here; NULL: they are read */
+    uint64_t offset, bytes;         /* where it is, and how much it has passed */
+    uint64_t begin;                 /* is lowered to that of the first piece */
 };
 
 /* OK: what is at the offset is sound. Damage: it is not. It moves on after both. */
@@ -30,7 +87,7 @@ static enum status check_next(struct scrub *scrub)
         scrub->bytes += piece->object.bytes;
         if (scrub->listed == NULL) {
             status = job_get_object(job, ARCHIVE_PIECE, &piece->object, false, &body);
-        } else if (copies_lack(scrub->listed, &piece->object)) {
+        } else if (inventory_lacks(scrub->listed, &piece->object)) {
             status = error_set(&job->error, STATUS_NOT_FOUND,
                                "the object %s is missing, or has another size",
                                archive_name_of(job->row.shard, ARCHIVE_PIECE, &piece->object).text);
@@ -88,12 +145,13 @@ enum status scrub_share(struct archive_job *job, uint64_t *offset)
 
 enum status archive_audit(struct archive_job *job)
 {
-    AUTO(copies_release) struct copies listed = {0};
+    AUTO(inventory_release) struct inventory listed = {.job = job};
     if (job->row.first.offset == job->row.tip.end) {
         return STATUS_OK;
     }
-    enum status status = copies_list(job, job->row.first.offset, &listed);
+    enum status status = copies_visit(job, inventory_add, &listed);
     if (status == STATUS_OK) {
+        array_sort(listed.hashes, listed.count, sizeof(*listed.hashes), compare_piece_hashes);
         status = check(&(struct scrub){.job = job, .listed = &listed}, UINT64_MAX, UINT64_MAX);
     }
     return status == STATUS_CORRUPT ? STATUS_OK : status;

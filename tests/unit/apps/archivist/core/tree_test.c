@@ -1,4 +1,6 @@
 /* Large and damaged archives. tests/sim/archive tests the jobs' rules. */
+#include <malloc.h>
+
 #include "apps/archivist/core/internal.h"
 #include "base/array.h"
 #include "tests/support/test.h"
@@ -60,8 +62,9 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
         body =
             strcmp(store.objects[i - 1].name.text, name) == 0 ? &store.objects[i - 1].body : body;
     }
-    assert_true(from + size <= body->size);
-    return buf_append(out, body->data + from, size);
+    bool checks_size = from == 0 && size == body->size + 1 && body->size > 0;
+    assert_true(from + size <= body->size || checks_size);
+    return buf_append(out, body->data + from, min_u64(size, body->size));
 }
 
 /* With a cache of one block. */
@@ -102,6 +105,15 @@ static void fill(struct archive_job *job, uint64_t pieces)
     assert_int_equal(tree_commit(tree, &chain.tip, (struct archive_range){0}), STATUS_OK);
 }
 
+static void empty_store(void)
+{
+    while (store.count > 0) {
+        buf_release(&store.objects[--store.count].body);
+    }
+    free(store.objects);
+    store = (struct store){0};
+}
+
 TEST(a_seek_among_a_million_pieces_takes_four_small_gets)
 {
     enum { PIECES = 1000000 };
@@ -124,10 +136,53 @@ TEST(a_seek_among_a_million_pieces_takes_four_small_gets)
         assert_in_range(store.gets, 2, 4);
         assert_in_range(store.bytes, 1, 100 * 1024);
     }
-    while (store.count > 0) {
-        buf_release(&store.objects[--store.count].body);
+    empty_store();
+}
+
+static size_t heap_bytes(void)
+{
+    const struct mallinfo2 info = mallinfo2();
+    return info.uordblks + info.hblkhd;
+}
+
+enum { MISSING_PIECE = 700, SHORT_PIECE = 9000 };
+
+static enum status list_pieces(void *context, const char *prefix, archive_visit *visit,
+                               void *visitor, struct error *error)
+{
+    (void)context, (void)prefix, (void)error;
+    AUTO(chain_release) struct chain any = {0};
+    make_piece(0, &any);
+    size_t before = heap_bytes();
+    for (uint64_t number = 0; number < store.row.tip.end; number++) {
+        const struct archive_object piece = {
+            .line = 1, .lease = 1, .begin = number, .end = number + 1};
+        const struct archive_name name = archive_name_of(store.row.shard, ARCHIVE_PIECE, &piece);
+        if (number != MISSING_PIECE) {
+            assert_int_equal(
+                visit(visitor, name.text, number == SHORT_PIECE ? 1 : any.batches.size), STATUS_OK);
+        }
     }
-    free(store.objects);
+    assert_in_range(heap_bytes(), 0, before + 16 * store.row.tip.end);
+    return STATUS_OK;
+}
+
+TEST(an_audit_finds_missing_and_short_pieces_in_little_memory)
+{
+    const struct archive_io io = {
+        .put = put, .get = get, .list = list_pieces, .change = change_row};
+    store.row =
+        (struct archive_row){.shard = 7, .state = ARCHIVE_ACTIVE, .lease = 1, .chain_ms = 1};
+    struct archive_job job = {.io = &io,
+                              .view.line = 1,
+                              .row = store.row,
+                              .tenure = &(struct archive_tenure){.line = 1, .lease = 1}};
+    fill(&job, 30000);
+    assert_int_equal(archive_audit(&job), STATUS_OK);
+    assert_int_equal(archive_row_count_skip(&store.row, 0), 2);
+    assert_non_null(archive_row_range(&store.row, ARCHIVE_DAMAGED, MISSING_PIECE));
+    assert_non_null(archive_row_range(&store.row, ARCHIVE_DAMAGED, SHORT_PIECE));
+    empty_store();
 }
 
 TEST(damage_in_more_places_than_a_row_has_ranges_joins_the_nearest)
