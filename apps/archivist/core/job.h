@@ -23,6 +23,7 @@ struct archive_view {
     uint64_t flush_ms;     /* a state waits for the records from before this time; 0: none does */
     uint32_t generation;   /* that this worker has claimed for a whole restore, or 0 (A31) */
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
+    bool defers_repair;    /* archive_advance() leaves damage to a later job */
     uint64_t packed_end;   /* how far this worker had uploaded a RESTORING shard; 0: not known */
 };
 
@@ -60,6 +61,8 @@ struct archive_job {
 /* The next thing that an ACTIVE or DROPPED row needs: a piece, retention, a repair or a mark. Also
  * tells the leader how far the shard is archived. MORE: run it again at once. */
 NODISCARD enum status archive_advance(struct archive_job *job);
+/* Whether that would repair an archive of many pieces, which takes time and memory for each. */
+bool archive_long_repair_is_due(const struct archive_job *job);
 
 /* The fragments in packs. A zeroed struct is empty. */
 struct archive_packs {

@@ -6,6 +6,7 @@
 #include "base/idmap.h"
 
 enum { PIECE_MS_MAX = 6 * 3600 * 1000, REPAIR_MS_MAX = 3600 * 1000, MARK_AHEAD_MS = 60000 };
+enum { LONG_REPAIR_PIECES = 10000 };
 
 static const struct bytes none = {0};
 
@@ -269,10 +270,18 @@ static bool repair_is_due(const struct archive_job *job)
             job->view.now_ms < tenure->repair_ms);
 }
 
+bool archive_long_repair_is_due(const struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    return row->state == ARCHIVE_ACTIVE &&
+           row->tip.pieces >= row->first.pieces + LONG_REPAIR_PIECES && hash_losses(row) != 0 &&
+           repair_is_due(job);
+}
+
 static enum status repair(struct archive_job *job)
 {
     struct archive_tenure *tenure = job->tenure;
-    if (hash_losses(&job->row) == 0 || !repair_is_due(job)) {
+    if (hash_losses(&job->row) == 0 || !repair_is_due(job) || job->view.defers_repair) {
         return STATUS_OK;
     }
     if (!job_has_lease(job)) {

@@ -185,6 +185,36 @@ TEST(an_audit_finds_missing_and_short_pieces_in_little_memory)
     empty_store();
 }
 
+static enum status tell_idle(void *context, const struct archive_row *row,
+                             const struct archive_tip *probe, struct archive_log *out,
+                             struct error *error)
+{
+    (void)context, (void)probe, (void)error;
+    *out = (struct archive_log){.commit = row->tip.end, .has_tip = true};
+    return STATUS_OK;
+}
+
+TEST(a_shard_follows_its_log_while_its_long_repair_is_deferred)
+{
+    struct archive_job job = {
+        .io = &(struct archive_io){.tell = tell_idle}, /* a repair would need the store */
+        .view = {.line = 1, .now_ms = 5000, .retention_ms = 10000, .defers_repair = true},
+        .row = {.state = ARCHIVE_ACTIVE,
+                .lease = 1,
+                .chain_ms = 1,
+                .first.until_ms = 1,
+                .tip = {.end = 1000000, .pieces = 1000000},
+                .mark.time_ms = 1},
+        .tenure = &(struct archive_tenure){.line = 1, .lease = 1}};
+    assert_false(archive_long_repair_is_due(&job));
+    job.row.ranges[job.row.range_count++] = (struct archive_range){ARCHIVE_DAMAGED, 5, 6};
+    assert_int_equal(archive_advance(&job), STATUS_OK);
+    assert_int_equal(job.tenure->safe_ms, 5000);
+    assert_true(archive_long_repair_is_due(&job));
+    job.row.tip.pieces = 100;
+    assert_false(archive_long_repair_is_due(&job));
+}
+
 TEST(damage_in_more_places_than_a_row_has_ranges_joins_the_nearest)
 {
     const struct archive_io io = {.change = change_row};
