@@ -6,16 +6,25 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/clock.h"
 #include "base/hex.h"
+#include "base/minmax.h"
 #include "base/url.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/objects/connector.h"
 #include "lib/objects/folder.h"
 #include "lib/objects/s3.h"
 
+enum {
+    THROTTLED_MS_MAX = 65000, /* outlasts a quota for each minute */
+    PAUSE_MS_MIN = 1000,
+    STOP_CHECK_MS = 100,
+};
+
 struct objects {
     struct connector http;
     enum objects_failure failure;
+    bool waits_if_throttled;
 };
 
 struct objects *objects_new(const struct guard *guard, const atomic_bool *stop)
@@ -46,6 +55,35 @@ static enum status ready_for_objects(struct objects *objects, const struct targe
     return target->type == TARGET_S3 ? connector_prepare(&objects->http, target, error)
                                      : error_set(error, STATUS_INVALID, "%s is not an object store",
                                                  url_shown(target->url).text);
+}
+
+void objects_wait_if_throttled(struct objects *objects, bool waits)
+{
+    objects->waits_if_throttled = waits;
+}
+
+/* After a request with this status. True: the store was busy, and it is time to repeat the request.
+ * *since_ms is 0 before its first attempt. */
+static bool wait_to_repeat(const struct objects *objects, enum status status, uint64_t *since_ms)
+{
+    if (!objects->waits_if_throttled || status != STATUS_UNAVAILABLE) {
+        return false;
+    }
+    long code = 0;
+    (void)curl_easy_getinfo(objects->http.curl, CURLINFO_RESPONSE_CODE, &code);
+    uint64_t now_ms = clock_steady_ms();
+    *since_ms = *since_ms != 0 ? *since_ms : now_ms;
+    uint64_t end_ms = *since_ms + THROTTLED_MS_MAX;
+    if ((code != 429 && code != 503) || now_ms >= end_ms) {
+        return false;
+    }
+    uint64_t backoff_ms = max_u64(PAUSE_MS_MIN, now_ms - *since_ms);
+    uint64_t pause_ms = max_u64(backoff_ms, connector_retry_after_ms(&objects->http));
+    uint64_t until_ms = now_ms + min_u64(pause_ms, end_ms - now_ms);
+    while (clock_steady_ms() < until_ms && !atomic_load(objects->http.stop)) {
+        clock_sleep_ms(STOP_CHECK_MS);
+    }
+    return !atomic_load(objects->http.stop);
 }
 
 /* For directories. s3.c checks each request. */
@@ -117,8 +155,12 @@ enum status objects_put(struct objects *objects, const struct target *target,
         return written;
     }
     objects->http.requests = 0;
-    enum status status = ready_for_objects(objects, target, error);
-    status = status == STATUS_OK ? s3_put(objects->http.curl, target, object, error) : status;
+    enum status status;
+    uint64_t since_ms = 0;
+    do {
+        status = ready_for_objects(objects, target, error);
+        status = status == STATUS_OK ? s3_put(objects->http.curl, target, object, error) : status;
+    } while (wait_to_repeat(objects, status, &since_ms));
     objects->failure = failure_of(status, objects->http.requests);
     return connector_explain(&objects->http, target, status, error);
 }
@@ -181,11 +223,29 @@ enum status objects_get_range(struct objects *objects, const struct target *targ
                    ? folder_get_range(target, object, range, out, error)
                    : STATUS_DENIED;
     }
-    enum status status = ready_for_objects(objects, target, error);
-    status = status == STATUS_OK
-                 ? s3_get_range(objects->http.curl, target, object, range, out, error)
-                 : status;
+    enum status status;
+    uint64_t since_ms = 0;
+    do {
+        status = ready_for_objects(objects, target, error);
+        status = status == STATUS_OK
+                     ? s3_get_range(objects->http.curl, target, object, range, out, error)
+                     : status;
+    } while (wait_to_repeat(objects, status, &since_ms));
     return connector_explain(&objects->http, target, status, error);
+}
+
+static enum status list_page(struct objects *objects, const struct target *target,
+                             const struct objects_listing *listing, struct s3_cursor *cursor,
+                             struct error *error)
+{
+    enum status status;
+    uint64_t since_ms = 0, pages = cursor->pages;
+    do { /* the visitor may have used the handle */
+        status = ready_for_objects(objects, target, error);
+        status = status == STATUS_OK ? s3_list(objects->http.curl, target, listing, cursor, error)
+                                     : status;
+    } while (cursor->pages == pages && wait_to_repeat(objects, status, &since_ms));
+    return status;
 }
 
 enum status objects_each(struct objects *objects, const struct target *target,
@@ -197,10 +257,8 @@ enum status objects_each(struct objects *objects, const struct target *target,
     }
     struct s3_cursor cursor = {0};
     enum status status = STATUS_OK;
-    do { /* the visitor may have used the handle */
-        status = ready_for_objects(objects, target, error);
-        status = status == STATUS_OK ? s3_list(objects->http.curl, target, listing, &cursor, error)
-                                     : status;
+    do {
+        status = list_page(objects, target, listing, &cursor, error);
     } while (status == STATUS_OK && cursor.token[0] != '\0');
     return connector_explain(&objects->http, target, status, error);
 }

@@ -47,6 +47,9 @@ struct objects;
 /* `stop`: a request under way ends when it becomes true. Both are borrowed. NULL: out of memory. */
 struct objects *objects_new(const struct guard *guard, const atomic_bool *stop);
 void objects_free(struct objects *objects);
+/* For jobs that need many requests in a row. While it is on, each put, read of a range and page of a
+ * listing is repeated for up to 65 s if the store responds with 429 or 503. Off at first. */
+void objects_wait_if_throttled(struct objects *objects, bool waits);
 
 /* For the whole process, before its first request: objects_put() and objects_try() reject the names of
  * this cluster's archive, at any target. `cluster` is its UUID, and is copied. */

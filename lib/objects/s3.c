@@ -569,6 +569,7 @@ enum status s3_list(CURL *curl, const struct target *target, const struct object
     }
     const char *token = element_text(r.xml, "NextContinuationToken");
     cursor->token[0] = '\0';
+    cursor->pages++;
     if (!is_listing(r.xml) ||
         (token[0] != '\0' &&
          write_encoded(token, cursor->token, sizeof(cursor->token)) != STATUS_OK)) {

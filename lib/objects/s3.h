@@ -20,6 +20,7 @@ NODISCARD enum status s3_get_range(CURL *curl, const struct target *target,
 /* Where a listing goes on. Zeroed at first; its token is empty again after the last page. */
 struct s3_cursor {
     char token[3 * 1024];
+    uint64_t pages; /* that the store has returned, even if their visitor failed */
 };
 /* Visits one page. */
 NODISCARD enum status s3_list(CURL *curl, const struct target *target,

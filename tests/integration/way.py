@@ -34,7 +34,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if abs(calendar.timegm(time.strptime(self.headers["x-amz-date"], "%Y%m%dT%H%M%SZ")) - time.time()) > 900:  # as S3 does
             status, headers, answer = 403, {}, b"<Error><Code>RequestTimeTooSkewed</Code></Error>"
         elif status := way.rejects(self.command, self.path, self.client_address[1]):
-            headers, answer = {}, b"<Error><Code>Rejected</Code></Error>"
+            headers, answer = {"Retry-After": "1"} if status == 429 else {}, b"<Error><Code>Rejected</Code></Error>"
         else:
             status, headers, answer = (503, {}, b"") if way.refuses(self.command, self.path) else way.ask(request)
         way.answered.append(Exchange(self.command, self.path, status, size, len(answer)))

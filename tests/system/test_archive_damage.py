@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import time
 
 import pytest
 from archive_restore import fetch_state, lose, restore, state_of, wait_restored, wait_safe
@@ -426,3 +427,35 @@ def test_a_worker_that_the_store_rejects_leaves_its_shards(start, status, only_r
     assert not archive.status()["problems"]
     archive.way.rejects = lambda *_: None
     archive.wait("it is back", lambda: [worker["error"] for worker in archive.status()["workers"]] == ["", ""])
+
+
+def one_a_second(part):
+    """For Way.rejects: a rate limit for the reads and listings that have `part` in their path."""
+    def rejects(method, path, _):
+        nonlocal free_at
+        if method != "GET" or part not in path:
+            return None
+        if time.monotonic() < free_at:
+            return 429
+        free_at = time.monotonic() + 1
+        return None
+    free_at = 0
+    return rejects
+
+
+@pytest.mark.s3
+@pytest.mark.parametrize("part", ["state", "packs"])
+def test_a_restore_keeps_to_the_rate_limit_of_the_store(start, part):
+    archive = start()
+    records = archive.create("s", local="24h")
+    for _ in range(4):
+        records.put(10)
+        wait_safe(archive)
+    lose(archive.cluster)()
+    archive.way.rejects = one_a_second(part)
+    fetch_state(archive)
+    archive.way.rejects = one_a_second("packs")
+    restore(archive)
+    assert any(one.status == 429 for one in archive.way.answered)
+    records.check()
+    assert not archive.status()["problems"]

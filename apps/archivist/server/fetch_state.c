@@ -535,7 +535,10 @@ int fetch_state_main(int argc, char **argv)
                                 (s.objects = objects_new(&guard, &never)) == NULL)) {
         status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");
     }
-    status = status == STATUS_OK ? search_all(&s) : status;
+    if (status == STATUS_OK) {
+        objects_wait_if_throttled(s.objects, true);
+        status = search_all(&s);
+    }
     status = status == STATUS_OK ? choose_line(&s) : status;
     status = status == STATUS_OK ? run(&s) : status;
     objects_free(s.objects);

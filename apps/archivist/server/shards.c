@@ -201,6 +201,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
     worker->long_repair_ms = has_turn ? UINT64_MAX : worker->long_repair_ms;
     worker_unlock(worker);
     lane->was_denied = false;
+    objects_wait_if_throttled(lane->objects, restores || has_turn);
     enum status status = restores ? restore(worker, &job) : archive_advance(&job);
     worker_lock(worker);
     if (has_turn) {
