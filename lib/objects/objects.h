@@ -31,6 +31,7 @@ struct objects_range {
 
 struct objects_listing {
     const char *bucket, *prefix;
+    const char *after; /* keys up to this one may be left out; NULL: none */
     /* In place of objects, what their keys have up to the first slash after the prefix, which then
      * is empty or ends with a slash. */
     bool only_folders;

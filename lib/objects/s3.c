@@ -556,11 +556,14 @@ enum status s3_list(CURL *curl, const struct target *target, const struct object
                         .target = target,
                         .object = {.bucket = listing->bucket, .key = bytes_of("", 0)}};
     char key[QUERY_BYTES / 2];
-    bool goes_on = cursor->token[0] != '\0';
+    char after[QUERY_BYTES / 2] = "";
+    bool goes_on = cursor->token[0] != '\0', skips = !goes_on && listing->after != NULL;
     if (write_encoded(listing->prefix, key, sizeof(key)) != STATUS_OK ||
-        snprintf(r.query, sizeof(r.query), "%s%s%s%sencoding-type=url&list-type=2&prefix=%s",
+        (skips && write_encoded(listing->after, after, sizeof(after)) != STATUS_OK) ||
+        snprintf(r.query, sizeof(r.query), "%s%s%s%sencoding-type=url&list-type=2&prefix=%s%s%s",
                  goes_on ? "continuation-token=" : "", cursor->token, goes_on ? "&" : "",
-                 listing->only_folders ? "delimiter=%2F&" : "", key) >= (int)sizeof(r.query)) {
+                 listing->only_folders ? "delimiter=%2F&" : "", key, skips ? "&start-after=" : "",
+                 after) >= (int)sizeof(r.query)) {
         return error_set(error, STATUS_INVALID, "the prefix %s is too long", listing->prefix);
     }
     enum status status = ask(curl, &r, error);

@@ -1,4 +1,6 @@
 /* Where a shard's batches may be, by a listing and without its tree. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/archivist/core/salvage.h"
@@ -61,27 +63,53 @@ static enum status note_object(void *context, const char *name, uint64_t bytes)
     return kind == ARCHIVE_HEAD ? STATUS_OK : add(copies, copy);
 }
 
-enum status copies_visit(struct archive_job *job, archive_visit *visit, void *visitor)
+/* Pieces and pages sort by their first offsets, and heads after them. */
+static enum status visit_line(struct archive_job *job, uint64_t line, uint64_t begin,
+                              archive_visit *visit, void *visitor)
+{
+    const struct archive_io *io = job->io;
+    char digits[24];
+    (void)snprintf(digits, sizeof(digits), "%012" PRIx64, begin);
+    const struct archive_name prefix = archive_shard_prefix(line, job->row.shard, "");
+    const struct archive_name after = archive_shard_prefix(line, job->row.shard, digits);
+    return begin == 0 || io->list_after == NULL
+               ? io->list(io->context, prefix.text, visit, visitor, &job->error)
+               : io->list_after(io->context, prefix.text, after.text, visit, visitor, &job->error);
+}
+
+enum status copies_visit(struct archive_job *job, uint64_t begin, archive_visit *visit,
+                         void *visitor)
 {
     enum status status = STATUS_OK;
     for (size_t age = 0; age <= job->view.old_line_count && status == STATUS_OK &&
                          job_shard_is_in(job, job_line(&job->view, age));
          age++) {
-        const struct archive_name prefix =
-            archive_shard_prefix(job_line(&job->view, age), job->row.shard, "");
-        status = job->io->list(job->io->context, prefix.text, visit, visitor, &job->error);
+        status = visit_line(job, job_line(&job->view, age), begin, visit, visitor);
     }
     return status;
 }
 
-enum status copies_list(struct archive_job *job, uint64_t from, struct copies *out)
+/* An upload that was not committed may overlap a few later pieces, so a whole page is the margin. */
+static uint64_t listing_begin(const struct archive_head *head, uint64_t from)
+{
+    for (uint32_t level = 1; head != NULL && level < ARCHIVE_LEVELS; level++) {
+        const struct archive_node *node = &head->levels[level];
+        if (node->count > 0 && node->entries[node->count - 1].object.end <= from) {
+            return node->entries[node->count - 1].object.begin;
+        }
+    }
+    return 0;
+}
+
+enum status copies_list(struct archive_job *job, const struct archive_head *head, uint64_t from,
+                        struct copies *out)
 {
     *out = (struct copies){.job = job, .from = from};
     /* A head that the restore has rebuilt says nothing of where the log ended. */
     if (job->row.state != ARCHIVE_RESTORING || job->row.head.line != job->view.line) {
         out->newest = job->row.head;
     }
-    enum status status = copies_visit(job, note_object, out);
+    enum status status = copies_visit(job, listing_begin(head, from), note_object, out);
     array_sort(out->all, out->count, sizeof(*out->all), by_begin);
     return status;
 }

@@ -45,6 +45,9 @@ struct archive_io {
     /* Every object whose name begins with the prefix, in any order. */
     enum status (*list)(void *context, const char *prefix, archive_visit *visit, void *visitor,
                         struct error *error);
+    /* The same, but names up to `after` may be left out. May be NULL. */
+    enum status (*list_after)(void *context, const char *prefix, const char *after,
+                              archive_visit *visit, void *visitor, struct error *error);
     /* The first parts of all names, which are the lines. */
     enum status (*list_lines)(void *context, archive_visit *visit, void *visitor,
                               struct error *error);

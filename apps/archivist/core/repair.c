@@ -43,7 +43,8 @@ static enum status repair_open(struct repair *r, uint64_t from)
     }
     job->tenure->attempt++;
     r->salvage = (struct salvage){.job = job, .head = &r->tree->head};
-    return copies_list(job, from, &r->salvage.copies);
+    return copies_list(job, from == job->row.tip.end ? &r->tree->head : NULL, from,
+                       &r->salvage.copies);
 }
 
 /* ---- holes ---- */

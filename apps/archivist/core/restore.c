@@ -108,7 +108,7 @@ static enum status check_not_abandoned(struct archive_job *job, const struct arc
     }
     const struct archive_object *last = &pieces->entries[pieces->count - 1].object;
     AUTO(copies_release) struct copies copies = {0};
-    enum status status = copies_list(job, last->begin, &copies);
+    enum status status = copies_list(job, head, last->begin, &copies);
     return status == STATUS_OK && copies_abandoned_from(&copies, last) != UINT64_MAX
                ? STATUS_CORRUPT
                : status;
@@ -169,7 +169,7 @@ static enum status check_continued(struct adoption *adoption, const struct archi
     struct copies *copies = &adoption->copies;
     enum status status = STATUS_OK;
     if (copies->job == NULL) {
-        status = copies_list(adoption->job, adoption->job->row.tip.end, copies);
+        status = copies_list(adoption->job, NULL, adoption->job->row.tip.end, copies);
         status = status == STATUS_OK ? copies_add_packs(copies, adoption->packs) : status;
     }
     for (size_t at = copies_search(copies, tip->end);

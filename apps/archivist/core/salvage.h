@@ -23,10 +23,14 @@ struct copies {
     const struct archive_packs *packs; /* borrowed; NULL: they were not added */
 };
 
-/* Lists the shard's objects in all lines that the cluster knows. */
-NODISCARD enum status copies_visit(struct archive_job *job, archive_visit *visit, void *visitor);
-/* The pieces and pages that end above `from`. *out is to be released even if this fails. */
-NODISCARD enum status copies_list(struct archive_job *job, uint64_t from, struct copies *out);
+/* Lists the shard's objects in all lines that the cluster knows. Pieces and pages that begin below
+ * `begin` may be left out. */
+NODISCARD enum status copies_visit(struct archive_job *job, uint64_t begin, archive_visit *visit,
+                                   void *visitor);
+/* The pieces and pages that end above `from`. With a `head`, which may be NULL, those that begin
+ * over a page earlier may be left out. *out is to be released even if this fails. */
+NODISCARD enum status copies_list(struct archive_job *job, const struct archive_head *head,
+                                  uint64_t from, struct copies *out);
 NODISCARD enum status copies_add_packs(struct copies *copies, const struct archive_packs *packs);
 /* A piece that the tree names, unless its line was listed: an adopted tree may reach lines of earlier
  * restores that the cluster does not know. */

@@ -149,7 +149,7 @@ enum status archive_audit(struct archive_job *job)
     if (job->row.first.offset == job->row.tip.end) {
         return STATUS_OK;
     }
-    enum status status = copies_visit(job, inventory_add, &listed);
+    enum status status = copies_visit(job, 0, inventory_add, &listed);
     if (status == STATUS_OK) {
         array_sort(listed.hashes, listed.count, sizeof(*listed.hashes), compare_piece_hashes);
         status = check(&(struct scrub){.job = job, .listed = &listed}, UINT64_MAX, UINT64_MAX);

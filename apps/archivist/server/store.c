@@ -264,6 +264,7 @@ void store_retry_deletion(struct lane *lane)
 struct visitor {
     archive_visit *visit;
     void *context;
+    const char *after; /* as in objects_listing */
     size_t root_bytes;
     enum status status; /* its own failure is not the store's */
 };
@@ -285,6 +286,7 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
     char key[STORE_KEY_BYTES];
     const struct objects_listing listing = {.bucket = store_object(lane, prefix, key).bucket,
                                             .prefix = key,
+                                            .after = visitor->after,
                                             .only_folders = only_folders,
                                             .must_be_durable = !only_folders,
                                             .visit = visit_key,
@@ -303,6 +305,15 @@ static enum status list(void *context, const char *prefix, archive_visit *visit,
 {
     return walk(context, prefix, false, &(struct visitor){.visit = visit, .context = visitor},
                 error);
+}
+
+static enum status list_after(void *context, const char *prefix, const char *after,
+                              archive_visit *visit, void *visitor, struct error *error)
+{
+    char key[STORE_KEY_BYTES];
+    (void)store_object(context, after, key);
+    return walk(context, prefix, false,
+                &(struct visitor){.visit = visit, .context = visitor, .after = key}, error);
 }
 
 static enum status list_lines(void *context, archive_visit *visit, void *visitor,
@@ -348,6 +359,7 @@ void store_connect(struct archive_io *io)
     io->get = get;
     io->remove = remove_object;
     io->list = list;
+    io->list_after = list_after;
     io->list_lines = list_lines;
     io->read = read_block;
     io->prefetch = prefetch;

@@ -12,7 +12,7 @@ static const struct target store = {.type = TARGET_S3,
 static const struct object object = {.bucket = "b", .key = {(const uint8_t *)"k", 1}};
 static long response_code;
 static const char *response;
-static char listed[256];
+static char listed[256], requested[256];
 static struct s3_cursor cursor;
 static struct error why;
 
@@ -22,6 +22,7 @@ enum status fake_run(CURL *curl, const struct target *target, struct exchange *x
                      struct error *error)
 {
     (void)curl, (void)target, (void)error;
+    (void)snprintf(requested, sizeof(requested), "%s", x->url);
     x->code = response_code;
     x->answer.size = 0;
     return buf_append(&x->answer, response, strlen(response));
@@ -113,4 +114,18 @@ TEST(deleting_what_is_not_there_succeeds_if_the_bucket_is)
     assert_int_equal(s3_delete(NULL, &store, &object, &why), STATUS_OK);
     respond(404, "<Error><Code>NoSuchBucket</Code></Error>");
     assert_int_equal(s3_delete(NULL, &store, &object, &why), STATUS_NOT_FOUND);
+}
+
+TEST(only_the_first_page_of_a_listing_names_its_start)
+{
+    const struct objects_listing listing = {
+        .bucket = "b", .prefix = "p/", .after = "p/7", .visit = on_key};
+    struct s3_cursor own = {0};
+    respond(
+        200,
+        "<ListBucketResult><NextContinuationToken>t</NextContinuationToken></ListBucketResult>");
+    assert_int_equal(s3_list(NULL, &store, &listing, &own, &why), STATUS_OK);
+    assert_non_null(strstr(requested, "&prefix=p%2F&start-after=p%2F7"));
+    assert_int_equal(s3_list(NULL, &store, &listing, &own, &why), STATUS_OK);
+    assert_null(strstr(requested, "start-after"));
 }

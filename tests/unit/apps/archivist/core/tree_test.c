@@ -185,6 +185,32 @@ TEST(an_audit_finds_missing_and_short_pieces_in_little_memory)
     empty_store();
 }
 
+static struct archive_name listed_after;
+
+static enum status list_nothing_after(void *context, const char *prefix, const char *after,
+                                      archive_visit *visit, void *visitor, struct error *error)
+{
+    (void)context, (void)prefix, (void)visit, (void)visitor, (void)error;
+    memcpy(listed_after.text, after, strlen(after) + 1);
+    return STATUS_OK;
+}
+
+TEST(a_restore_lists_only_from_the_last_page_on)
+{
+    const struct archive_io io = {
+        .put = put, .get = get, .list_after = list_nothing_after, .change = change_row};
+    store.row =
+        (struct archive_row){.shard = 7, .state = ARCHIVE_ACTIVE, .lease = 1, .chain_ms = 1};
+    struct archive_job job = {.io = &io,
+                              .view.line = 1,
+                              .row = store.row,
+                              .tenure = &(struct archive_tenure){.line = 1, .lease = 1}};
+    fill(&job, 0x1010);
+    assert_int_equal(repair_extend(&job, UINT64_MAX, &(struct archive_packs){0}), STATUS_OK);
+    assert_string_equal(listed_after.text, "0000000000000001/0/7/000000000f00");
+    empty_store();
+}
+
 static enum status tell_idle(void *context, const struct archive_row *row,
                              const struct archive_tip *probe, struct archive_log *out,
                              struct error *error)
