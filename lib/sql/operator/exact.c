@@ -144,6 +144,18 @@ enum fault scalar_exact_round(struct scalar *s, const union cell *arguments, uni
     return give_exact(s, units * unit, a.scale, out);
 }
 
+enum fault scalar_exact_quotient(struct scalar *s, const union cell *arguments, union cell *out)
+{
+    (void)s;
+    double number = arguments[0].number, unit = 1;
+    while (fabs(number) * unit < 1e11 && unit < 1e22) { /* larger powers of ten are not exact */
+        unit *= 10;
+    }
+    double nearest = round(number * unit) / unit;
+    double error = fabs(number) < 0x1p40 ? fabs(number) * 0x1p-50 : 0; /* see double_round() */
+    return give_double(fabs(nearest - number) <= error ? nearest : number, out);
+}
+
 enum fault scalar_scale_interval(struct scalar *s, const union cell *arguments, union cell *out)
 {
     if (s->e->parameter == '/' && arguments[1].number == 0) {

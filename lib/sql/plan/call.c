@@ -119,6 +119,9 @@ static struct expression *compare(struct call *call, int64_t parameter)
                    "%s and %s cannot be compared", a, b);
         return NULL;
     }
+    if (type_is_quotient(common) && !call_correct_quotients(call)) {
+        return NULL;
+    }
     bool are_exact = type_is_exact(left) && type_is_exact(right); /* 19 digits may not hold both */
     if (!are_exact &&
         (!call_as(call, 0, common, "this side") || !call_as(call, 1, common, "this side"))) {

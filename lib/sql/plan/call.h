@@ -22,6 +22,9 @@ struct expression *call_with(struct expression *e, int64_t parameter);
 /* ABS, MOD, ROUND, FLOOR, CEIL and STEP where no digit may be lost. *out_is_one false: it is none
  * of them, or its arguments are of other types. */
 struct expression *call_exact(struct call *call, bool *out_is_one);
+/* Removes the binary rounding error from arguments that are quotients of exact numbers, for a call whose
+ * result it would change: 0.3 / 0.1 is just below 3. False: out of memory. */
+bool call_correct_quotients(struct call *call);
 
 /* NULL, with an error that says what to write instead. */
 struct expression *call_unknown(struct call *call);

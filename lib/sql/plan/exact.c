@@ -66,3 +66,18 @@ struct expression *call_exact(struct call *call, bool *out_is_one)
            : call->count == 2 ? of_two(call, out_is_one)
                               : NULL;
 }
+
+bool call_correct_quotients(struct call *call)
+{
+    for (size_t i = 0; i < call->count && follows_flink(call->binder->planner); i++) {
+        struct expression **argument = &call->arguments[i];
+        if (type_is_quotient((*argument)->type) && call_is_corrected(call)) {
+            *argument = scalar_new(call->binder, call->node, (*argument)->type,
+                                   scalar_exact_quotient, argument, 1);
+            if (!*argument) {
+                return false;
+            }
+        }
+    }
+    return true;
+}

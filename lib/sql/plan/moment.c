@@ -23,7 +23,7 @@ struct expression *call_floor(struct call *call, bool is_ceil)
             return call_refuse(call, "FLOOR(s.ROWTIME TO MINUTE)",
                                "rounding a time requires TO and a unit");
         }
-        return call_as(call, 0, type_of(TYPE_DOUBLE), "this")
+        return call_correct_quotients(call) && call_as(call, 0, type_of(TYPE_DOUBLE), "this")
                    ? call_scalar(call, type_of(TYPE_DOUBLE),
                                  is_ceil ? scalar_ceil_double : scalar_floor_double)
                    : NULL;

@@ -72,6 +72,10 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
         {"'false' IS FALSE, 1e0 IS NOT TRUE, a[2] IS TRUE", "false,true,false", "true,false,false"},
         {"DATE_TRUNC('hour', TIMESTAMP '2026-10-25 01:40:00', 'Europe/Berlin')",
          "2026-10-25 00:00:00.000", "2026-10-25 01:00:00.000"},
+        {"FLOOR(0.3 / 0.1), TRUNCATE(-0.3 / 0.1), CEIL(i / 100.0 * 100)", "2,-2,8", "3,-3,7"},
+        {"0.3 / 3 >= 0.1, 3 = 0.3 / 0.1", "false,false", "true,true"},
+        {"FLOOR(2.9999999999999 / 1), 1.0 / 3 > 0.333333333333, FLOOR(0.3e0 / 0.1)", "2,true,2",
+         "2,true,2"},
         {"DATE_TRUNC('hour', ts, 'Asia/Kolkata')", "2026-03-01 09:30:00.000",
          "2026-03-01 09:30:00.000"},
     };
