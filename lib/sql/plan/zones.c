@@ -50,6 +50,38 @@ static struct expression *floor_in_zone(struct call *call, struct zone_argument 
     return call_with(e, unit_ms(local->unit));
 }
 
+/* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
+static const struct node *local_zone(const struct binder *binder, const struct node *node)
+{
+    while (node->kind == NODE_CALL && node->arguments.count > 0 &&
+           (is_among(node->name, " FLOOR CEIL CEILING STEP CAST + - ") ||
+            is_call(node, "START OF QUARTER") || is_call(node, "ADD MONTHS"))) {
+        node = node->arguments.list[0];
+    }
+    if (!is_call(node, "AT TIME ZONE")) {
+        return NULL;
+    }
+    const struct node *zone = node->arguments.list[1];
+    const struct node *inner = local_zone(binder, node->arguments.list[0]);
+    bool is_utc = zone->kind == NODE_LITERAL && type_is_text(zone->type) &&
+                  is_among(zone->value.text, " UTC GMT Z ");
+    return is_utc || (inner && node_same(binder, inner, zone)) ? NULL : zone;
+}
+
+/* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the
+ * meaning there depends on whether the column has a zone. */
+static bool converts_back(const struct call *call)
+{
+    const struct node *zone = local_zone(call->binder, call->node->arguments.list[0]);
+    if (zone && !node_same(call->binder, zone, call->node->arguments.list[1])) {
+        plan_warn(call->binder->planner->plan, call->node->place,
+                  "write CONVERT_TZ(t, 'from zone', 'to zone')",
+                  "AT TIME ZONE converts from UTC, but this is already a local time");
+        return false;
+    }
+    return zone && call_is_corrected(call);
+}
+
 struct expression *call_time_zone(struct call *call, int64_t function)
 {
     static const struct {
@@ -83,6 +115,9 @@ struct expression *call_time_zone(struct call *call, int64_t function)
     if (function == ZONE_FROM_LOCAL && !is_fixed && truncates_clock(call->node) &&
         call_is_corrected(call)) {
         return floor_in_zone(call, zone);
+    }
+    if (function == ZONE_TO_LOCAL && converts_back(call)) {
+        function = ZONE_FROM_LOCAL;
     }
     struct expression *e =
         call_scalar(call, type_of(functions[function].to), functions[function].run);

@@ -76,6 +76,8 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
         {"0.3 / 3 >= 0.1, 3 = 0.3 / 0.1", "false,false", "true,true"},
         {"FLOOR(2.9999999999999 / 1), 1.0 / 3 > 0.333333333333, FLOOR(0.3e0 / 0.1)", "2,true,2",
          "2,true,2"},
+        {"DATE_TRUNC('day', ts AT TIME ZONE 'Asia/Tokyo') AT TIME ZONE 'Asia/Tokyo'",
+         "2026-03-01 09:00:00.000", "2026-02-28 15:00:00.000"},
         {"DATE_TRUNC('hour', ts, 'Asia/Kolkata')", "2026-03-01 09:30:00.000",
          "2026-03-01 09:30:00.000"},
     };
@@ -211,4 +213,11 @@ TEST(a_difference_is_told_once_to_the_files_that_it_concerns)
     assert_warning(STANDARD " LEFT(s, -1) FROM e", "in PostgreSQL it leaves out");
     assert_warning(STANDARD " CAST(d AS NUMERIC) FROM e", "in PostgreSQL it keeps the fraction");
     assert_warning(STANDARD " s::NUMERIC FROM e", "in PostgreSQL it keeps all");
+}
+
+TEST(a_local_time_in_another_zone_has_a_warning)
+{
+    assert_warning(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e",
+                   "already a local time");
+    assert_warning(STANDARD " ts AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo' FROM e", NULL);
 }
