@@ -82,6 +82,35 @@ static bool converts_back(const struct call *call)
     return zone && call_is_corrected(call);
 }
 
+static bool has_any(struct bytes text, const char *const *parts)
+{
+    while (*parts && (text.size == 0 || !memmem(text.data, text.size, *parts, strlen(*parts)))) {
+        parts++;
+    }
+    return *parts != NULL;
+}
+
+/* In TO_CHAR, MON prints MAR and mon prints mar, which Java's letters cannot express. */
+static struct expression *in_case_of_format(struct call *call, struct expression *text)
+{
+    const struct node *format = call->node->arguments.list[0];
+    struct bytes given = format->spelling;
+    bool is_upper = has_any(given, (const char *[]){"MON", "DAY", "DY", NULL});
+    bool is_lower = has_any(given, (const char *[]){"mon", "day", "dy", "am", "pm", NULL});
+    if (format->kind != NODE_LITERAL || (!is_upper && !is_lower)) {
+        return text;
+    }
+    if (has_any(given, (const char *[]){"Mon", "Day", "Dy", "\"", NULL}) ||
+        (is_lower && (is_upper || has_any(given, (const char *[]){"AM", "PM", NULL})))) {
+        plan_warn(call->binder->planner->plan, format->place, "join several TO_CHAR with ||",
+                  "with mixed cases or quoted text, names are printed as Mar, Sun and PM");
+        return text;
+    }
+    scalar_fn *run = function_find(bytes_of_string(is_upper ? "UPPER" : "LOWER"), NULL)->run;
+    return call_is_corrected(call) ? scalar_new(call->binder, call->node, text->type, run, &text, 1)
+                                   : text;
+}
+
 struct expression *call_time_zone(struct call *call, int64_t function)
 {
     static const struct {
@@ -103,8 +132,9 @@ struct expression *call_time_zone(struct call *call, int64_t function)
     }
     /* In a computed format, stored applications have reported the other letters as errors. In
      * TO_CHAR they would have other meanings than in PostgreSQL. */
-    bool is_full = function == ZONE_FORMAT && constant_of(call->arguments[0], &(union cell){0}) &&
-                   !bytes_equal(call->node->written, bytes_of_string("TO_CHAR"));
+    bool is_to_char = bytes_equal(call->node->written, bytes_of_string("TO_CHAR"));
+    bool is_full =
+        function == ZONE_FORMAT && constant_of(call->arguments[0], &(union cell){0}) && !is_to_char;
     enum time_dialect dialect = is_full ? TIME_DIALECT_SQL_FULL : TIME_DIALECT_SQL;
     struct zone_argument *zone = bind_zone(call);
     if (!zone || (has_format && !call_check_format(call, dialect)) ||
@@ -127,5 +157,5 @@ struct expression *call_time_zone(struct call *call, int64_t function)
         e->parameter = call_reads_fractions(call);
         e->subject = functions[function].subject;
     }
-    return e;
+    return e && is_to_char ? in_case_of_format(call, e) : e;
 }

@@ -287,7 +287,7 @@ static struct node *folded(struct parser *parser, struct node *call, const struc
 
 /* ---- constants in the notation of other engines ---- */
 
-/* PostgreSQL's format of a time with Java's letters. */
+/* PostgreSQL's format of a time with Java's letters. The original stays as the node's spelling. */
 static void translate_format(struct parser *parser, struct node *format)
 {
     static const char *const pairs[][2] = {
@@ -311,6 +311,7 @@ static void translate_format(struct parser *parser, struct node *format)
             *to++ = *from++;
         }
     }
+    format->spelling = format->value.text;
     format->value.text = bytes_of_string(text ? text : "");
 }
 

@@ -78,6 +78,8 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
          "2,true,2"},
         {"DATE_TRUNC('day', ts AT TIME ZONE 'Asia/Tokyo') AT TIME ZONE 'Asia/Tokyo'",
          "2026-03-01 09:00:00.000", "2026-02-28 15:00:00.000"},
+        {"TO_CHAR(ts, 'DY DD-MON'), TO_CHAR(ts, 'dy HH12am'), TO_CHAR(ts, 'Dy')",
+         "Sun 01-Mar,Sun 10AM,Sun", "SUN 01-MAR,sun 10am,Sun"},
         {"DATE_TRUNC('hour', ts, 'Asia/Kolkata')", "2026-03-01 09:30:00.000",
          "2026-03-01 09:30:00.000"},
     };
@@ -220,4 +222,9 @@ TEST(a_local_time_in_another_zone_has_a_warning)
     assert_warning(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e",
                    "already a local time");
     assert_warning(STANDARD " ts AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo' FROM e", NULL);
+}
+
+TEST(mixed_cases_in_to_char_have_a_warning)
+{
+    assert_warning(STANDARD " TO_CHAR(ts, 'Dy MON') FROM e", "mixed cases");
 }
