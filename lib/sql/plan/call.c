@@ -182,6 +182,13 @@ static struct expression *time_arithmetic(struct call *call, const char *sign, e
         return make(call, call_moved_type(call, 1, 0), run);
     }
     if (sign[0] == '-' && type_is_time(left) && type_is_time(right)) {
+        if (left.kind == TYPE_DATE && right.kind == TYPE_DATE &&
+            call->binder->planner->is_standard) {
+            plan_warn(
+                call->binder->planner->plan, call->node->place,
+                "TIMESTAMPDIFF(DAY, earlier, later) gives the number of days",
+                "the difference of two dates is an INTERVAL, which counts seconds by default");
+        }
         return make(call, span, run);
     }
     if (is_sum && left.kind == TYPE_INTERVAL && right.kind == TYPE_INTERVAL) {

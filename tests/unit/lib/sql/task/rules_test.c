@@ -228,3 +228,9 @@ TEST(mixed_cases_in_to_char_have_a_warning)
 {
     assert_warning(STANDARD " TO_CHAR(ts, 'Dy MON') FROM e", "mixed cases");
 }
+
+TEST(a_difference_of_dates_has_a_warning)
+{
+    assert_warning(STANDARD " (ts::DATE - DATE '2026-02-01')::INT FROM e", "counts seconds");
+    assert_warning(STANDARD " TIMESTAMPDIFF(DAY, DATE '2026-02-01', ts::DATE) FROM e", NULL);
+}
