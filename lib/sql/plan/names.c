@@ -391,7 +391,8 @@ bool node_same(const struct binder *binder, const struct node *a, const struct n
         return left && right && left->index == right->index;
     }
     if (a->kind == NODE_LITERAL) {
-        return a->type.scale == b->type.scale && cell_compare(a->type, a->value, b->value) == 0;
+        return a->type.scale == b->type.scale && cell_compare(a->type, a->value, b->value) == 0 &&
+               (a->name_cases == b->name_cases || binder->planner->plan->rules < SQL_RULES_3);
     }
     if (!bytes_equal(a->name, b->name) || !same_window(binder, a->over, b->over)) {
         return false;

@@ -82,26 +82,15 @@ static bool converts_back(const struct call *call)
     return zone && call_is_corrected(call);
 }
 
-static bool has_any(struct bytes text, const char *const *parts)
-{
-    while (*parts && (text.size == 0 || !memmem(text.data, text.size, *parts, strlen(*parts)))) {
-        parts++;
-    }
-    return *parts != NULL;
-}
-
 /* In TO_CHAR, MON prints MAR and mon prints mar, which Java's letters cannot express. */
 static struct expression *in_case_of_format(struct call *call, struct expression *text)
 {
     const struct node *format = call->node->arguments.list[0];
-    struct bytes given = format->spelling;
-    bool is_upper = has_any(given, (const char *[]){"MON", "DAY", "DY", NULL});
-    bool is_lower = has_any(given, (const char *[]){"mon", "day", "dy", "am", "pm", NULL});
-    if (format->kind != NODE_LITERAL || (!is_upper && !is_lower)) {
+    if ((format->name_cases & (NAMES_UPPER | NAMES_LOWER)) == 0) {
         return text;
     }
-    if (has_any(given, (const char *[]){"Mon", "Day", "Dy", "\"", NULL}) ||
-        (is_lower && (is_upper || has_any(given, (const char *[]){"AM", "PM", NULL})))) {
+    bool is_upper = (format->name_cases & ~NAMES_NOT_LOWER) == NAMES_UPPER;
+    if (!is_upper && format->name_cases != NAMES_LOWER) {
         plan_warn(call->binder->planner->plan, format->place, "join several TO_CHAR with ||",
                   "with mixed cases or quoted text, names are printed as Mar, Sun and PM");
         return text;

@@ -287,7 +287,19 @@ static struct node *folded(struct parser *parser, struct node *call, const struc
 
 /* ---- constants in the notation of other engines ---- */
 
-/* PostgreSQL's format of a time with Java's letters. The original stays as the node's spelling. */
+/* Of one field of a format, which becomes these letters of Java. */
+static uint8_t name_case(const char *field, const char *letters)
+{
+    if (letters[0] == 'a') {
+        return field[0] >= 'a' ? NAMES_LOWER : NAMES_NOT_LOWER;
+    }
+    if (letters[0] != 'E' && strncmp(letters, "MMM", 3) != 0) {
+        return field[0] == '"' ? NAMES_UNCHANGED : 0;
+    }
+    return field[0] >= 'a' ? NAMES_LOWER : field[1] >= 'a' ? NAMES_UNCHANGED : NAMES_UPPER;
+}
+
+/* PostgreSQL's format of a time with Java's letters. */
 static void translate_format(struct parser *parser, struct node *format)
 {
     static const char *const pairs[][2] = {
@@ -305,13 +317,13 @@ static void translate_format(struct parser *parser, struct node *format)
         }
         is_quoted ^= *from == '"';
         if (i < PAIRS) {
+            format->name_cases |= name_case(from, pairs[i][1]);
             to = stpcpy(to, pairs[i][1]);
             from += strlen(pairs[i][0]);
         } else {
             *to++ = *from++;
         }
     }
-    format->spelling = format->value.text;
     format->value.text = bytes_of_string(text ? text : "");
 }
 

@@ -71,6 +71,9 @@ struct nodes {
     struct node **list;
 };
 
+/* What a format of TO_CHAR needs for its names, as bits: MON, mon, Mon or quoted text, and AM. */
+enum { NAMES_UPPER = 1, NAMES_LOWER = 2, NAMES_UNCHANGED = 4, NAMES_NOT_LOWER = 8 };
+
 struct node {
     enum node_kind kind;
     struct place place;
@@ -90,6 +93,7 @@ struct node {
     bool respects_nulls;    /* RESPECT NULLS */
     bool is_built_in;       /* even if the application has a function of this name */
     bool has_filter;        /* FILTER (WHERE …) has become a CASE around the first argument */
+    uint8_t name_cases;     /* of a translated time format: NAMES_UPPER and the like */
     struct window *over;    /* NULL: none */
     struct select *query;   /* of NODE_QUERY */
     struct bytes written;   /* the function whose definition this is; empty: none */

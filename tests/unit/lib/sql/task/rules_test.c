@@ -227,6 +227,15 @@ TEST(a_local_time_in_another_zone_has_a_warning)
 TEST(mixed_cases_in_to_char_have_a_warning)
 {
     assert_warning(STANDARD " TO_CHAR(ts, 'Dy MON') FROM e", "mixed cases");
+    assert_warning(STANDARD " TO_CHAR(ts, 'MonDDYYYY') FROM e", NULL);
+    assert_int_equal(chosen_rules("TO_CHAR(ts, 'MMDDYYYY')"), SQL_RULES_2);
+}
+
+TEST(formats_in_different_cases_are_different_terms)
+{
+    assert_string_equal(
+        value(SQL_RULES_3, STANDARD, "MAX(TO_CHAR(ts, 'MON')), MAX(TO_CHAR(ts, 'Mon'))"),
+        "MAR,Mar");
 }
 
 TEST(a_difference_of_dates_has_a_warning)
