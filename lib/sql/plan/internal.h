@@ -43,6 +43,7 @@ struct visible {
     size_t key_part;        /* which column of its relation's key it is, from 1; 0: none */
     size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
     bool is_rank;   /* of top N */
+    const struct node *zone; /* a literal: it holds local times of that zone; NULL: not known */
 };
 
 /* Where rows come from: a stream, or the last operator of a query within. */
@@ -236,6 +237,9 @@ bool mentions_name(const struct node *node, struct bytes name);
 const struct node *member_access(const struct binder *binder, const struct node *node);
 /* An expression reads this column, so an input must not skip it. */
 void column_note_read(struct planner *planner, const struct visible *column);
+/* visible.zone for a column that `node` computes. */
+const struct node *column_zone(const struct binder *binder, const struct node *node,
+                               struct type type);
 bool node_same(const struct binder *binder, const struct node *a, const struct node *b);
 /* A stream of the cluster that a SELECT names. NOT_FOUND: there is none. Any other failure is an
  * error of the plan already. */

@@ -137,6 +137,7 @@ static struct expression *append_item(struct binder *binder, const struct item *
     column->name = item->alias;
     column->spelling = item->spelling;
     column->rising = rising->kind != TERM_KEY ? rising : NULL;
+    column->zone = column_zone(binder, item->value, value->type);
     column->offset = time_offset_of(binder, item->value);
     column->is_event_time = mentions_event_time(binder, item->value);
     return value;

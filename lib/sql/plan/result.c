@@ -423,6 +423,8 @@ bool query_result(struct query *query, struct relation *out)
             .record = query->results[i].record,
             .type = out->types[COLUMN_FIRST + i],
             .index = COLUMN_FIRST + i,
+            .zone =
+                column_zone(&query->binder, query->results[i].node, out->types[COLUMN_FIRST + i]),
             .rising = rising[i].kind != TERM_KEY ? &rising[i] : NULL,
             .offset = keeps_times ? time_offset_of(&query->binder, query->results[i].node)
                                   : (struct time_offset){.is_known = rising[i].is_time},

@@ -54,9 +54,13 @@ static struct expression *floor_in_zone(struct call *call, struct zone_argument 
 static const struct node *local_zone(const struct binder *binder, const struct node *node)
 {
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
-           (is_among(node->name, " FLOOR CEIL CEILING STEP CAST + - ") ||
+           (is_among(node->name, " FLOOR CEIL CEILING STEP CAST MIN MAX + - ") ||
             is_call(node, "START OF QUARTER") || is_call(node, "ADD MONTHS"))) {
         node = node->arguments.list[0];
+    }
+    if (node->kind == NODE_NAME && binder->relation && !binder->parameters) {
+        const struct visible *column = name_resolve(binder, node, true);
+        return column ? column->zone : NULL;
     }
     if (!is_call(node, "AT TIME ZONE")) {
         return NULL;
@@ -66,6 +70,13 @@ static const struct node *local_zone(const struct binder *binder, const struct n
     bool is_utc = zone->kind == NODE_LITERAL && type_is_text(zone->type) &&
                   is_among(zone->value.text, " UTC GMT Z ");
     return is_utc || (inner && node_same(binder, inner, zone)) ? NULL : zone;
+}
+
+const struct node *column_zone(const struct binder *binder, const struct node *node,
+                               struct type type)
+{
+    const struct node *zone = type_is_time(type) ? local_zone(binder, node) : NULL;
+    return zone && zone->kind == NODE_LITERAL ? zone : NULL;
 }
 
 /* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the

@@ -217,6 +217,14 @@ TEST(a_difference_is_told_once_to_the_files_that_it_concerns)
     assert_warning(STANDARD " s::NUMERIC FROM e", "in PostgreSQL it keeps all");
 }
 
+TEST(a_local_time_of_a_subquery_converts_back)
+{
+    const char *sql = STANDARD " DATE_TRUNC('day', l) AT TIME ZONE 'Asia/Tokyo' FROM "
+                               "(SELECT ts AT TIME ZONE 'Asia/Tokyo' AS l FROM e) AS v";
+    assert_string_equal(rows(SQL_RULES_2, sql), "2026-03-01 09:00:00.000");
+    assert_string_equal(rows(SQL_RULES_3, sql), "2026-02-28 15:00:00.000");
+}
+
 TEST(a_local_time_in_another_zone_has_a_warning)
 {
     assert_warning(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e",
