@@ -214,6 +214,14 @@ static struct state state_of(struct span *span, struct ring *ring, size_t i,
                                              sum->older, &sum->state);
 }
 
+/* LAG … IGNORE NULLS counts only the values before the current row. Before SQL_RULES_3 it took the last
+ * value for that of the current row. */
+static bool lag_skips_nulls(const struct op *op, const struct aggregate *a)
+{
+    return a->kind == AGGREGATE_LAG && a->ignores_nulls && a->parameter > 0 &&
+           op->flow->rules >= SQL_RULES_3;
+}
+
 /* False: NULL. */
 static bool result(struct span *span, struct ring *ring, size_t i, union cell *out,
                    enum fault *fault)
@@ -238,6 +246,11 @@ static bool result(struct span *span, struct ring *ring, size_t i, union cell *o
                     : a->kind == AGGREGATE_LAG ? a->parameter
                                                : 0;
         bool from_end = a->kind == AGGREGATE_LAST || a->kind == AGGREGATE_LAG;
+        if (lag_skips_nulls(span->op, a)) {
+            bool is_current_null;
+            (void)cell_at(span, ring, ring->last - 1, i, &is_current_null);
+            n -= is_current_null;
+        }
         row = nth_row(span, ring, i, n, from_end, a->ignores_nulls);
     }
     if (row == UINT64_MAX) {
@@ -321,7 +334,9 @@ static bool frame_row(struct frame *frame, struct batch *out, struct flow_fault 
                                          : !group_result(g, &g->group, i, cell, &report->fault);
         report->where = report->fault != before ? g->aggregates[i].argument : report->where;
         if (frame->defaults[i] && ring &&
-            ring->last - ring->first <= (uint64_t)g->aggregates[i].parameter) {
+            (lag_skips_nulls(g->op, &g->aggregates[i])
+                 ? column->nulls[out->count]
+                 : ring->last - ring->first <= (uint64_t)g->aggregates[i].parameter)) {
             *cell = frame->defaults[i]->cells[r];
             column->nulls[out->count] = frame->defaults[i]->nulls[r];
         }

@@ -1,5 +1,5 @@
 /* Aggregates: behind GROUP BY, and over sliding windows. */
-#include "lib/sql/plan/differences.h"
+#include "lib/sql/plan/call.h"
 #include "lib/sql/plan/nested.h"
 
 bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out)
@@ -105,6 +105,9 @@ static bool take_parameter(struct binder *binder, const struct node *node, struc
     } else if (out->kind != AGGREGATE_LAG) {
         plan_error(binder->planner, node->place, NULL, "the second argument is missing");
         return false;
+    }
+    if (out->kind == AGGREGATE_LAG && out->ignores_nulls) { /* the operator follows the rules */
+        (void)call_is_corrected(&(struct call){.binder = binder, .node = node});
     }
     if (out->kind == AGGREGATE_LAG && node->arguments.count > 2) {
         out->otherwise =

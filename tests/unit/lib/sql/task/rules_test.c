@@ -251,3 +251,13 @@ TEST(a_difference_of_dates_has_a_warning)
     assert_warning(STANDARD " (ts::DATE - DATE '2026-02-01')::INT FROM e", "counts seconds");
     assert_warning(STANDARD " TIMESTAMPDIFF(DAY, DATE '2026-02-01', ts::DATE) FROM e", NULL);
 }
+
+TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
+{
+    const char *sql = STANDARD " LAG(x, 1, 0) IGNORE NULLS OVER (ROWS 9 PRECEDING)" ELEMENTS;
+    const char *record = "{\"a\":[null,1,2,null,3]}";
+    const struct plan_given released = {.rules = SQL_RULES_2};
+    assert_string_equal(replayed(sql, record), "0\n0\n1\n2\n2");
+    assert_string_equal(replayed_with(&released, sql, NULL, bytes_of_string(record)),
+                        "0\nNULL\n1\n1\n2");
+}
