@@ -385,6 +385,22 @@ static bool passes_all_changes(const struct query *query)
     return passes;
 }
 
+static bool value_may_change(const struct query *query, const struct expression *value)
+{
+    const struct relation *rows = &query->rows;
+    bool is_column = !value->run && !value->own.cells, may = false;
+    if (is_column && query->is_running) {
+        return value->index >= COLUMN_FIRST + query->grouping.terms.count;
+    }
+    for (size_t i = 0; is_column && !may && i < rows->count; i++) {
+        may = rows->columns[i].index == value->index && rows->columns[i].may_change;
+    }
+    for (size_t i = 0; !may && i < value->argument_count && plan_spend(query->planner, 1); i++) {
+        may = value->arguments[i] && value_may_change(query, value->arguments[i]);
+    }
+    return may;
+}
+
 void query_pass_key(const struct query *query, struct relation *out)
 {
     const struct relation *rows = &query->rows;
@@ -400,6 +416,7 @@ void query_pass_key(const struct query *query, struct relation *out)
         const struct expression *value = query->results[i].value;
         struct visible *column = &out->columns[i];
         column->copy_of = !value->run && !value->own.cells ? value->index + 1 : 0;
+        column->may_change = out->is_updating && value_may_change(query, value);
         if (query->is_running && column->copy_of > COLUMN_FIRST &&
             column->copy_of <= COLUMN_FIRST + out->key_count) {
             column->key_part = column->copy_of - COLUMN_FIRST;
@@ -424,5 +441,6 @@ void relation_set_key(struct relation *rows, size_t first, size_t count)
                 column->key_part = k + 1;
             }
         }
+        column->may_change = column->copy_of != 0 && column->key_part == 0;
     }
 }

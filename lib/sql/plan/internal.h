@@ -43,6 +43,7 @@ struct visible {
     size_t key_part;        /* which column of its relation's key it is, from 1; 0: none */
     size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
     bool is_rank;   /* of top N */
+    bool may_change; /* in an updating result: a later row of the same key may have another value */
     const struct node *zone; /* a literal: it holds local times of that zone; NULL: not known */
 };
 

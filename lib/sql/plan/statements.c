@@ -184,13 +184,29 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
 
 /* ---- the statements ---- */
 
+/* Whether an update of a row may give it another PRIMARY KEY in the target. */
+static bool changes_target_key(const struct planner *planner, const struct target *target,
+                               const struct relation *rows)
+{
+    const struct statement *table = keyed_table_find(planner, target->stream->name);
+    bool changes = false;
+    for (size_t i = 0; table && i < target->count; i++) {
+        struct bytes name = target->stream->columns[target->places ? target->places[i] : i].name;
+        for (size_t k = 0; rows->columns[i].may_change && k < table->names.count; k++) {
+            changes |= mentions_name(table->names.list[k], name);
+        }
+    }
+    return changes;
+}
+
 static void add_writer(struct planner *planner, const struct statement *s,
                        const struct target *target, struct plan_stream *stream)
 {
     struct relation rows;
     if (plan_statement(planner, s, target, &rows)) {
         stream->is_updating |= rows.is_updating;
-        stream->loses_rows |= rows.is_updating && planner->loses_rows;
+        stream->loses_rows |=
+            rows.is_updating && (planner->loses_rows || changes_target_key(planner, target, &rows));
         stream->own_time |= rows.own_time;
         stream->has_key = rows.has_key && stream->writers == 0;
         stream->writers++;

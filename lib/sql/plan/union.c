@@ -119,6 +119,9 @@ static bool plan_union(struct planner *planner, const struct select *select,
     for (const struct relation *rows = parts; rows < parts + count; rows++) {
         rows->feed->next = all;
         merge_offsets(planner, out, rows);
+        for (size_t i = 0; i < out->count && i < rows->count; i++) {
+            out->columns[i].may_change |= rows->columns[i].may_change;
+        }
         out->is_updating |= rows->is_updating;
         out->own_time |= rows->own_time;
         out->clock = rows->clock == out->clock ? out->clock : all;

@@ -261,3 +261,17 @@ TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
     assert_string_equal(replayed_with(&released, sql, NULL, bytes_of_string(record)),
                         "0\nNULL\n1\n1\n2");
 }
+
+#define KEYED_BY(key)                                                                   \
+    "CREATE TABLE e " COLUMNS "; CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (" key \
+    ") NOT ENFORCED) WITH ('stream' = 'o'); INSERT INTO o SELECT"
+#define BEST " s, i FROM e QUALIFY ROW_NUMBER() OVER (PARTITION BY s ORDER BY d DESC) = 1"
+
+TEST(an_output_whose_key_an_update_changes_has_a_warning)
+{
+    assert_warning(KEYED_BY("i") BEST, "stays in");
+    assert_warning(KEYED_BY("s") BEST, NULL);
+    assert_warning(KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s", "stays in");
+    assert_warning(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s", NULL);
+    assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
+}
