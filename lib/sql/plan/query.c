@@ -32,10 +32,33 @@ bool query_add(struct query *query, const struct node *node, struct bytes name, 
     return true;
 }
 
+/* Adding the columns of USING to b.* would break an INSERT that counts on their absence. */
+static void warn_of_using(const struct query *query, const struct node *star)
+{
+    for (const struct source *join = query->select->from; join; join = join->left) {
+        for (size_t i = 0; i < join->using.count; i++) {
+            const struct node *name = join->using.list[i];
+            bool is_missing = bytes_equal(name->qualifier, star->qualifier);
+            for (const struct item *item = query->select->items; item && is_missing;
+                 item = item->next) {
+                const struct node *other = item->value;
+                is_missing = other == star || !(other->kind == NODE_STAR ||
+                                                is_same_in_any_case(other->name, name->name));
+            }
+            if (is_missing) {
+                plan_warn(query->planner->plan, star->place, "select it by name, or join with ON",
+                          "this * leaves out the column \"%.*s\" of USING",
+                          NAME_ARGUMENTS(name->name));
+            }
+        }
+    }
+}
+
 /* SELECT * and s.* */
 static bool expand(struct query *query, const struct node *star)
 {
     bool has_any = false;
+    warn_of_using(query, star);
     for (size_t i = 0; i < query->rows.count; i++) {
         const struct visible *column = &query->rows.columns[i];
         bool is_wanted = star->qualifier.size == 0 || bytes_equal(star->qualifier, column->source);

@@ -275,3 +275,10 @@ TEST(an_output_whose_key_an_update_changes_has_a_warning)
     assert_warning(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s", NULL);
     assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
 }
+
+TEST(a_star_that_lacks_a_column_of_using_has_a_warning)
+{
+    assert_warning(STANDARD " r.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", "of USING");
+    assert_warning(STANDARD " r.i, r.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
+    assert_warning(STANDARD " e.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
+}
