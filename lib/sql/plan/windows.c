@@ -368,6 +368,19 @@ static size_t window_number(struct binder *rows, struct sliding *sliding,
     return slide->keys ? sliding->window_count++ : SIZE_MAX;
 }
 
+/* Event times are often equal. Only an unbounded RANGE can be written with ROWS instead. */
+static void warn_of_peers(const struct binder *rows, const struct window *window)
+{
+    plan_note_difference(rows->planner, window->place, DIFFERENCE_PEERS);
+    if (!rows->planner->script->is_flink && window->extent == EXTENT_UNBOUNDED && window->order &&
+        mentions_event_time(rows, window->order->value)) {
+        plan_warn(
+            rows->planner->plan, window->place,
+            "write ROWS UNBOUNDED PRECEDING; to add up the rows of one time, GROUP BY it first",
+            "this window leaves out later rows with the same time; other engines include them");
+    }
+}
+
 struct expression *bind_sliding(struct binder *binder, const struct node *node)
 {
     struct sliding *sliding = binder->sliding;
@@ -402,7 +415,7 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
             return NULL;
         }
         if (!window->is_rows && !node->is_built_in) {
-            plan_note_difference(binder->planner, window->place, DIFFERENCE_PEERS);
+            warn_of_peers(&rows, window);
         }
         sliding->aggregates[i].window = number;
         sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;

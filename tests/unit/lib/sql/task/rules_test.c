@@ -282,3 +282,12 @@ TEST(a_star_that_lacks_a_column_of_using_has_a_warning)
     assert_warning(STANDARD " r.i, r.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
     assert_warning(STANDARD " e.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
 }
+
+#define TIMED "CREATE TABLE e (i INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts); SELECT"
+
+TEST(a_running_sum_by_event_time_warns_of_equal_times)
+{
+    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts) FROM e", "with the same time");
+    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts ROWS UNBOUNDED PRECEDING) FROM e", NULL);
+    assert_warning(TIMED " LAG(i) OVER (ORDER BY ts) FROM e", NULL);
+}
