@@ -44,7 +44,7 @@ struct visible {
     size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
     bool is_rank;   /* of top N */
     bool may_change; /* in an updating result: a later row of the same key may have another value */
-    const struct node *zone; /* a literal: it holds local times of that zone; NULL: not known */
+    const struct node *zone; /* of its local times: a literal or &uncertain_zone; NULL: UTC */
 };
 
 /* Where rows come from: a stream, or the last operator of a query within. */
@@ -238,6 +238,10 @@ bool mentions_name(const struct node *node, struct bytes name);
 const struct node *member_access(const struct binder *binder, const struct node *node);
 /* An expression reads this column, so an input must not skip it. */
 void column_note_read(struct planner *planner, const struct visible *column);
+/* The zone of a value that may be a local time. It equals no zone, so AT TIME ZONE warns. */
+extern const struct node uncertain_zone;
+/* visible.zone for a column that has the values of two others. */
+const struct node *common_zone(struct planner *planner, const struct node *a, const struct node *b);
 /* visible.zone for a column that `node` computes. */
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type);

@@ -424,7 +424,7 @@ bool query_result(struct query *query, struct relation *out)
             .type = out->types[COLUMN_FIRST + i],
             .index = COLUMN_FIRST + i,
             .zone =
-                column_zone(&query->binder, query->results[i].node, out->types[COLUMN_FIRST + i]),
+                column_zone(&query->binder, query->results[i].node, query->results[i].value->type),
             .rising = rising[i].kind != TERM_KEY ? &rising[i] : NULL,
             .offset = keeps_times ? time_offset_of(&query->binder, query->results[i].node)
                                   : (struct time_offset){.is_known = rising[i].is_time},

@@ -121,6 +121,8 @@ static bool plan_union(struct planner *planner, const struct select *select,
         merge_offsets(planner, out, rows);
         for (size_t i = 0; i < out->count && i < rows->count; i++) {
             out->columns[i].may_change |= rows->columns[i].may_change;
+            out->columns[i].zone =
+                common_zone(planner, out->columns[i].zone, rows->columns[i].zone);
         }
         out->is_updating |= rows->is_updating;
         out->own_time |= rows->own_time;

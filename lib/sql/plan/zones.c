@@ -50,20 +50,42 @@ static struct expression *floor_in_zone(struct call *call, struct zone_argument 
     return call_with(e, unit_ms(local->unit));
 }
 
+const struct node uncertain_zone = {.kind = NODE_STAR};
+
+static const struct node *local_zone(const struct binder *binder, const struct node *node);
+
+/* Whether the call may return a local time that it was given. */
+static bool passes_local_time(const struct binder *binder, const struct node *node)
+{
+    if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME")) {
+        return false;
+    }
+    size_t count = node->arguments.count;
+    for (size_t i = 0; i < count && plan_spend(binder->planner, 1); i++) {
+        bool is_condition = is_call(node, "CASE") && i % 2 == 0 && i + 1 < count;
+        if (!is_condition && local_zone(binder, node->arguments.list[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
 static const struct node *local_zone(const struct binder *binder, const struct node *node)
 {
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
            (is_among(node->name, " FLOOR CEIL CEILING STEP CAST MIN MAX + - ") ||
             is_call(node, "START OF QUARTER") || is_call(node, "ADD MONTHS"))) {
-        node = node->arguments.list[0];
+        bool is_turned = is_call(node, "+") && node->arguments.count == 2 &&
+                         node->arguments.list[0]->type.kind == TYPE_INTERVAL;
+        node = node->arguments.list[is_turned];
     }
     if (node->kind == NODE_NAME && binder->relation && !binder->parameters) {
         const struct visible *column = name_resolve(binder, node, true);
         return column ? column->zone : NULL;
     }
     if (!is_call(node, "AT TIME ZONE")) {
-        return NULL;
+        return passes_local_time(binder, node) ? &uncertain_zone : NULL;
     }
     const struct node *zone = node->arguments.list[1];
     const struct node *inner = local_zone(binder, node->arguments.list[0]);
@@ -76,7 +98,13 @@ const struct node *column_zone(const struct binder *binder, const struct node *n
                                struct type type)
 {
     const struct node *zone = type_is_time(type) ? local_zone(binder, node) : NULL;
-    return zone && zone->kind == NODE_LITERAL ? zone : NULL;
+    return !zone || zone->kind == NODE_LITERAL ? zone : &uncertain_zone;
+}
+
+const struct node *common_zone(struct planner *planner, const struct node *a, const struct node *b)
+{
+    bool is_same = a == b || (a && b && node_same(&(struct binder){.planner = planner}, a, b));
+    return is_same ? a : &uncertain_zone;
 }
 
 /* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the

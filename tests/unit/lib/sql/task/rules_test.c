@@ -291,3 +291,23 @@ TEST(a_running_sum_by_event_time_warns_of_equal_times)
     assert_warning(TIMED " SUM(i) OVER (ORDER BY ts ROWS UNBOUNDED PRECEDING) FROM e", NULL);
     assert_warning(TIMED " LAG(i) OVER (ORDER BY ts) FROM e", NULL);
 }
+
+#define TOKYO " AT TIME ZONE 'Asia/Tokyo'"
+
+TEST(a_time_that_may_be_local_has_a_warning)
+{
+    const char *warning = "already a local time";
+    assert_warning(STANDARD " COALESCE(ts" TOKYO ", ts)" TOKYO " FROM e", warning);
+    assert_warning(STANDARD " (CASE WHEN i > 0 THEN ts" TOKYO " END)" TOKYO " FROM e", warning);
+    assert_warning(STANDARD " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v",
+                   warning);
+    assert_warning(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
+                            " AS l FROM e UNION ALL SELECT ts FROM e) v",
+                   warning);
+    assert_warning("CREATE TABLE e " COLUMNS
+                   "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
+                   " FROM e; SELECT l" TOKYO " FROM m",
+                   warning);
+    assert_warning(STANDARD " (CASE WHEN ts" TOKYO " > ts THEN ts END)" TOKYO " FROM e", NULL);
+    assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
+}
