@@ -76,6 +76,11 @@ struct expression *call_extract(struct call *call)
         return call_refuse(call, "EXTRACT(HOUR FROM s.ROWTIME)",
                            "EXTRACT requires a date or time after FROM");
     }
+    if (type.kind == TYPE_INTERVAL && call->node->unit >= UNIT_MONTH) {
+        plan_warn(call->binder->planner->plan, call->node->place,
+                  "write TIMESTAMPDIFF(YEAR, earlier, later), or MONTH",
+                  "an interval has no years or months, so this reads it as a time since 1970");
+    }
     struct type seconds = {.kind = TYPE_DOUBLE, .length = FRACTION_CUT};
     type = call->node->unit == UNIT_SECOND ? seconds : type_of(TYPE_BIGINT);
     return call_with(call_scalar(call, type, scalar_extract), letters[call->node->unit]);

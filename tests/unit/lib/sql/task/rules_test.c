@@ -311,3 +311,10 @@ TEST(a_time_that_may_be_local_has_a_warning)
     assert_warning(STANDARD " (CASE WHEN ts" TOKYO " > ts THEN ts END)" TOKYO " FROM e", NULL);
     assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
 }
+
+TEST(the_year_of_an_interval_and_the_date_of_a_text_have_warnings)
+{
+    assert_warning(STANDARD " EXTRACT(YEAR FROM ts - ts) FROM e", "no years or months");
+    assert_warning(STANDARD " CAST(s AS DATE) FROM e", "that in UTC");
+    assert_warning(STANDARD " CAST(LEFT(s, 10) AS DATE), '2026-03-01'::DATE FROM e", NULL);
+}
