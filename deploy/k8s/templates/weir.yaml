@@ -54,6 +54,7 @@
 {{- if lt (get $counts "broker" | default 0 | int) 3 }}{{ $_ := unset $counts "broker" }}{{ end }}
 {{- range list "controller" "broker" }}
   {{- $values := index $.Values . }}
+  {{- if not (or $values.replicas (get $counts .)) }}{{ include "weir.checkKeptVolumes" (list $ .) }}{{ end }}
   {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) $values.initialReplicas) }}
 {{- end }}
 
