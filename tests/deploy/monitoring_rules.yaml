@@ -33,6 +33,23 @@ tests:
             exp_annotations:
               summary: 10.0.0.7:9311 does not answer
               description: Its process, its machine or the way to it is gone.
+  - name: one broker crashes every five minutes, and another is upgraded
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="weir-broker",instance="broker-1"}', values: '0x4 300x4 600x4 900x4 1200x4'}
+      - {series: 'process_start_time_seconds{job="weir-broker",instance="broker-2"}', values: '0x4 300x19'}
+      - {series: 'process_start_time_seconds{job="other",instance="other"}', values: '0+60x24'}
+      - {series: 'weir_build_info{job="weir-broker",instance="broker-1"}', values: '1x24'}
+      - {series: 'weir_build_info{job="weir-broker",instance="broker-2"}', values: '1x24'}
+    alert_rule_test:
+      - {eval_time: 17m, alertname: WeirProcessRestarts, exp_alerts: []}
+      - eval_time: 22m
+        alertname: WeirProcessRestarts
+        exp_alerts:
+          - exp_labels: {severity: warning, job: weir-broker, instance: broker-1}
+            exp_annotations:
+              summary: broker-1 has restarted 4 times within an hour
+              description: It crashes, runs out of memory or fails its liveness probe.
   - name: a broker is lost
     interval: 10s
     input_series:

@@ -9,6 +9,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           description: 'Its process, its machine or the way to it is gone.'
+      - alert: WeirProcessRestarts
+        expr: 'changes(process_start_time_seconds[1h]) > 3 and on (instance, job) max_over_time(weir_build_info[1h])'
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has restarted {{ $value }} times within an hour'
+          description: 'It crashes, runs out of memory or fails its liveness probe.'
       - alert: WeirNoActiveController
         expr: '(sum(weir_controller_active) or vector(0)) != 1'
         for: 30s
