@@ -281,6 +281,38 @@ def stale_policy(page):
     page.submit("Save")
 
 
+def taken_policy_name(page):
+    page.cluster.run("weirctl", "key", "create", "--name", "guest", "--no-policy")
+    page.go("/access?who=guest")
+    page.click("button", "Write policy")
+    document = {"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "kinesis:DeleteStream", "Resource": "*"}]}
+    page.fill({"Name": "own", "Document": json.dumps(document)})
+    page.submit("Save")
+    page.click("button", "Write policy")
+    page.fill({"Name": "own"})
+    page.click("button", "Save")
+    page.see("has this name already")
+    expect("DeleteStream" in page.cluster.run("weirctl", "iam", "show", "guest").stdout, "the Deny is gone")
+    page.submit("Cancel")
+
+
+def stale_application(page):
+    page.cluster.create("flagged", 1)
+    sql = shop.APPLICATION.replace("'reviews'", "'flagged'")
+    page.cluster.run("weirctl", "sql", "create", "flag", "-", stdin=sql)
+    page.go("/sql/apps?app=flag")
+    page.click("link", "Edit")
+    page.click("button", "Update flag")
+    page.cluster.run("weirctl", "sql", "update", "flag", "-", stdin=sql.replace("230", "98765"))
+    page.click("button", "Update")
+    page.see("Nothing was saved")
+    page.submit("Cancel")
+    page.go("/sql/apps?app=flag")
+    page.see("98765", "region", "flag")
+    page.click("link", "Edit")
+    page.change("Update flag")
+
+
 def stale_target(page):
     def define(verb, *options):  # by its name, it is the first of the list
         page.cluster.run("weirctl", "delivery", "target", verb, "a-hook", "--function", "https://127.0.0.1:9/", *options)
@@ -353,7 +385,7 @@ def main():
         shop.build(cluster)
         return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, sql_totals,
                                   sql_run_writes_nothing, deliveries, dialog_keeps_its_change, stale_policy, stale_target, slips,
-                                  access, archive, brokers), arguments.only)
+                                  taken_policy_name, stale_application, access, archive, brokers), arguments.only)
 
 
 if __name__ == "__main__":

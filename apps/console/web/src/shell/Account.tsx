@@ -4,7 +4,7 @@ import type { ApiError, Session } from "@/api/types";
 import { useStore } from "@/lib/store";
 import { themeChoice } from "@/lib/theme";
 import { timeZone } from "@/lib/time";
-import { draft } from "@/pages/sql/draft";
+import { beginDraft } from "@/pages/sql/draft";
 import { Button, Segmented } from "@/ui/Button";
 import { Facts } from "@/ui/Layout";
 import { Failure } from "@/ui/Loaded";
@@ -22,7 +22,7 @@ export function Account({ current }: { current: Session }) {
   const signOut = async () => {
     const reply = await call("DELETE /session", {});
     if (reply.error && reply.error.code !== "unauthenticated") return setError(reply.error);
-    draft.set("");
+    beginDraft("");
     location.assign("/");
   };
   return (

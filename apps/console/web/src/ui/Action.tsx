@@ -35,7 +35,9 @@ interface Props<R extends Route, Name extends string> extends Pick<ButtonProps, 
   /** Why these values cannot be sent. */
   check?(values: Record<Name, string>): string | undefined;
   /** Before a change that replaces a whole value: whether the cluster still has what the form was filled from. */
-  isCurrent?(): Promise<boolean>;
+  isCurrent?(values: Record<Name, string>): Promise<boolean>;
+  /** If it has not: the cause and the remedy, after "Nothing was saved, because". */
+  outdated?: string;
   /** A name that the user must type, because the change cannot be undone. */
   confirm?: string;
   /** Replaces the form after success. Without it, the dialog closes. */
@@ -56,10 +58,7 @@ interface Receipt {
 /** The outcome of the last change whose dialog is gone. */
 export const lastReceipt = createStore<Receipt | null>(null);
 
-const OUTDATED = localError(
-  "conflict",
-  "Nothing was saved, because somebody has changed this since the page read it. Cancel, and open the form again.",
-);
+const OUTDATED = "somebody has changed this since the page read it. Cancel, and open the form again.";
 
 /** What a command has printed under its own name, although it succeeded. */
 function warningsOf({ output = "" }: Partial<Done>): string {
@@ -118,11 +117,11 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
   const blocked = busy || Boolean(obstacle) || typed !== (confirm ?? "");
 
   const send = async (): Promise<Result<R>> => {
-    const isCurrent = await props.isCurrent?.().catch((error: Error) => error);
+    const isCurrent = await props.isCurrent?.(form.values).catch((error: Error) => error);
     if (isCurrent instanceof Error) return { error: localError("failed", isCurrent.message) };
     if (isCurrent !== false) return call(route, args);
     changes.set(changes.get() + 1);
-    return { error: OUTDATED };
+    return { error: localError("conflict", `Nothing was saved, because ${props.outdated ?? OUTDATED}`) };
   };
 
   const onSubmit = async (event: FormEvent) => {

@@ -39,6 +39,12 @@ function syntaxError(document: string): string | undefined {
 
 export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
   const put = (values: Policy) => request(who, "Put*Policy", values);
+  const isCurrent = async ({ PolicyName }: Policy) => {
+    if (policy) return contains((await read("GET /identities/:who", { who })).Policies, policy);
+    const { result } = await read("POST /iam/:operation", request(who, "List*Policies", { MaxItems: "1000" }));
+    const { PolicyNames } = result as { PolicyNames?: string[] };
+    return !(PolicyNames || []).some((name) => name.toLowerCase() === PolicyName.toLowerCase());
+  };
   return (
     <Action
       label={policy ? "Edit" : "Write policy"}
@@ -49,7 +55,8 @@ export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
       initial={{ PolicyName: policy?.PolicyName ?? "", PolicyDocument: pretty(policy?.PolicyDocument ?? EXAMPLE) }}
       needs={iamPermission("Put*Policy", who)}
       args={put}
-      isCurrent={policy && (async () => contains((await read("GET /identities/:who", { who })).Policies, policy))}
+      isCurrent={isCurrent}
+      outdated={policy ? undefined : "a policy has this name already. Choose another name, or edit that policy."}
       command={(values) => awsCommand(put(values))}
       check={({ PolicyDocument }) => syntaxError(PolicyDocument)}
     >

@@ -1,3 +1,4 @@
+import { read } from "@/api/client";
 import { pageOf } from "@/api/subjects";
 import { navigate } from "@/lib/router";
 import { useClock } from "@/lib/time";
@@ -5,6 +6,7 @@ import { StreamField } from "@/pages/streams/StreamField";
 import { Action, POSITION_HINT } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 import { dialectOf, missingInputs, withOutput } from "./application";
+import { original } from "./draft";
 
 const BLANK = { name: "", inputs: "", output: "", from: "", dialect: "" };
 
@@ -54,6 +56,8 @@ export function UpdateApplication({ name, sql }: { name: string; sql: string }) 
       route="PUT /sql/apps/:name"
       initial={{ loss: "refuse" }}
       args={({ loss }) => ({ name, sql, accept_loss: loss === "accept" })}
+      isCurrent={async () => (await read("GET /sql/apps/:name/text", { name })).sql === original.get()}
+      outdated={`${name} does not have the SQL that you began with. Copy your changes, and choose its Edit again.`}
       onDone={() => navigate(pageOf("sql", name))}
     >
       {({ bind }) => (

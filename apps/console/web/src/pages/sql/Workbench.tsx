@@ -12,7 +12,7 @@ import { Field } from "@/ui/Field";
 import { Card } from "@/ui/Layout";
 import { Notice } from "@/ui/Status";
 import { Catalog } from "./Catalog";
-import { draft } from "./draft";
+import { beginDraft, draft } from "./draft";
 import { KeepRunning, UpdateApplication } from "./KeepRunning";
 import { Results } from "./Results";
 import { useQuery } from "./useQuery";
@@ -41,7 +41,7 @@ function useDraft(): string {
   const [linked, setLinked] = useParam("sql");
   useEffect(() => {
     if (!linked) return;
-    draft.set(linked);
+    beginDraft(linked);
     setLinked("");
   });
   return useStore(draft);
@@ -85,7 +85,7 @@ export function Workbench() {
             <Field label="From" options={STARTS} value={from} onChange={setFrom} />
             <Field label="Until" options={ENDS} value={until} onChange={setUntil} />
             <div className="row end">
-              <Copy text={location.origin + here({ sql })} what="a link to this query" />
+              <Copy text={location.origin + here({ sql, app: null })} what="a link to this query" />
               {edited ? <UpdateApplication name={edited} sql={sql} /> : <KeepRunning sql={sql} />}
             </div>
           </div>
