@@ -58,7 +58,7 @@ controller:
 
 broker:
   # Set `replicas` to scale, and drain brokers before you lower it. Without it, `helm upgrade` keeps the number that runs, and
-  # `helm install`, `helm template` and Argo CD use this one.
+  # a first `helm install`, `helm template` and Argo CD use this one.
   initialReplicas: 3
   resources:
     requests: {cpu: 100m, memory: 384Mi}

@@ -161,21 +161,6 @@
   {{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.extraVolumeMounts | default list)) }}
 {{- end }}
 
-{{- /* (root, "broker" or "controller"): fails if initialReplicas does not fit the volumes of an uninstalled or stopped cluster. */}}
-{{- define "weir.checkKeptVolumes" }}
-  {{- $root := first . }}
-  {{- $name := last . }}
-  {{- $prefix := printf "data-%s-" $name }}
-  {{- $kept := 0 }}
-  {{- range (lookup "v1" "PersistentVolumeClaim" $root.Release.Namespace "").items }}
-    {{- if hasPrefix $prefix .metadata.name }}{{ $kept = max $kept (trimPrefix $prefix .metadata.name | atoi) }}{{ end }}
-  {{- end }}
-  {{- $initial := int (index $root.Values $name "initialReplicas") }}
-  {{- if or (gt $kept $initial) (and (eq $name "controller") (gt $kept 0) (lt $kept $initial)) }}
-    {{- fail (printf "the namespace has volumes up to %s%d: set %s.replicas to the number that their cluster had" $prefix $kept $name) }}
-  {{- end }}
-{{- end }}
-
 {{- /* (root, controller's container): a cluster that runs without a quota may hold more, and would reject KCL's leases. */}}
 {{- define "weir.quotas" }}
   {{- $root := first . }}

@@ -52,10 +52,16 @@
   {{- end }}
 {{- end }}
 {{- if lt (get $counts "broker" | default 0 | int) 3 }}{{ $_ := unset $counts "broker" }}{{ end }}
+{{- /* Volumes survive `helm uninstall`, so the size of a grown cluster must too. It is noted on an unused ServiceAccount, which every
+       installer may read and write already. */}}
+{{- $sizeName := print .Release.Name "-size" }}
+{{- $formerSize := ((lookup "v1" "ServiceAccount" .Release.Namespace $sizeName).metadata).annotations | default dict }}
+{{- $size := dict "helm.sh/resource-policy" "keep" }}
 {{- range list "controller" "broker" }}
   {{- $values := index $.Values . }}
-  {{- if not (or $values.replicas (get $counts .)) }}{{ include "weir.checkKeptVolumes" (list $ .) }}{{ end }}
-  {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) $values.initialReplicas) }}
+  {{- $key := printf "weir/%ss" . }}
+  {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) (max $values.initialReplicas (get $formerSize $key | atoi))) }}
+  {{- $_ := set $size $key (gt (int $values.replicas) (int $values.initialReplicas) | ternary (toString $values.replicas) "initial") }}
 {{- end }}
 
 {{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
@@ -66,6 +72,10 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}{{ $more = print $more (include "weir.rollbackCheck" $) }}{{ end }}
 {{- range splitList "\n---\n" $more | rest }}
   {{- $objects = append $objects (print . "\n" | fromYaml) }}
+{{- end }}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+  {{- $metadata := dict "name" $sizeName "annotations" $size }}
+  {{- $objects = append $objects (dict "apiVersion" "v1" "kind" "ServiceAccount" "metadata" $metadata "automountServiceAccountToken" false) }}
 {{- end }}
 {{- range $object := $objects }}
   {{- include "weir.object" (list $ $object) }}
