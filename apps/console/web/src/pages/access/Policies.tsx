@@ -1,4 +1,4 @@
-import { read } from "@/api/client";
+import { call, read } from "@/api/client";
 import { identityOf } from "@/api/grants";
 import { iamPermission } from "@/api/permissions";
 import type { Policy, PolicyFinding } from "@/api/types";
@@ -41,8 +41,10 @@ export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
   const put = (values: Policy) => request(who, "Put*Policy", values);
   const isCurrent = async ({ PolicyName }: Policy) => {
     if (policy) return contains((await read("GET /identities/:who", { who })).Policies, policy);
-    const { result } = await read("POST /iam/:operation", request(who, "List*Policies", { MaxItems: "1000" }));
-    const { PolicyNames } = result as { PolicyNames?: string[] };
+    const reply = await call("POST /iam/:operation", request(who, "List*Policies", { MaxItems: "1000" }));
+    if (reply.error?.code === "denied") return true; // writing a policy does not need the permission to list them
+    if (reply.error) throw new Error(reply.error.message);
+    const { PolicyNames } = reply.data.result as { PolicyNames?: string[] };
     return !(PolicyNames || []).some((name) => name.toLowerCase() === PolicyName.toLowerCase());
   };
   return (
