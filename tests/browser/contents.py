@@ -11,6 +11,7 @@ import pathlib
 import sys
 import threading
 import time
+import urllib.parse
 
 import shop
 from browser import Browser
@@ -125,6 +126,18 @@ def shown_command_does_the_same(page):
     expect((record["partition_key"], record["data"]) == ("a 'b'", data), f"the command put {record}")
 
 
+def chart_of_numeric_groups(page):
+    page.cluster.create("hits", 1)
+    page.cluster.run("weir", "put", "hits", stdin="\n".join(json.dumps({"code": code}) for code in (200, 200, 200, 500)))
+    sql = """SELECT STREAM code, COUNT(*) AS "n" FROM hits GROUP BY code, STEP(hits.ROWTIME BY INTERVAL '1' DAY)"""
+    page.go("/sql?" + urllib.parse.urlencode({"sql": sql, "until": "now"}))
+    page.click("button", "Run")
+    page.see("Complete")
+    page.click("button", "Chart")
+    page.see("n (greatest)")
+    page.see("n (least)")
+
+
 def filters_and_columns(page):
     page.cluster.create("orders", 1)
     orders = [{"note": "x" * 300, "user": {"country": country}, "total": total} for country, total in (("DE", 5), ("FR", 20), ("DE", 30))]
@@ -198,7 +211,7 @@ def main():
     alone()
     with Cluster(arguments.bin, controllers=1, analysts=0, console=True) as cluster, Browser(cluster) as page:
         return run_all(page.cases(records_stay_text, names_stay_text, shown_command_does_the_same, filters_and_columns, names_are_whole,
-                                  user_with_one_stream), arguments.only)
+                                  chart_of_numeric_groups, user_with_one_stream), arguments.only)
 
 
 if __name__ == "__main__":
