@@ -208,7 +208,9 @@ def figures_agree_through_changes_of_leaders(world):
     fill(world, "truth", range(1234))
     row = admin.until(lambda r: [a["lag_records"] for a in r["applications"]] == [1234], "GET /apps", **stream)["applications"][0]
     expect(23 * 3600000 < row["loses_records_in_ms"] <= 24 * 3600000, f"without workers: {row}")
-    same(admin("GET /apps/:app", app="billing")["lag_records"], 1234, "the lag of its leases")
+    app = admin("GET /apps/:app", app="billing")
+    same(app["lag_records"], 1234, "the lag of its leases")
+    expect(app["lag_ms"] + app["loses_records_in_ms"] <= 24 * 3600000, f"the loss is forecast for after the expiry: {app}")
     for position, wanted in (("latest", (0, 1234)), ("trim-horizon", (9000, 0))):
         preview = admin("GET /apps/:app/reset", app="billing", from_=position)
         same((preview["repeated"], preview["skipped"]), wanted, f"a reset to {position}")

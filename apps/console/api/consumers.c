@@ -41,12 +41,12 @@ static double slope(const struct series *series, uint64_t step)
            (double)(back * SERIES_STEP_MS);
 }
 
+/* The collector's ages are lower bounds. `left_ms` is from records that were read, or UNKNOWN. */
 static double loses_records_in_ms(const struct view *view, const struct tracked_app *app,
-                                  const double *figures)
+                                  const double *figures, double left_ms)
 {
     double aging =
-               app->app.workers == 0 ? 1 : slope(&app->lag_ms, view->collector->lag_step) / 1000,
-           left_ms = UNKNOWN;
+        app->app.workers == 0 ? 1 : slope(&app->lag_ms, view->collector->lag_step) / 1000;
     bool falls_behind =
         app->app.workers == 0 || (figures[TREND] >= 0 && figures[LAG_MS] > FALLING_BEHIND_MS);
     for (size_t i = 0; i < app->lag_count; i++) {
@@ -81,7 +81,7 @@ static struct list_row row_of(const struct view *view, const char *name,
         if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && app->app.workers > 0) {
             figures[CAUGHT_UP] = round(figures[LAG_RECORDS] / -figures[TREND] * 1000);
         }
-        figures[LOSES] = loses_records_in_ms(view, app, figures);
+        figures[LOSES] = loses_records_in_ms(view, app, figures, UNKNOWN);
     }
     return row;
 }
@@ -227,7 +227,7 @@ void handle_app(struct call *call)
 {
     AUTO(description_release) struct description d = {0};
     AUTO(view_close) struct view view = {0};
-    double records = 0, age_ms = 0;
+    double records = 0, age_ms = 0, left_ms = UNKNOWN;
     if (!describe(call, &d) || !view_open(&view, call)) {
         return;
     }
@@ -238,6 +238,9 @@ void handle_app(struct call *call)
         write_lease(&view, &d, i, &call->json);
         records += figure_if(d.lags[i].records_known, d.lags[i].records);
         age_ms = d.lags[i].known && !isnan(age_ms) ? fmax(age_ms, (double)d.lags[i].ms) : UNKNOWN;
+        if (d.lags[i].known && d.lags[i].records > 0 && d.lags[i].retention_ms > 0) {
+            left_ms = fmin(left_ms, fmax(0, (double)d.lags[i].retention_ms - (double)d.lags[i].ms));
+        }
     }
     json_array_end(&call->json);
 
@@ -250,6 +253,9 @@ void handle_app(struct call *call)
     row.figures[UNOWNED] = d.app.unowned;
     row.figures[LAG_RECORDS] = isnan(records) ? row.figures[LAG_RECORDS] : records;
     row.figures[LAG_MS] = isnan(age_ms) ? row.figures[LAG_MS] : age_ms;
+    if (app != NULL) {
+        row.figures[LOSES] = loses_records_in_ms(&view, app, row.figures, left_ms);
+    }
     write_members(&view, &row, &call->json);
 }
 

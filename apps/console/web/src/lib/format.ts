@@ -55,6 +55,9 @@ export const duration = known((ms) => {
   return split(Math.round(minutes / 60), 24, "d", "h");
 });
 
+/** Of milliseconds that are a lower bound, as the lags are that the controller estimates. */
+export const atLeast = known((ms) => `${ms > 0 ? "≥" : ""}${duration(ms)}`);
+
 export function plural(value: Maybe<number>, one: string, many = `${one}s`): string {
   return `${count(value)} ${value === 1 ? one : many}`;
 }

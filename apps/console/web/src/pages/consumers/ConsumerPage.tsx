@@ -78,7 +78,7 @@ function Details({ app }: { app: App }) {
       <Loaded of={history}>
         {(data) => (
           <div className="columns">
-            <Chart title="Lag in time" format={duration} {...chartOf(data, "lag_ms", "blue")} />
+            <Chart title="Lag, at least" format={duration} {...chartOf(data, "lag_ms", "blue")} />
             <Chart title="Lag in records" format={decimal} {...chartOf(data, "lag_records", "blue")} />
           </div>
         )}

@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { AppRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { count, duration } from "@/lib/format";
+import { atLeast, count, duration } from "@/lib/format";
 import { here, navigate, useParam, withQuery } from "@/lib/router";
 import { shell } from "@/lib/text";
 import { Action } from "@/ui/Action";
@@ -21,7 +21,7 @@ const COLUMNS: Column<AppRow>[] = [
   { title: "Kind", width: 80, cell: (app) => KINDS[app.kind] },
   { title: "Streams", cell: (app) => app.streams.join(", ") },
   { title: "Workers", width: 84, kind: "number", sort: "workers", cell: (app) => count(app.workers) },
-  { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (app) => duration(app.lag_ms) },
+  { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (app) => atLeast(app.lag_ms) },
   { title: "Records behind", width: 128, kind: "number", sort: "lag_records", cell: (app) => count(app.lag_records) },
   { title: "Last 5 min", width: 132, minor: true, cell: (app) => <Sparkline values={app.spark} color="blue" /> },
 ];

@@ -1,5 +1,7 @@
+import { health } from "@/api/live";
 import type { AppRow } from "@/api/types";
 import { duration, isKnown } from "@/lib/format";
+import { useStore } from "@/lib/store";
 import { HOUR } from "@/lib/time";
 import { Status } from "@/ui/Status";
 
@@ -8,8 +10,16 @@ export const KINDS = { weir: "Native", kcl: "KCL", "fan-out": "Fan-out" };
 /** Checkpoints trail the records that are being processed, so this much lag is normal. */
 const CHECKPOINT_SLACK_MS = 15_000;
 
-/** Where a consumer is heading. */
+/** Where a consumer is heading. Expiry also shrinks a backlog, so a problem in health goes before the forecast. */
 export function Outlook({ app }: { app: AppRow }) {
+  const problem = useStore(health)?.findings.find(
+    ({ severity, subject }) => severity === "problem" && subject.kind === "app" && subject.name === app.application,
+  );
+  if (!problem || app.kind === "fan-out") return <Forecast app={app} />;
+  return <Status tone="problem">{problem.code === "records_expiring" ? "Records expire" : "See the overview"}</Status>;
+}
+
+function Forecast({ app }: { app: AppRow }) {
   const { loses_records_in_ms: loss, caught_up_in_ms: caughtUp, lag_ms: lag } = app;
   if (app.reading === false) return <Status tone="idle">Not reading</Status>;
   if (app.lag_records === 0 && app.workers === 0) return <Status tone="idle">Caught up, no worker</Status>;
@@ -18,7 +28,7 @@ export function Outlook({ app }: { app: AppRow }) {
   if (isKnown(loss)) {
     return (
       <Status tone={loss < 6 * HOUR ? "problem" : "warning"}>
-        {loss > 0 ? `Loses records in ${duration(loss)}` : "Losing records"}
+        {loss > 0 ? `Loss within ${duration(loss)}` : "Losing records"}
       </Status>
     );
   }

@@ -1,6 +1,6 @@
 import type { Envelope, Overview, Series } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
-import { byteRate, decimal, duration, isKnown, type Maybe, plural } from "@/lib/format";
+import { atLeast, byteRate, decimal, duration, isKnown, type Maybe, plural } from "@/lib/format";
 import { visible } from "@/lib/text";
 import { Zones } from "@/pages/cluster/Zones";
 import { EventList } from "@/pages/events/EventList";
@@ -43,7 +43,7 @@ function Figures({ totals }: { totals?: Envelope & Overview }) {
       </Figure>
       <Figure
         label="Greatest lag"
-        value={duration(totals?.lag_ms)}
+        value={atLeast(totals?.lag_ms)}
         note={lagging ? <Link to="/consumers?sort=-lag_ms">{visible(lagging)}</Link> : ""}
       >
         <Sparkline values={recent("lag_ms")} color="blue" />

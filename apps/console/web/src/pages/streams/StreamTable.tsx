@@ -1,6 +1,6 @@
 import { pageOf } from "@/api/subjects";
 import type { StreamRow } from "@/api/types";
-import { byteRate, bytes, count, duration, rate } from "@/lib/format";
+import { atLeast, byteRate, bytes, count, rate } from "@/lib/format";
 import { humanize, visible } from "@/lib/text";
 import type { Binding } from "@/ui/Field";
 import { Sparkline } from "@/ui/Figure";
@@ -34,7 +34,7 @@ export const STREAM_COLUMNS = {
   size: number("Size", "bytes", 88, (row) => bytes(row.bytes)),
   lastWrite: number("Last write", "last_write_ms", 96, (row) => <Ago ms={row.last_write_ms} />),
   consumers: { ...number("Consumers", "consumers", 98, (row) => count(row.consumers)), minor: true },
-  lag: number("Lag", "lag_ms", 100, (row) => <span title={visible(row.lag_app ?? "")}>{duration(row.lag_ms)}</span>),
+  lag: number("Lag", "lag_ms", 100, (row) => <span title={visible(row.lag_app ?? "")}>{atLeast(row.lag_ms)}</span>),
 };
 
 interface Props {

@@ -1,7 +1,7 @@
 import { health } from "@/api/live";
 import type { Subscription } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
-import { count, duration, rate } from "@/lib/format";
+import { atLeast, count, duration, rate } from "@/lib/format";
 import { here, useParam } from "@/lib/router";
 import { useStore } from "@/lib/store";
 import { visible } from "@/lib/text";
@@ -39,7 +39,7 @@ const COLUMNS: Column<Subscription>[] = [
   { title: "State", width: 132, cell: (row) => <State of={row} /> },
   { title: "Protocol", width: 88, minor: true, cell: (row) => row.protocol },
   { title: "Filter", kind: "data", cell: (row) => row.filter ?? <span className="tag">all messages</span> },
-  { title: "Lag", width: 96, kind: "number", cell: (row) => duration(row.behind_ms) },
+  { title: "Lag", width: 96, kind: "number", cell: (row) => atLeast(row.behind_ms) },
   { title: "Behind", width: 88, kind: "number", cell: (row) => count(row.behind_messages) },
   { title: "Last error", cell: (row) => row.last_error ?? "" },
 ];
