@@ -156,11 +156,26 @@ def test_a_correction_brings_no_old_change_back(table, subscribers):
     is_picky = True
     table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
     table.rig.ctl("target", "create", "picky", "--function", subscribers(respond).url)
-    table.deliver("id int, v string", [old := {"id": 1, "v": "old"}, {"id": 1, "v": "new"}], options=("--through", "picky"))
+    table.deliver("id int, v string", [{"id": 1, "v": "old"}, {"id": 1, "v": "new"}], options=("--through", "picky"))
     table.rig.waits(table.name, "backup")
     is_picky = False
     table.ctl("update", "--backup", "lake")
-    table.becomes([(1, "new")], [old])
+    table.becomes([(1, "new")])
+
+
+def test_a_repaired_function_loses_no_row(table, subscribers):
+    def respond(request):
+        return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
+                                 for record in request.json()["records"]]}
+    is_picky = True
+    table.sql("CREATE TABLE $t (id int, v text)")
+    table.rig.ctl("target", "create", "repaired", "--function", subscribers(respond).url)
+    table.deliver("id int, v string", [{"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], keys=None, options=("--through", "repaired"))
+    table.rig.waits(table.name, "backup")
+    is_picky = False
+    for verb, worker in itertools.product(("kill", "start"), table.rig.cluster.workers("delivery")):
+        table.rig.cluster.local(verb, worker)
+    table.becomes([(1, "odd"), (2, "even")])
 
 
 def test_faults_of_the_table_reject_nothing(table):

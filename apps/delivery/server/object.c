@@ -7,6 +7,7 @@
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
+#include "base/sha256.h"
 #include "lib/delivery/name/name.h"
 
 static void name_facts(const struct plan *plan, const struct group *group, struct prefix_key *keys,
@@ -65,7 +66,14 @@ enum status object_name(const char *delivery, const struct plan *plan,
                                          .version = plan->version,
                                          .is_key = plan->spec.names_are_keys &&
                                                    group->error_type == NULL};
+    uint8_t digest[SHA256_BYTES];
     own.group = group->id;
+    /* A table keeps the first attempt's rows, so a repetition must not replace its errors by fewer. */
+    if (plan->spec.function[0] != '\0' && plan->spec.table[0] != '\0' &&
+        group->error_type != NULL && strcmp(group->error_type, FAILED_PROCESSING) == 0) {
+        sha256_of(buf_bytes(&group->data), digest);
+        own.group = bytes_of(digest, sizeof(digest));
+    }
     name_facts(plan, group, keys, &facts);
     return name_write(&options, &own, &facts, out);
 }

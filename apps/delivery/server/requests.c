@@ -267,13 +267,19 @@ static enum status finish(const struct sending *s, const struct place *place, st
     if (!is_open) {
         return STATUS_OK;
     }
+    enum status status = send_function_errors(s, error);
+    if (status != STATUS_OK) {
+        sink_rollback(s->sink);
+        take_back(p, true);
+        return status;
+    }
     const struct parcel parcel = progress_parcel(s, p);
     uint64_t rejected = p->receipt.is_absent && s->transfer->lane != NULL
                             ? group_records_with_errors(p->group, buf_bytes(&p->receipt.failed))
                             : 0;
-    enum status status = p->type == TARGET_ICEBERG
-                             ? iceberg_commit(s, place, p, error)
-                             : sink_commit(s->sink, &place->target, &parcel, rejected, error);
+    status = p->type == TARGET_ICEBERG
+                 ? iceberg_commit(s, place, p, error)
+                 : sink_commit(s->sink, &place->target, &parcel, rejected, error);
     if (status == STATUS_OK) {
         note_success(s, p);
     } else {

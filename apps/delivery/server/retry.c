@@ -138,8 +138,7 @@ struct place *place_of(const struct sending *s, enum place_role role, struct err
                        : role == PLACE_BACKUP ? spec->backup
                                               : spec->function;
     if (name[0] == '\0') {
-        (void)error_set(error, STATUS_NOT_FOUND,
-                        "records cannot be processed, and no --backup is configured");
+        (void)error_set(error, STATUS_NOT_FOUND, NO_BACKUP_TEXT);
         return NULL;
     }
     return place_find_bound(s->transfer->worker, role == PLACE_MAIN && spec->own_target, name,

@@ -277,6 +277,27 @@ static bool send_group(const struct sending *s, size_t number)
     return sent == SENT;
 }
 
+enum status send_function_errors(const struct sending *s, struct error *error)
+{
+    struct transfer *t = s->transfer;
+    for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
+        const struct group *group = &t->bundle->groups[i];
+        if (!group_is_in(group, WINDOW_ERRORS) || t->is_sent[i]) {
+            continue;
+        }
+        if (s->plan->spec.backup[0] == '\0') {
+            return error_set(error, STATUS_INVALID, NO_BACKUP_TEXT);
+        }
+        if (!send_errors(s, group, group->error_type, &group->data)) {
+            return STATUS_CANCELLED;
+        }
+        if (!atomic_exchange(&t->is_sent[i], true)) { /* a helper may have written it too */
+            transfer_count_group(t, group, buf_bytes(&group->data));
+        }
+    }
+    return STATUS_OK;
+}
+
 /* Many partitions are many small objects: several are on their way at a time. */
 struct share {
     struct sending sending;
@@ -372,7 +393,7 @@ void transfer_reset(struct transfer *t, enum window_part first)
         progress_free(t->progress[i]);
     }
     free((void *)t->progress);
-    free(t->is_sent);
+    free((void *)t->is_sent);
     t->progress = NULL;
     t->is_sent = NULL;
     t->group_count = 0;

@@ -17,6 +17,8 @@
 #include "apps/delivery/server/worker.h"
 #include "base/sha256.h"
 
+#define NO_BACKUP_TEXT "records cannot be processed, and no --backup is configured"
+
 enum { TRANSFER_RANGE_BYTES = 256 };
 
 /* Which records of a group a target has, for whoever sends the same records under another plan. */
@@ -43,7 +45,7 @@ struct transfer {
 
     /* How far it is; transfer_reset() clears that. */
     enum window_part part;
-    uint8_t *is_sent;           /* of each group */
+    atomic_bool *is_sent;       /* of each group */
     struct progress **progress; /* of each group that has begun with a target of records */
     size_t group_count;
     struct carried carried; /* stays until transfer_release() */
@@ -110,6 +112,10 @@ bool group_is_in(const struct group *group, enum window_part part);
 /* Writes lines of errors, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,
                  const struct buf *lines);
+/* Before a table commits. If the plan has a function, writes the part WINDOW_ERRORS early: in a
+ * repetition the function may accept those records, and the table's mark would skip them.
+ * INVALID: there is no backup. CANCELLED: stopped. */
+NODISCARD enum status send_function_errors(const struct sending *s, struct error *error);
 /* An object in the target of that role. It borrows from both. */
 struct object object_of(const struct sending *s, enum place_role role,
                         const struct made_object *made);
