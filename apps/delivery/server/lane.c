@@ -226,6 +226,9 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
     atomic_fetch_add(&delivery->worker->lanes, 1);
     (void)pthread_mutex_lock(&delivery->lock);
     list_push(&delivery->lanes, &lane->node);
+    if (delivery->plan != NULL && delivery->plan->version > plan->version) {
+        lane_update(lane, delivery->plan, delivery->run); /* updated since `plan` was fetched */
+    }
     (void)pthread_mutex_unlock(&delivery->lock);
     return lane;
 }
