@@ -1,4 +1,5 @@
 /* Which objects a redrive takes for a delivery's errors. */
+#include "apps/delivery/record/failure.h"
 #include "apps/delivery/server/worker.h"
 #include "tests/support/test.h"
 
@@ -29,4 +30,25 @@ TEST(errors_are_found_however_their_prefix_ends_and_those_of_others_are_not)
             fail_msg("%s", all[i].prefix);
         }
     }
+}
+
+TEST(other_errors_of_a_function_do_not_replace_those_of_a_table)
+{
+    static struct plan plan = {.spec = {.function = "f", .table = "t", .error_prefix = "e/"}};
+    const struct name_origin origin = {.delivery = 1};
+    const char *const lines[] = {"a\nb\n", "a\nb\n", "a\n"};
+    struct buf names[3] = {0};
+    plan.zone = zone_utc();
+    for (size_t i = 0; i < 3; i++) {
+        const struct group group = {
+            .error_type = FAILED_PROCESSING,
+            .data = {.data = (uint8_t *)(uintptr_t)lines[i], .size = strlen(lines[i])}};
+        assert_int_equal(object_name("raw", &plan, &origin, &group, &names[i]), STATUS_OK);
+    }
+    assert_true(bytes_equal(buf_bytes(&names[0]), buf_bytes(&names[1])));
+    assert_false(bytes_equal(buf_bytes(&names[0]), buf_bytes(&names[2])));
+    for (size_t i = 0; i < 3; i++) {
+        buf_release(&names[i]);
+    }
+    zone_free(plan.zone);
 }
