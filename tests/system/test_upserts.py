@@ -178,6 +178,32 @@ def test_a_repaired_function_loses_no_row(table, subscribers):
     table.becomes([(1, "odd"), (2, "even")])
 
 
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired):
+    """They move from an endpoint to a table. Alone, they stay errors, since later changes are delivered."""
+    def respond(request):
+        return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
+                                 for record in request.json()["records"]]}
+    is_picky, rig, name = True, table.rig, table.name
+    endpoint = subscribers(lambda request: (200, {"requestId": request.json()["requestId"], "timestamp": 1}))
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
+    rig.ctl("target", "create", f"{name}-function", "--function", subscribers(respond).url)
+    rig.ctl("target", "create", f"{name}-endpoint", "--http", endpoint.url)
+    rig.deliver(name, [odd := {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], "--target", f"{name}-endpoint", "--through", f"{name}-function")
+    rig.waits(name, "backup")
+    is_picky = not is_repaired
+    table.ctl("update", "--target", "db", "--table", name, "--columns", "id int, v string", "--unique-keys", "id")
+    wait_for("the errors move", 40, lambda: any(f"{name}, shardId-000000000000: pending records move" in rig.cluster.log(worker)
+                                                for worker in rig.cluster.workers("delivery")))
+    for verb, worker in itertools.product(("kill", "start"), rig.cluster.workers("delivery")):
+        rig.cluster.local(verb, worker)
+    table.ctl("update", "--backup", "lake")
+    if is_repaired:
+        table.becomes([(1, "odd"), (2, "even")])
+    else:
+        table.becomes([], [odd])
+
+
 def test_faults_of_the_table_reject_nothing(table):
     table.deliver("id int, v int", [{"id": 1, "v": 1}, {"id": 2, **GONE}])
     for message, repair in (("does not exist", "CREATE TABLE $t (id int, more int NOT NULL)"), ('"v"', "ALTER TABLE $t ADD v int"),

@@ -7,6 +7,7 @@
 
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/trace.h"
 
 struct course {
@@ -80,6 +81,36 @@ static bool enter_move(struct course *c, uint32_t at, const struct plan *old, co
     return is_done;
 }
 
+/* The parts of a split record share a position, so their data counts too. The function's output and
+ * the error's text do not: they may differ with each call. */
+static uint32_t checksum_of_error(const struct item *item, struct bytes line)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct failure failure;
+    uint8_t position[12];
+    put_u64(position, item->index);
+    put_u32(position + 8, item->sub_sequence);
+    uint32_t crc = crc32c(0, position, sizeof(position));
+    bool is_input = failure_read(line, &arena, &failure) &&
+                    strncmp(failure.code, "Lambda.", strlen("Lambda.")) == 0;
+    return is_input ? crc32c(crc, failure.record.data, failure.record.size) : crc;
+}
+
+/* Of which records have failed, in any order. Never 0. */
+static uint32_t checksum_of_errors(const struct bundle *bundle)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < bundle->count; i++) {
+        struct group_reader in = group_reader_at(&bundle->groups[i], 0);
+        struct bytes line;
+        const struct item *item;
+        while (group_is_in(in.group, WINDOW_ERRORS) && (item = group_next(&in, &line)) != NULL) {
+            sum += checksum_of_error(item, line);
+        }
+    }
+    return (uint32_t)(sum % WINDOW_CHECKSUM_MAX) + 1;
+}
+
 static bool repeat_move(struct course *c, uint32_t at)
 {
     struct transfer *t = &c->transfer;
@@ -93,11 +124,21 @@ static bool repeat_move(struct course *c, uint32_t at)
         (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
         return false;
     }
+    /* Any record that the function accepts now may be one that it had failed, and so undelivered. */
+    bool moves_data = move->checksum != 0 && move->checksum != checksum_of_errors(t->bundle);
+    if (moves_data) {
+        trace(
+            TRACE_WARNING, "delivery",
+            "%s, %s: the function's results have changed, so version %u delivers the whole batch again",
+            t->parcel.delivery, weir_lease_shard(c->lane->lease), move->version);
+    }
     AUTO(free_pointer) size_t *records = new_counts(t->bundle);
     for (size_t i = 0; i < t->bundle->count; i++) {
         const struct group *group = &t->bundle->groups[i];
         if (move->first == WINDOW_ERRORS) {
-            records[i] = group_is_in(group, WINDOW_ERRORS) ? group->records : 0;
+            bool moves = group_is_in(group, WINDOW_ERRORS) ||
+                         (moves_data && group_is_in(group, WINDOW_DATA));
+            records[i] = moves ? group->records : 0;
         } else if (i < c->gathered_count &&
                    (move->first == WINDOW_SOURCE || !group_is_in(group, WINDOW_SOURCE))) {
             records[i] = c->gathered[i]; /* the new version's function sees them as they came */
@@ -156,6 +197,15 @@ static bool enter_unsent(struct course *c, const struct plan *old, bool regroups
     return is_done;
 }
 
+static bool has_function(const struct course *c)
+{
+    bool has = c->lane->sent_plan->spec.function[0] != '\0';
+    for (uint32_t i = 0; i < c->note.move_count; i++) {
+        has = has || c->plans[i]->spec.function[0] != '\0';
+    }
+    return has;
+}
+
 /* Takes `plan` over when it returns true. */
 static bool move_to(struct course *c, struct plan *plan)
 {
@@ -170,7 +220,13 @@ static bool move_to(struct course *c, struct plan *plan)
     enum window_part waiting =
         t->part == WINDOW_ERRORS && !has_data(t->bundle) ? WINDOW_DATA : t->part;
     if (!c->is_at_last_move || (!is_released && !transfer_is_untouched(t)) ||
-        !window_note_move(&note, plan->version, waiting) || !lane_store_note(c->lane, &note)) {
+        !window_note_move(&note, plan->version, waiting)) {
+        return false;
+    }
+    if (waiting == WINDOW_ERRORS && has_function(c)) {
+        note.moves[note.move_count - 1].checksum = checksum_of_errors(t->bundle);
+    }
+    if (!lane_store_note(c->lane, &note)) {
         return false;
     }
     trace(TRACE_INFO, "delivery", "%s, %s: pending records move from version %u to %u",

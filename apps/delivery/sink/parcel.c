@@ -5,6 +5,7 @@
 
 #include <weir/client.h>
 
+#include "base/crc32c.h"
 #include "base/hex.h"
 #include "base/sha256.h"
 
@@ -55,6 +56,18 @@ static void write_id(const char *text, char out[PARCEL_ID_BYTES])
     uuid_write(hash, out);
 }
 
+static uint32_t checksum_of_positions(const struct item *items, size_t count)
+{
+    uint32_t crc = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint8_t position[12];
+        put_u64(position, items[i].index);
+        put_u32(position + 8, items[i].sub_sequence);
+        crc = crc32c(crc, position, sizeof(position));
+    }
+    return crc;
+}
+
 void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES])
 {
     char text[256];
@@ -64,7 +77,13 @@ void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYT
                           (unsigned long long)origin->shard, (unsigned long long)origin->offset,
                           origin->sub_sequence, parcel->number, parcel->first, count);
     if (origin->part > 0) {
-        (void)snprintf(text + length, sizeof(text) - (size_t)length, " %u", origin->part);
+        length += snprintf(text + length, sizeof(text) - (size_t)length, " %u", origin->part);
+    }
+    /* In a repetition the function may accept other records, which must not pass for duplicates. */
+    if (parcel->spec != NULL && parcel->spec->function[0] != '\0' &&
+        parcel->group->error_type == NULL) {
+        (void)snprintf(text + length, sizeof(text) - (size_t)length, " of %u",
+                       checksum_of_positions(&parcel->group->items[parcel->first], count));
     }
     write_id(text, out);
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 
 enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, NOTE_BYTES = 12, MOVE_BYTES = 8 };
+enum { PART_BITS = 2 }; /* a move's checksum is stored above its part */
 
 int window_mark_compare(struct window_mark a, struct window_mark b)
 {
@@ -51,7 +52,8 @@ size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE
     put_u32(out + 8, window_naming_run(note));
     for (size_t i = 0; i < note->move_count; i++) {
         put_u32(out + NOTE_BYTES + i * MOVE_BYTES, note->moves[i].version);
-        put_u32(out + NOTE_BYTES + i * MOVE_BYTES + 4, (uint32_t)note->moves[i].first);
+        put_u32(out + NOTE_BYTES + i * MOVE_BYTES + 4,
+                note->moves[i].checksum << PART_BITS | (uint32_t)note->moves[i].first);
     }
     return NOTE_BYTES + (size_t)note->move_count * MOVE_BYTES;
 }
@@ -69,12 +71,15 @@ enum status window_note_read(struct bytes bytes, struct window_note *out)
         note.run = 0;
     }
     for (size_t at = NOTE_BYTES; at < bytes.size; at += MOVE_BYTES) {
-        uint32_t first = get_u32(bytes.data + at + 4);
-        if (first > WINDOW_ERRORS || (note.move_count > 0 && first != WINDOW_ERRORS)) {
+        uint32_t word = get_u32(bytes.data + at + 4);
+        uint32_t first = word % (1U << PART_BITS), checksum = word >> PART_BITS;
+        if (first > WINDOW_ERRORS ||
+            ((note.move_count > 0 || checksum != 0) && first != WINDOW_ERRORS)) {
             return STATUS_INVALID;
         }
         note.moves[note.move_count++] = (struct window_move){.version = get_u32(bytes.data + at),
-                                                             .first = (enum window_part)first};
+                                                             .first = (enum window_part)first,
+                                                             .checksum = checksum};
     }
     *out = note;
     return STATUS_OK;

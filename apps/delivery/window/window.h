@@ -43,9 +43,11 @@ enum window_part {
 struct window_move {
     uint32_t version;
     enum window_part first;
+    /* Of the records that had failed, if only they move and a function has chosen them. Else 0. */
+    uint32_t checksum;
 };
 
-enum { WINDOW_MOVES_MAX = 8 };
+enum { WINDOW_MOVES_MAX = 8, WINDOW_CHECKSUM_MAX = (1 << 30) - 1 };
 
 /* What a prepared window is delivered by; stored beside its end. */
 struct window_note {
@@ -66,7 +68,8 @@ uint32_t window_naming_run(const struct window_note *note);
 bool window_note_move(struct window_note *note, uint32_t version, enum window_part waiting);
 
 enum { WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX };
-/* Returns its size. Only a note with moves has format 2, which releases up to 557dabd reject. */
+/* Returns its size. Only a note with moves has format 2, which releases up to 557dabd reject.
+ * Release 1.0 rejects a move with a checksum. */
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX]);
 /* INVALID: of a newer format, or none. */
 NODISCARD enum status window_note_read(struct bytes bytes, struct window_note *out);

@@ -66,3 +66,19 @@ TEST(each_part_of_a_record_has_a_name_of_its_own_wherever_a_request_begins)
         assert_string_equal(again, names[i]);
     }
 }
+
+TEST(a_request_with_other_records_of_a_function_has_another_id)
+{
+    static const struct spec transforming = {.function = "f"};
+    struct item accepted[] = {{.index = 1}, {.index = 3}};
+    const struct group passed = {.items = accepted, .records = 2};
+    const struct parcel request = {.spec = &transforming, .group = &passed};
+    char first[PARCEL_ID_BYTES], again[PARCEL_ID_BYTES];
+    parcel_id(&request, 2, first);
+    accepted[1].size = 7;
+    parcel_id(&request, 2, again);
+    assert_string_equal(first, again);
+    accepted[1].index = 2;
+    parcel_id(&request, 2, again);
+    assert_string_not_equal(first, again);
+}

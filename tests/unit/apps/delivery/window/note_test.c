@@ -42,6 +42,16 @@ TEST(a_move_that_has_delivered_no_data_is_replaced_and_forgets_nothing_that_was_
     assert_int_equal(note.moves[1].first, WINDOW_ERRORS);
 }
 
+TEST(a_replaced_move_keeps_the_checksum_of_its_errors)
+{
+    struct window_note note = {.version = 1};
+    assert_true(window_note_move(&note, 2, WINDOW_ERRORS));
+    note.moves[0].checksum = WINDOW_CHECKSUM_MAX;
+    assert_true(window_note_move(&note, 3, WINDOW_DATA));
+    note = written_and_read(&note, 20);
+    assert_int_equal(note.moves[0].checksum, WINDOW_CHECKSUM_MAX);
+}
+
 TEST(a_full_note_takes_no_further_move)
 {
     struct window_note note = {.version = 1};
