@@ -194,6 +194,20 @@ def test_a_queue_waits_for_its_batch_or_window(admin, api, subscriber):
     expect_batches(subscriber, "app-long", ["m", "m"])
 
 
+def test_nothing_expires_while_it_waits_for_a_batch(admin, api, stream, subscriber):
+    url, queue = new_queue(admin)
+    admin.sqs.set_queue_attributes(QueueUrl=url, Attributes={"MessageRetentionPeriod": "60"})
+    api.create_event_source_mapping(EventSourceArn=queue, FunctionName="app-queue", MaximumBatchingWindowInSeconds=300)
+    api.create_event_source_mapping(EventSourceArn=stream, FunctionName="app-stream", StartingPosition="TRIM_HORIZON",
+                                    MaximumBatchingWindowInSeconds=60, MaximumRecordAgeInSeconds=60)
+    for text in "ab":
+        admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+        put_letters(admin, stream, text)
+    wait_for("an invocation", 70, lambda: batches(subscriber, "app-stream"))
+    expect_batches(subscriber, "app-stream", ["a", "b"])
+    expect_batches(subscriber, "app-queue", ["m", "m"])
+
+
 @pytest.mark.main
 def test_lists_and_tags(api, stream):
     settings = {"EventSourceArn": stream, "StartingPosition": "AT_TIMESTAMP", "StartingPositionTimestamp": 1700000000, "Enabled": False, "Tags": {"z z": "1"}}

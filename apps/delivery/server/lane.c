@@ -328,6 +328,17 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
     }
 }
 
+/* Until when, on the steady clock, a record may wait for a fuller batch; 0: no limit. The second half
+ * of a mapping's maximum age is kept for invocations. */
+static uint64_t latest_ms_of(const struct spec *spec, uint64_t arrival_ms)
+{
+    if (spec->max_age_ms == 0 || spec->interval_ms == 0) {
+        return 0;
+    }
+    uint64_t until_ms = arrival_ms + spec->max_age_ms / 2;
+    return clock_steady_ms() + until_ms - min_u64(until_ms, clock_unix_ms());
+}
+
 /* False: the shard is somebody else's. */
 static bool take_record(struct lane *lane, const struct weir_read_record *record)
 {
@@ -336,6 +347,7 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
                                         record->aggregated ? record->sub_sequence + 1 : 0},
                                  .bytes = record->data_size};
     wait_for_memory(lane);
+    input.latest_ms = latest_ms_of(&lane->newest->spec, record->position.arrival_ms);
     if (lane->open_plan != NULL && lane->window.open.records > 0 &&
         (is_full_when_unpacked(lane) || needs_other_prefix(lane, record->position.arrival_ms))) {
         (void)window_step(&lane->window, clock_steady_ms(),

@@ -18,6 +18,9 @@ enum {
     TICK_MS = 2000,
     STEP_MS = 50,
     GATHER_STEP_MS = 250,
+    EXPIRY_MARGIN_MS = 60000,
+    RETENTION_KEPT_MS = 10000,
+    STREAM_RETENTION_MIN_MS = 3600000, /* it is set in hours */
     PAUSE_MS = 100,             /* between batches during an outage */
     QUICK_RECEIVES = 10,        /* of a message that fails, before its slot pauses too */
     SCALE_MIN = 5,              /* Lambda's first concurrency, and its increase per second */
@@ -48,6 +51,7 @@ struct poller {
     pthread_cond_t room;  /* `busy` or `invoking` has fallen */
     pthread_mutex_t turn; /* to receive */
     uint64_t empty_at_ms; /* with `turn`: when the queue was last seen without visible messages */
+    uint64_t retention_ms, retention_stale_at_ms; /* with `turn`: the queue's; 0: unknown */
     pthread_t renewer;
     struct suspects suspects;
     struct receive_limit limit;
@@ -167,6 +171,25 @@ static void process_batch(struct slot *slot, struct sink *sink,
 
 /* ---- the threads ---- */
 
+/* With `turn`. Also true while the retention is unknown. */
+static bool expires_soon(struct poller *poller, uint64_t sent_ms)
+{
+    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET, .name = poller->queue};
+    struct weir_queues *found = NULL;
+    if (clock_steady_ms() >= poller->retention_stale_at_ms) {
+        if (weir_queue_admin(poller->delivery->worker->client, &request, TICK_MS, &found, NULL) ==
+            WEIR_OK) {
+            poller->retention_ms = found->queues[0].kind == WEIR_QUEUE_OVER_STREAM
+                                       ? STREAM_RETENTION_MIN_MS
+                                       : found->queues[0].settings.retention_s * UINT64_C(1000);
+            weir_queues_free(found);
+        }
+        poller->retention_stale_at_ms = clock_steady_ms() + RETENTION_KEPT_MS;
+    }
+    uint64_t margin_ms = min_u64(poller->retention_ms / 2, EXPIRY_MARGIN_MS);
+    return clock_unix_ms() + margin_ms >= sent_ms + poller->retention_ms;
+}
+
 /* Whether to wait for a fuller batch. Messages wait in the queue, where that costs no receive. */
 static bool is_gathering(struct poller *poller, const struct spec *spec)
 {
@@ -177,11 +200,13 @@ static bool is_gathering(struct poller *poller, const struct spec *spec)
         return false;
     }
     uint64_t visible = view->counts.visible, now_ms = clock_steady_ms();
+    uint64_t oldest_ms = view->counts.oldest_ms;
     weir_queue_view_free(view);
     if (visible == 0 || poller->empty_at_ms == 0) {
         poller->empty_at_ms = now_ms;
     }
-    return visible < spec->batch && now_ms < poller->empty_at_ms + spec->interval_ms;
+    return visible < spec->batch && now_ms < poller->empty_at_ms + spec->interval_ms &&
+           (visible == 0 || oldest_ms == 0 || !expires_soon(poller, oldest_ms));
 }
 
 static uint64_t concurrency_of(const struct poller *poller, const struct plan *plan)

@@ -124,6 +124,7 @@ static bool take_record(struct window *w, uint64_t now_ms, const struct window_i
     }
     if (open->records == 0) {
         open->since_ms = now_ms;
+        open->latest_ms = in->latest_ms;
         open->note = open->again ? open->note : w->newest;
     }
     open->records++;
@@ -141,14 +142,19 @@ static void update(struct window *w, const struct window_input *in)
     w->open.cut |= another && !w->open.again && w->open.records > 0; /* under the old one */
 }
 
+static uint64_t due_ms(const struct window *w)
+{
+    uint64_t end_ms = w->open.since_ms + w->limits.interval_ms;
+    return w->open.latest_ms != 0 && w->open.latest_ms < end_ms ? w->open.latest_ms : end_ms;
+}
+
 static bool is_due(const struct window *w, uint64_t now_ms)
 {
     const struct window_span *open = &w->open;
     if (open->again) {
         return open->cut || w->ended;
     }
-    return open->records > 0 && (open->cut || w->ended || is_full(w) ||
-                                 now_ms >= open->since_ms + w->limits.interval_ms);
+    return open->records > 0 && (open->cut || w->ended || is_full(w) || now_ms >= due_ms(w));
 }
 
 /* ---- what is on its way ---- */
@@ -256,5 +262,5 @@ struct window_effect window_step(struct window *w, uint64_t now_ms, const struct
 uint64_t window_deadline(const struct window *w)
 {
     bool waits = w->leased && !w->stopping && w->under_way == WINDOW_WAIT && w->open.records > 0;
-    return waits && !w->open.again ? w->open.since_ms + w->limits.interval_ms : UINT64_MAX;
+    return waits && !w->open.again ? due_ms(w) : UINT64_MAX;
 }

@@ -83,6 +83,7 @@ struct window_limits {
 struct window_span {
     struct window_mark from, to;
     uint64_t records, bytes, since_ms;
+    uint64_t latest_ms; /* of its first record */
     struct window_note note;
     bool again;    /* an earlier worker prepared it: it ends at `end`, whatever the limits say */
     bool cut;      /* nothing more belongs to it */
@@ -126,6 +127,7 @@ struct window_input {
     enum window_input_type type;
     struct window_mark at, end;
     uint64_t bytes;
+    uint64_t latest_ms; /* a window that begins with this record waits no longer; 0: no limit */
     bool pending;
     struct window_note note;
     struct window_limits limits;
