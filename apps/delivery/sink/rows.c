@@ -147,6 +147,35 @@ static enum status add_number(const struct cell *cell, bool is_integer, struct b
                : buf_append(out, cell->text.data, cell->text.size);
 }
 
+/* Programs often put JSON into a string. */
+static bool holds_document(struct bytes text)
+{
+    struct json_reader json = scan_of(text, NULL);
+    uint8_t first = json_peek(&json);
+    return (first == '{' || first == '[') && scan_value(&json, NULL) &&
+           scan_trimmed(bytes_of(json.at, (size_t)(json.end - json.at))).size == 0;
+}
+
+/* A string, alone or as an element, before any escaping. */
+static enum status add_string(struct rows_column in_table, const struct cell *cell, struct buf *out)
+{
+    int64_t us = 0;
+    if (in_table.type.oid == OID_BYTEA) {
+        return add_bytea_string(cell->text, out);
+    }
+    if (in_table.is_json && cell->is_quoted && !holds_document(cell->text)) {
+        AUTO(json_release) struct json json = {0};
+        json_text(&json, NULL, cell->text);
+        return json.failed ? STATUS_NO_MEMORY : buf_append(out, json.out.data, json.out.size);
+    }
+    if (in_table.drops_zone && times_has_offset(cell->text, &us)) {
+        char text[CELL_BYTES];
+        write_moment(us, true, text);
+        return add_text(out, text);
+    }
+    return cell->text.size == 0 ? STATUS_OK : buf_append(out, cell->text.data, cell->text.size);
+}
+
 /* A value that is not null, before any escaping. Nested ones are the record's JSON. */
 static enum status add_value(const struct column *column, const struct cell *cell,
                              struct rows_column in_table, struct buf *out)
@@ -183,10 +212,7 @@ static enum status add_value(const struct column *column, const struct cell *cel
         }
         break;
     case COLUMN_STRING:
-        if (in_table.type.oid == OID_BYTEA) {
-            return add_bytea_string(cell->text, out);
-        }
-        break;
+        return add_string(in_table, cell, out);
     case COLUMN_MAP:
     case COLUMN_STRUCT:
     case COLUMN_TYPES:
@@ -240,18 +266,21 @@ static enum status add_array(const struct column *column, const struct cell *cel
 /* The same of a list that a string column has taken; `json` is behind its bracket. INVALID: an element
  * is not valid Unicode. */
 /* NOLINTNEXTLINE(misc-no-recursion): at most ARRAY_DIMENSIONS_MAX deep */
-static enum status add_json_array(struct json_reader *json, unsigned dimensions, struct buf *out)
+static enum status add_json_array(struct json_reader *json, struct rows_column in_table,
+                                  unsigned dimensions, struct buf *out)
 {
+    AUTO(buf_release) struct buf value = {0};
     enum status status = add_text(out, "{");
     while (status == STATUS_OK && !json_take(json, ']')) {
-        struct scan_string string;
         struct bytes text;
         if (json_peek(json) == '"') {
-            status =
-                scan_string(json, &string) ? scan_decode(json, &string, &text) : STATUS_INVALID;
-            status = status == STATUS_OK ? add_element(text, out) : status;
+            struct cell cell = {.is_quoted = true};
+            value.size = 0;
+            status = scan_text(json, &cell.text);
+            status = status == STATUS_OK ? add_string(in_table, &cell, &value) : status;
+            status = status == STATUS_OK ? add_element(buf_bytes(&value), out) : status;
         } else if (dimensions < ARRAY_DIMENSIONS_MAX && json_take(json, '[')) {
-            status = add_json_array(json, dimensions + 1, out);
+            status = add_json_array(json, in_table, dimensions + 1, out);
         } else if (json_take_word(json, "null")) {
             status = add_text(out, "NULL");
         } else {
@@ -264,43 +293,45 @@ static enum status add_json_array(struct json_reader *json, unsigned dimensions,
 
 /* ---- strings, which the database parses ---- */
 
-/* Programs often put JSON into a string. */
-static bool holds_document(struct bytes text)
-{
-    struct json_reader json = scan_of(text, NULL);
-    uint8_t first = json_peek(&json);
-    return (first == '{' || first == '[') && scan_value(&json, NULL) &&
-           scan_trimmed(bytes_of(json.at, (size_t)(json.end - json.at))).size == 0;
-}
-
-static enum status add_string(struct rows_column in_table, const struct cell *cell, struct buf *out)
+static const char *why_ambiguous(struct bytes text)
 {
     int64_t us = 0;
-    if (in_table.is_json && cell->is_quoted && !holds_document(cell->text)) {
-        AUTO(json_release) struct json json = {0};
-        json_text(&json, NULL, cell->text);
-        return json.failed ? STATUS_NO_MEMORY : add_escaped(buf_bytes(&json.out), out);
-    }
-    if (in_table.drops_zone && times_has_offset(cell->text, &us)) {
-        char text[CELL_BYTES];
-        write_moment(us, true, text);
-        return add_text(out, text);
-    }
-    return add_escaped(cell->text, out);
+    const char *why = times_read_timestamp(text, true, &us);
+    return times_is_ambiguous_order(why) ? why : NULL;
 }
 
-/* Why the server would misread the value; NULL: it would not. */
+/* The same of the strings in a JSON list, at any depth. */
+static const char *why_any_ambiguous(struct bytes list)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct json_reader json = scan_of(list, &arena);
+    const char *why = NULL;
+    while (why == NULL && json.at < json.end) {
+        struct bytes text;
+        if (*json.at != '"') {
+            json.at++;
+        } else if (scan_text(&json, &text) == STATUS_OK) {
+            why = why_ambiguous(text);
+        } else {
+            break; /* it is no time for the server either */
+        }
+    }
+    return why;
+}
+
+/* Why the server would misread the value, as 01/02/2026 by its DateStyle; NULL: it would not. */
 static const char *why_misread(const struct column *column, struct rows_column in_table,
                                const struct cell *cell)
 {
-    if (in_table.is_time && column->type == COLUMN_STRING && cell->is_set) {
-        int64_t us = 0;
-        const char *why = times_read_timestamp(cell->text, true, &us);
-        if (times_is_ambiguous_order(why)) {
-            return why; /* it would read 01/02/2026 by its DateStyle */
-        }
+    const struct column *element = column;
+    while (element->type == COLUMN_ARRAY) {
+        element = &element->children[0];
     }
-    return NULL;
+    if (!in_table.is_time || element->type != COLUMN_STRING || !cell->is_set ||
+        cell->text.size == 0) {
+        return NULL;
+    }
+    return in_table.is_array ? why_any_ambiguous(cell->text) : why_ambiguous(cell->text);
 }
 
 /* The same for what Debezium writes without a schema: microseconds, and base64. */
@@ -353,11 +384,11 @@ static enum status add_cell(const struct column *column, struct rows_column in_t
     struct json_reader json = scan_of(cell->text, &arena);
     enum status status = STATUS_OK;
     scratch->size = 0;
-    if (column->type == COLUMN_STRING && (in_table.is_array || in_table.type.oid != OID_BYTEA)) {
-        bool is_list = in_table.is_array && !cell->is_quoted && json_take(&json, '[');
-        status = is_list ? add_json_array(&json, 1, scratch) : STATUS_INVALID;
+    if (column->type == COLUMN_STRING && in_table.is_array) {
+        bool is_list = !cell->is_quoted && json_take(&json, '[');
+        status = is_list ? add_json_array(&json, in_table, 1, scratch) : STATUS_INVALID;
         if (status == STATUS_INVALID) { /* the database judges it */
-            return add_string(in_table, cell, out);
+            return add_escaped(cell->text, out);
         }
     } else if (column->type == COLUMN_ARRAY && in_table.is_array) {
         status = add_array(column, cell, in_table, scratch);

@@ -7,7 +7,7 @@
 
 /* What the database says of a column, as far as it changes the text of values. */
 struct rows_column {
-    bool is_array;    /* lists are written as arrays, and not as JSON */
+    bool is_array;    /* lists are written as arrays; the next four then describe the elements */
     bool is_integer;  /* 5.0 is written as 5 */
     bool is_json;     /* a string stays a string, unless it holds an object or a list */
     bool is_time;     /* a date or timestamp: the server must not guess the order of a string */

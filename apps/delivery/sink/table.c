@@ -91,10 +91,9 @@ static void take_column(struct table *table, const struct columns *columns, cons
             table->columns[i] = (struct rows_column){
                 .is_array = is_array,
                 .is_integer = type == OID_INT2 || type == OID_INT4 || type == OID_INT8,
-                .is_json = !is_array && (type == OID_JSON || type == OID_JSONB),
-                .is_time = !is_array &&
-                           (type == OID_DATE || type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ),
-                .drops_zone = !is_array && type == OID_TIMESTAMP,
+                .is_json = type == OID_JSON || type == OID_JSONB,
+                .is_time = type == OID_DATE || type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ,
+                .drops_zone = type == OID_TIMESTAMP,
                 .has_default = expression.size > 0,
                 .type = {(uint32_t)type,
                          (int32_t)strtol(PQgetvalue(result, row, FIELD_MODIFIER), NULL, 10)}};

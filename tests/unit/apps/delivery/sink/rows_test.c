@@ -144,6 +144,25 @@ TEST(the_database_does_not_guess_at_a_string)
     assert_int_equal(receipt.refused, 1);
 }
 
+TEST(the_database_does_not_guess_at_the_strings_of_a_list)
+{
+    static const struct rows_column table[] = {
+        {.is_array = true, .is_json = true},
+        {.is_array = true, .is_time = true, .drops_zone = true}};
+    static const char *const columns[] = {"j string, t string", "j array<string>, t array<string>"};
+    static const char *const records[] = {
+        "{\"j\": [\"1\", 2], \"t\": [null, \"2026-02-01T01:00:00+02:00\"]}",
+        "{\"t\": [\"2026-02-01\", \"01\\/02\\/2026\"]}", NULL};
+    for (size_t i = 0; i < 2; i++) {
+        AUTO(rows_release) struct rows rows = {.table = table};
+        AUTO(receipt_release) struct receipt receipt = {0};
+        make(columns[i], records, &rows, &receipt);
+        assert_buf(&rows.text,
+                   "{\"\\\\\"1\\\\\"\",\"2\"}\t{NULL,\"2026-01-31 23:00:00.000+00\"}\n");
+        assert_int_equal(receipt.refused, 1);
+    }
+}
+
 TEST(a_key_keeps_its_last_change_and_its_last_deletion)
 {
     struct unmatched unmatched = {0};
