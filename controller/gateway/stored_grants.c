@@ -6,7 +6,6 @@
 #include "base/cleanup.h"
 #include "base/url.h"
 #include "controller/context/definitions.h"
-#include "lib/access/keys.h"
 #include "lib/delivery/spec/sharing.h"
 
 struct search {
@@ -25,7 +24,7 @@ static void visit_policy(const struct search *s, const char *arn, const char *po
         "this policy predates IAM support, and does not apply to native clients until it is put again";
     if (policy[0] != '\0' && strcmp(policy, " ") != 0) {
         s->visit(s->context, &(struct iam_stored){arn, policy, binds ? IAM_RESOURCE : IAM_STORED,
-                                                  binds ? NULL : old, false});
+                                                  binds ? NULL : old});
     }
 }
 
@@ -45,29 +44,6 @@ static void visit_stream(const struct db_stream *stream, void *context)
     }
 }
 
-/* The ID of its customer managed key, or "". `row` may be NULL. */
-static const char *queue_key(const struct search *s, const Weir__QueueRow *row)
-{
-    if (row == NULL || row->n_layouts == 0) {
-        return "";
-    }
-    uint64_t ledger = row->layouts[row->n_layouts - 1]->parts[0]->ledger;
-    return access_current_key(watch_attributes(s->c->watch, (uint32_t)(ledger >> 32)));
-}
-
-static void visit_dead_letters(const struct search *s, const Weir__QueueRow *row, const char *arn,
-                               struct arena *arena)
-{
-    static const char shared[] =
-        "its dead-letter queue has the same key, so conditions on this queue's encryption context do not protect its dead letters. Give the dead-letter queue another key";
-    const char *key = queue_key(s, row), *dead = row->settings->dead_letter_queue;
-    if (key[0] != '\0' && dead[0] != '\0' &&
-        strcmp(key, queue_key(s, db_queue_find(s->c->db, 0, dead, arena))) == 0) {
-        s->visit(s->context,
-                 &(struct iam_stored){.where = arn, .finding = shared, .is_about_context = true});
-    }
-}
-
 /* These two visit the first row above a version, and return its own; 0: there is none. */
 
 static uint64_t visit_queue(const struct search *s, uint64_t version)
@@ -77,7 +53,6 @@ static uint64_t visit_queue(const struct search *s, uint64_t version)
     const Weir__QueueRow *row = db_queue_since(s->c->db, DB_QUEUES_ALL, version, &arena);
     if (row != NULL && !row->deleted) {
         visit_policy(s, arn_of_queue(s->scope, row, arn), row->settings->policy, true);
-        visit_dead_letters(s, row, arn, &arena);
     }
     return row == NULL ? 0 : row->version;
 }

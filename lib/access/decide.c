@@ -295,6 +295,11 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(r->name, "/"), r->name);
         request.via_stream = arn_format(scope_of(c->caller), ARN_STREAM, name, stream);
     }
+    /* The resource's own key is allowed with the request. Another queue's context can only deny it. */
+    if (use->queue[0] != '\0' && strcmp(use->id, access_current_key(r->stream)) == 0) {
+        request.via_key = key_name(r);
+        return probe(c, request).why == IAM_EXPLICIT ? decide(c, &request) : ACCESS_ALLOWED;
+    }
     /* Named by its id or ARN, it needs no Allow either. A Deny holds, as in 1.0.0. */
     if (is_builtin_key(c, use->id) && probe(c, request).why == IAM_MISSING) {
         return ACCESS_ALLOWED;

@@ -78,7 +78,7 @@ struct decision {
 static void require(struct decision *d, struct key_use key)
 {
     if (d->verdict == ACCESS_ALLOWED && key.id[0] != '\0' &&
-        strcmp(key.id, access_current_key(d->resource->stream)) != 0) {
+        (key.queue[0] != '\0' || strcmp(key.id, access_current_key(d->resource->stream)) != 0)) {
         d->verdict = decide_decrypt(d->caller, d->resource, &key, d->why);
     }
 }

@@ -1,8 +1,8 @@
 /* The keys of messages in queues' rows and calls.
  *
  * A label is the text "ID ALIAS QUEUE": a customer managed key, the alias by which it was named, and
- * the queue that a message was sent to. The last two may be empty. "ID" alone stands for all labels
- * of that key, and the empty label for data that needs no permission. Labels are stored in ledgers. */
+ * the queue that a message was sent to. The last two may be empty. "ID" alone stands for a queue's own
+ * labels of that key, and the empty label for data that needs no permission. Labels are stored in ledgers. */
 #pragma once
 
 #include <stdbool.h>

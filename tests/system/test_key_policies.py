@@ -117,16 +117,20 @@ def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
     assert older.returncode != 0 and "key policies or grants" in older.stderr
 
 
-def test_check_names_dead_letters_that_lose_their_context(own_admin, own_cluster):
-    def findings():
-        return own_cluster.run("weirctl", "iam", "check", check=False).stdout
+def test_dead_letters_keep_their_context_under_the_same_key(admin):
+    def decrypt(effect, queue):
+        return policy("kms:Decrypt", effect=effect, Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": f"*:{queue}"}})
 
-    sqs = own_admin.sqs
-    key, dead = queue_under(own_admin, statement(ACCOUNT))
-    arn = sqs.get_queue_attributes(QueueUrl=dead["QueueUrl"], AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
-    redrive = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})
-    for name, its_key in ("shared", key), ("apart", own_admin.kms.create_key()["KeyMetadata"]["Arn"]):
-        sqs.create_queue(QueueName=name, Attributes={"KmsMasterKeyId": its_key, "RedrivePolicy": redrive})
-    assert "dead-letter" not in findings()
-    own_admin.user(policy("kms:Decrypt", effect="Deny", Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": "*:shared"}}))
-    assert ":shared\n    its dead-letter queue has the same key" in findings() and ":apart" not in findings()
+    def receive(user, queue):
+        return user.sqs.receive_message(QueueUrl=queue, VisibilityTimeout=0).get("Messages")
+
+    key, message = queue_under(admin, statement(ACCOUNT))
+    sqs, source, dead = admin.sqs, unique("source"), message["QueueUrl"]
+    arn = sqs.get_queue_attributes(QueueUrl=dead, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    sqs.create_queue(QueueName=source, Attributes={
+        "KmsMasterKeyId": key, "RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})})
+    denied, narrow = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", source)), admin.user(SERVICES, decrypt("Allow", dead))
+    assert not receive(denied, dead)
+    sqs.send_message(QueueUrl=source, MessageBody="secret")
+    wait_for("the dead letter", 20, lambda: not receive(admin, source) and receive(narrow, dead))
+    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED

@@ -1,5 +1,5 @@
 /* The keys that a client needs for a message: the one that stores it, and its foreign key, which is
- * the one that it was sent under if it has since been moved to a part with another.
+ * the one that it was sent under if it has since been moved to another key or queue.
  *
  * A foreign key is a label and a zero byte in field 2047 of the metadata. That field comes first, and
  * its length always takes two bytes. Brokers that do not know it pass it on. */
@@ -35,15 +35,16 @@ static const char *stored_label(const struct ledger *ledger, uint64_t part, uint
 
 /* ---- receives and looks ---- */
 
-bool keys_allow_label(struct key_check *check, const char *label)
+/* A bare ID was decided with this queue as the context, so it covers no foreign label. */
+static bool allow_label(struct key_check *check, const char *label, bool is_foreign)
 {
     if (check->keys == NULL || label[0] == '\0') {
         return true;
     }
     for (size_t i = 0; i < check->keys->n_allowed; i++) {
         const char *allowed = check->keys->allowed[i];
-        if (strchr(allowed, ' ') == NULL ? key_labels_share_key(allowed, label)
-                                         : strcmp(allowed, label) == 0) {
+        if (!is_foreign && strchr(allowed, ' ') == NULL ? key_labels_share_key(allowed, label)
+                                                        : strcmp(allowed, label) == 0) {
             return true;
         }
     }
@@ -53,6 +54,11 @@ bool keys_allow_label(struct key_check *check, const char *label)
     return false;
 }
 
+bool keys_allow_foreign(struct key_check *check, const char *label)
+{
+    return allow_label(check, label, true);
+}
+
 bool keys_allow_stored(struct key_check *check, uint32_t data_key)
 {
     char label[KEY_LABEL_BYTES];
@@ -60,7 +66,7 @@ bool keys_allow_stored(struct key_check *check, uint32_t data_key)
     check->allowed_data_key = data_key;
     check->has_allowed =
         check->keys == NULL ||
-        keys_allow_label(check, stored_label(run->ledger, run->part->node.key, data_key, label));
+        allow_label(check, stored_label(run->ledger, run->part->node.key, data_key, label), false);
     return check->has_allowed;
 }
 
@@ -78,6 +84,20 @@ static bool is_released(const struct part *part, const char *label)
            key->version <= row->tasks[0]->keys_version;
 }
 
+static const char *queue_of_label(const char *label)
+{
+    const char *space = strrchr(label, ' ');
+    return space == NULL ? "" : space + 1;
+}
+
+/* Whether the target's own label has the same key and context. */
+static bool is_covered(const char *label, const char *target)
+{
+    const char *queue = queue_of_label(label);
+    return key_labels_share_key(label, target) &&
+           (queue[0] == '\0' || strcmp(queue, queue_of_label(target)) == 0);
+}
+
 ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct aim *aim,
                                            const struct content *content, struct arena *arena)
 {
@@ -88,8 +108,7 @@ ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct
     } else if (label == NULL) {
         label = stored_label(part->ledger, part->node.key, 0, own);
     }
-    if (label[0] == '\0' ||
-        key_labels_share_key(label, stored_label(part->ledger, aim->part, 0, target))) {
+    if (label[0] == '\0' || is_covered(label, stored_label(part->ledger, aim->part, 0, target))) {
         return arena_binary_of(arena, content->metadata);
     }
     size_t size = strlen(label) + 1, total = HEAD_BYTES + size + content->metadata.size;

@@ -12,7 +12,6 @@ struct checking {
     const char *where; /* "user ann, policy put-orders" */
     const struct iam_policy *policy;
     uint32_t count;
-    bool tests_context; /* a policy so far has a condition on the encryption context of queues */
 };
 
 static void tell(struct checking *c, const char *statement, const char *text)
@@ -76,7 +75,6 @@ static void check(struct checking *c, const char *where, const char *text, enum 
         return;
     }
     c->policy = policy;
-    c->tests_context |= strcasestr(text, "kms:EncryptionContext:aws:sqs:arn") != NULL;
     iam_advise(policy, found, c);
     if (kind == IAM_RESOURCE) {
         check_denied_changes(c);
@@ -166,7 +164,7 @@ static void check_stored(void *context, const struct iam_stored *stored)
     if (stored->policy != NULL) {
         check(c, stored->where, stored->policy, stored->kind);
     }
-    if (stored->finding != NULL && (c->tests_context || !stored->is_about_context)) {
+    if (stored->finding != NULL) {
         tell(c, "", stored->finding);
     }
 }

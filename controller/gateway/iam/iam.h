@@ -19,8 +19,7 @@ struct iam_stored {
     const char *where;  /* with a policy, the ARN of its resource */
     const char *policy; /* NULL: none */
     enum iam_kind kind;
-    const char *finding;   /* what is known to be wrong with it; NULL: nothing */
-    bool is_about_context; /* the finding matters only if a policy tests the context of queues */
+    const char *finding; /* what is known to be wrong with it; NULL: nothing */
 };
 typedef void iam_stored_fn(void *context, const struct iam_stored *stored);
 
