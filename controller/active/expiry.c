@@ -1,6 +1,7 @@
 /* Shards that have been closed for longer than their streams keep records: they go. */
 #include "base/trace.h"
 #include "controller/active/archive.h"
+#include "proto/schema/stream_expiry.h"
 
 enum {
     EVERY_MS = 60 * 1000,
@@ -53,8 +54,31 @@ static void expire(struct controller *c)
     command_of_ours(c, &COMMAND(EXPIRE_SHARDS, expire_shards, &expired), (uint32_t)count);
 }
 
+/* Brokers ignore such a raise only until their clocks reach it. Only command 6 dates raises. */
+static void clear_misdated_raises(struct controller *c)
+{
+    uint32_t ids[AT_ONCE_MAX];
+    uint64_t wall_ms = controller_clock_ms(c);
+    size_t count = 0, total = 0;
+    const struct db_stream *const *streams = watch_streams(c->watch, &total);
+    for (size_t i = 0; i < total && count < AT_ONCE_MAX; i++) {
+        if (stream_raise_is_misdated(watch_attributes(c->watch, streams[i]->id), wall_ms)) {
+            ids[count++] = streams[i]->id;
+        }
+    }
+    if (count == 0 || !expiry_clock_is_confirmed(c, wall_ms)) {
+        return;
+    }
+    trace(TRACE_INFO, "retention", "%zu retentions were raised by a clock that was ahead", count);
+    Weir__CmdExpireShards command = WEIR__CMD_EXPIRE_SHARDS__INIT;
+    command.n_misdated_streams = count;
+    command.misdated_streams = ids;
+    command_of_ours(c, &COMMAND(EXPIRE_SHARDS, expire_shards, &command), (uint32_t)count);
+}
+
 static uint64_t tick(struct controller *c)
 {
+    clear_misdated_raises(c);
     expire(c);
     return controller_now(c) + EVERY_MS;
 }

@@ -226,6 +226,22 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 
+def test_a_retention_that_is_raised_with_clocks_ahead_hides_nothing_later(archive, set_clocks):
+    cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    set_clocks("+3h")
+    wait_hours_ahead(archive, 3)
+    ctl(archive, "stream retention orders 24")
+    set_clocks("+0h")
+    archive.wait("the controller notices", lambda: "by a clock that was ahead" in cluster.log("controller-1"), seconds=150)
+    Records(archive, "orders").put(1)
+    set_clocks("+4h")
+    wait_hours_ahead(archive, 4)
+    start = kinesis.get_shard_iterator(StreamName="orders", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")
+    assert len(kinesis.get_records(ShardIterator=start["ShardIterator"])["Records"]) == 1
+
+
 # ---- only the controllers ----
 
 

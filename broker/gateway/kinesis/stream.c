@@ -9,6 +9,7 @@
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/messaging.h"
 #include "proto/route/search.h"
+#include "proto/schema/stream_expiry.h"
 
 /* ---- names ---- */
 
@@ -435,9 +436,7 @@ static uint64_t hours_ago_ms(const struct gateway_request *r, uint32_t hours)
 
 uint64_t oldest_kept_ms(const struct gateway_request *r, const struct route_stream *stream)
 {
-    const Weir__StreamAttributes *a = stream->attributes;
-    /* If the controllers' clock was ahead, that hides no more than the former retention would. */
-    uint64_t expired_ms = min_u64(a->expired_ms, hours_ago_ms(r, a->expired_hours));
+    uint64_t expired_ms = stream_expired_ms(stream->attributes, gateway_wall_ms(r->gateway));
     return max_u64(expired_ms, hours_ago_ms(r, stream->retention_hours));
 }
 

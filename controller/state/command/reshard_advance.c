@@ -356,10 +356,27 @@ void command_shards_sealed(struct db *db, const Weir__Command *command, struct d
     }
 }
 
+static void clear_expiry(struct db *db, uint32_t id)
+{
+    struct db_stream stream;
+    AUTO(attributes_free)
+    Weir__StreamAttributes *attributes =
+        db_stream_get(db, id, &stream) ? db_attributes_get(db, id) : NULL;
+    if (attributes != NULL && attributes->expired_ms != 0) {
+        attributes->expired_ms = 0;
+        attributes->expired_hours = 0;
+        db_attributes_put(db, id, attributes);
+        db_stream_put(db, &stream);
+    }
+}
+
 void command_expire_shards(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     (void)result;
     const Weir__CmdExpireShards *in = command->expire_shards;
+    for (size_t i = 0; i < in->n_misdated_streams; i++) {
+        clear_expiry(db, in->misdated_streams[i]);
+    }
     for (size_t i = 0; i < in->n_shards; i++) {
         struct db_shard row;
         struct db_stream stream;
