@@ -26,7 +26,7 @@ static bool is_held(const struct part *part, uint64_t hash)
 /* `counter`: where it counts once it is due. */
 static void tally_ref(struct tally *t, const struct ref *ref, uint64_t *counter)
 {
-    if (ref_born_ms(ref) < t->horizon_ms) {
+    if (part_has_expired(t->part, ref, t->horizon_ms)) {
         return;
     }
     t->counts->bytes += ref->size;
@@ -59,8 +59,10 @@ static void tally_page(struct tally *t, const struct line *line, uint32_t index,
     if (page->born_ms.high < t->horizon_ms) {
         return;
     }
-    bool is_mixed = page->born_ms.low < t->horizon_ms ||
-                    (page->due_ms.low <= t->due_ms && t->due_ms < page->due_ms.high);
+    bool is_mixed =
+        page->born_ms.low < t->horizon_ms ||
+        (page->born_ms.low < t->part->raised.before_ms && page->id.low < t->part->raised.end) ||
+        (page->due_ms.low <= t->due_ms && t->due_ms < page->due_ms.high);
     if (is_mixed || (taken > 0 && page->born_ms.low < t->oldest_ms)) {
         const uint8_t *refs;
         enum status status = fetch_page(t->part, page, &refs);

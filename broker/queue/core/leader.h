@@ -46,7 +46,7 @@ struct part *part_obtain(struct ledger *ledger, uint64_t queue, uint64_t id,
                          const Weir__QueueRow **row);
 /* Messages that were born before this time have expired. */
 uint64_t part_horizon_ms(const struct part *part);
-/* By that horizon, or by the one before a raise of the retention whose removals are still under way. */
+/* By that horizon, or by the one before a raise of the retention. */
 bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms);
 
 /* ---- budget.c: reasons are constant sentences, or NULL if no limit is reached ---- */

@@ -81,7 +81,7 @@ static bool visit(struct walk *w, const struct ref *ref, const struct message *o
         state = WEIR__QUEUE_MESSAGE__STATE__DELAYED;
     }
     bool matches = wants(w, state) && ref->id >= w->ids.low && ref->id <= w->ids.high &&
-                   ref_born_ms(ref) >= w->horizon_ms;
+                   !part_has_expired(w->part, ref, w->horizon_ms);
     if (!may_step(w) || (matches && !list(w, ref, open, state, state_ms))) {
         return false;
     }

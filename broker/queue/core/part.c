@@ -169,6 +169,11 @@ bool part_describe(struct part *part, struct reader *from)
     part->queue = queue;
     part->kind = (Weir__QueueRow__Kind)kind;
     part->retention_s = retention_s;
+    if (part->name != NULL && name.size == strlen(part->name) + U8 + U48 + U48) {
+        struct reader tail = reader_of(bytes_of(name.data + name.size - U48 - U48, U48 + U48));
+        part->raised.before_ms = take(&tail, U48);
+        part->raised.end = take(&tail, U48);
+    }
     part->is_opened = true;
     return allocated(part->ledger, part->name != NULL);
 }

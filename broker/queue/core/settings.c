@@ -19,6 +19,30 @@ static bool locate(const Weir__QueueRow *row, uint64_t part, size_t *layout, siz
     return false;
 }
 
+/* The row says what had expired under earlier leaders. It applies only when the log gets the raise, so
+ * never to a message that was stored under the new retention, whatever its time. */
+static void inherit_expiry(struct part *part, const Weir__QueueRow *row)
+{
+    if (!part->expired.is_pending && row->expired_ms > part->expired.before_ms &&
+        row->raised_ms <= part->ledger->now_ms + CLOCK_TOLERANCE_MS) {
+        part->expired.before_ms = row->expired_ms;
+        part->expired.end = part->ledger->end;
+    }
+}
+
+/* Some expired messages cannot be removed at once, so the description says which they are. */
+static void note_raise(struct part *part, const Weir__QueueRow *row)
+{
+    if (row->raised_ms - row->expired_ms == part->retention_s * UINT64_C(1000)) {
+        inherit_expiry(part, row);
+    }
+    if (part->messages > 0 && !is_over_stream(part) &&
+        part->expired.before_ms > part->raised.before_ms) {
+        part->raised.before_ms = part->expired.before_ms;
+        part->raised.end = part->expired.end;
+    }
+}
+
 /* The log has the description, so that a part whose row is lost still expires and can be adopted. */
 static void describe(struct part *part, const Weir__QueueRow *row, uint32_t layout)
 {
@@ -35,21 +59,13 @@ static void describe(struct part *part, const Weir__QueueRow *row, uint32_t layo
         part->layout = layout;
         (void)allocated(part->ledger, part->name != NULL);
     }
+    if (retention_s > part->retention_s) {
+        note_raise(part, row);
+    }
     if (!part->is_opened) {
         part->retention_s = retention_s;
     } else if (is_renamed || retention_s != part->retention_s) {
         emit_description(part, KIND_DESCRIBE, retention_s);
-    }
-}
-
-/* The row says what had expired under earlier leaders. It applies only when the log gets the raise, so
- * never to a message that was stored under the new retention, whatever its time. */
-static void inherit_expiry(struct part *part, const Weir__QueueRow *row)
-{
-    if (!part->expired.is_pending && row->expired_ms > part->expired.before_ms &&
-        row->raised_ms <= part->ledger->now_ms + CLOCK_TOLERANCE_MS) {
-        part->expired.before_ms = row->expired_ms;
-        part->expired.end = part->ledger->end;
     }
 }
 
@@ -66,11 +82,7 @@ static bool follow(struct part *part, const Weir__QueueRow *row)
     }
     uint32_t former_retention_s = part->retention_s;
     describe(part, row, row->layouts[layout]->number);
-    bool is_raised = part->retention_s > former_retention_s;
-    if (is_raised && row->raised_ms - row->expired_ms == former_retention_s * UINT64_C(1000)) {
-        inherit_expiry(part, row);
-    }
-    upkeep_follow_retention(part, is_raised);
+    upkeep_follow_retention(part, part->retention_s > former_retention_s);
     if (layout + 1 < row->n_layouts && part->closed_ms == 0) {
         struct fields close = {0};
         add(&close, max_u64(part->ledger->now_ms, 1), U48);
@@ -121,6 +133,8 @@ uint64_t part_horizon_ms(const struct part *part)
 bool part_has_expired(const struct part *part, const struct ref *ref, uint64_t horizon_ms)
 {
     uint64_t born_ms = ref_born_ms(ref);
-    return born_ms < horizon_ms || (part->expired.is_pending && ref->id < part->expired.end &&
-                                    born_ms < part->expired.before_ms);
+    return born_ms < horizon_ms ||
+           (born_ms < part->raised.before_ms && ref->id < part->raised.end) ||
+           (part->expired.is_pending && ref->id < part->expired.end &&
+            born_ms < part->expired.before_ms);
 }

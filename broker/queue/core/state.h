@@ -210,6 +210,9 @@ struct part {
         uint64_t before_ms, end; /* messages born before that time, with ids below that offset */
         bool is_pending;         /* the retention was raised, and some may still be in pages */
     } expired;
+    struct {
+        uint64_t before_ms, end;
+    } raised;              /* `expired` as of a raise. It is in the log, and holds for good */
     struct usage *usage;   /* NULL: no message with a group was received from a standard queue */
     const char *rejection; /* why a send was last throttled; or NULL */
     uint64_t rejected_ms;
@@ -490,7 +493,9 @@ struct state_sink {
 void state_encode_part(struct state_sink *sink);
 /* Applies a STATE in a load. */
 bool state_decode_part(struct ledger *ledger, uint64_t part, struct bytes entries);
-void description_encode(struct fields *to, const struct part *part, uint32_t retention_s);
+/* Returns what follows the fields, in `room`. */
+struct bytes description_encode(struct fields *to, const struct part *part, uint32_t retention_s,
+                                uint8_t room[LEDGER_TEXT_MAX]);
 void keep_encode(struct fields *to, const struct keep *keep);
 
 /* ---- fair.c ---- */

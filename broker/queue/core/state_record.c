@@ -35,14 +35,26 @@ static void add_range(struct fields *to, struct range range, size_t bytes)
     add(to, range.high, bytes);
 }
 
-/* The name follows. */
-void description_encode(struct fields *to, const struct part *part, uint32_t retention_s)
+/* `raised` follows the name and a zero byte, where release 1.0 stops reading. */
+struct bytes description_encode(struct fields *to, const struct part *part, uint32_t retention_s,
+                                uint8_t room[LEDGER_TEXT_MAX])
 {
+    struct fields tail = {0};
+    add(&tail, 0, U8);
+    add(&tail, part->raised.before_ms, U48);
+    add(&tail, part->raised.end, U48);
+    size_t size = strlen(part->name);
+    memcpy(room, part->name, size);
+    if (part->raised.before_ms != 0 && size + tail.size <= LEDGER_TEXT_MAX) {
+        memcpy(room + size, tail.data, tail.size);
+        size += tail.size;
+    }
     add(to, part->queue, U64);
     add(to, (uint64_t)part->kind, U8);
     add(to, part->layout, U32);
     add(to, retention_s, U32);
-    add(to, strlen(part->name), U8);
+    add(to, size, U8);
+    return bytes_of(room, size);
 }
 
 void keep_encode(struct fields *to, const struct keep *keep)
@@ -201,8 +213,9 @@ void state_encode_part(struct state_sink *sink)
 {
     struct part *part = sink->part;
     struct fields entry = tagged(TAG_PART);
-    description_encode(&entry, part, part->retention_s);
-    sink->entry(sink, fields_bytes(&entry), bytes_of_string(part->name));
+    uint8_t room[LEDGER_TEXT_MAX];
+    const struct bytes name = description_encode(&entry, part, part->retention_s, room);
+    sink->entry(sink, fields_bytes(&entry), name);
     encode_positions(sink, part->extras);
     encode_line(sink, &part->main.node);
     encode_sorted(sink, &part->groups, encode_line);

@@ -37,9 +37,10 @@ void emit_description(struct part *part, enum kind kind, uint32_t retention_s)
         return;
     }
     struct fields description = {0};
-    description_encode(&description, part, retention_s);
+    uint8_t room[LEDGER_TEXT_MAX];
+    const struct bytes name = description_encode(&description, part, retention_s, room);
     emit_begin(part, kind, &description);
-    emit_bytes(part->ledger, bytes_of_string(part->name));
+    emit_bytes(part->ledger, name);
     emit_finish(part);
 }
 

@@ -14,6 +14,7 @@
 #include "broker/queue/leader/streams.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/data.pb-c.h"
+#include "proto/schema/stream_expiry.h"
 #include "proto/wire/batch.h"
 
 enum {
@@ -204,13 +205,23 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
     ledger_on_read(call->leadership->core);
 }
 
+/* The queue's start, or what had expired when the stream's retention was raised. */
+static uint64_t earliest_ms(struct leadership *l, const struct source *source)
+{
+    const struct route_stream *row =
+        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
+    return row == NULL ? source->start_ms
+                       : max_u64(source->start_ms,
+                                 stream_expired_ms(row->attributes, ledgers_cluster_ms(l->set)));
+}
+
 static void resolve(struct leadership *l, struct source *source)
 {
     Weir__Resolve message = WEIR__RESOLVE__INIT;
     message.shard = source->shard;
-    message.timestamp_ms = source->start_ms;
-    message.type = source->start_ms == 0 ? WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON
-                                         : WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
+    message.timestamp_ms = earliest_ms(l, source);
+    message.type = message.timestamp_ms == 0 ? WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON
+                                             : WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
     struct outgoing_call *call =
         source->is_resolving ? NULL : ask(l, source, RPC_RESOLVE, &message.base);
     if (call != NULL) {
@@ -389,7 +400,7 @@ static uint64_t horizon_ms(struct leadership *l, const struct source *source)
     uint64_t retention_ms = row == NULL ? 0 : row->retention_hours * HOUR_MS;
     uint64_t now_ms = ledgers_cluster_ms(l->set);
     bool expires = l->replicas.clock_confirmed && retention_ms != 0 && now_ms > retention_ms;
-    return max_u64(source->start_ms, expires ? now_ms - retention_ms : 0);
+    return max_u64(earliest_ms(l, source), expires ? now_ms - retention_ms : 0);
 }
 
 /* Whether more offsets have expired unseen than consecutive control batches can take: the start

@@ -87,6 +87,25 @@ RIG_TEST(an_old_dead_letter_that_arrives_after_a_raise_gets_the_new_retention)
     assert_int_equal(got->receive->messages[0]->sent_ms, sent_ms);
 }
 
+RIG_TEST(an_expired_dead_letter_behind_a_younger_message_stays_expired)
+{
+    rig.options.page_refs = 3;
+    rig_fail_over(rig.end);
+    spend(JOBS, "old");
+    rig_pass(HOUR);
+    SEND(DEAD_JOBS, "a");
+    RECEIVE(JOBS);
+    rig_pass(SECOND);
+    SEND(DEAD_JOBS, "b c d");
+    assert_counts(DEAD_JOBS, "5 0 0 0");
+    rig_queue(DEAD_JOBS)->settings.retention_s = 600;
+    assert_counts(DEAD_JOBS, "4 0 0 0");
+    rig_queue(DEAD_JOBS)->settings.retention_s = 24 * 3600;
+    assert_counts(DEAD_JOBS, "4 0 0 0");
+    rig_fail_over(rig.end);
+    assert_receives("a b c d", DEAD_JOBS);
+}
+
 RIG_TEST(a_spent_message_leaves_when_a_receive_meets_it_and_keeps_its_history)
 {
     struct rig_call *first = spend(JOBS, "a b");
