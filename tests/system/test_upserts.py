@@ -315,6 +315,23 @@ def test_commits_wait_for_the_disk(table, configured, used):
     table.becomes([(1, used)])
 
 
+@pytest.mark.parametrize("goes_on", [True, False])
+def test_health_reports_rows_that_the_database_has_lost(table, goes_on):
+    def has_gap():
+        return f"{table.name} has a gap" in table.rig.cluster.run("weirctl", "health", check=False).stdout
+
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY)")
+    table.deliver("id int", [{"id": 1}])
+    table.becomes([(1,)])
+    assert not has_gap()
+    table.sql("DELETE FROM weir_delivery WHERE xmin::text::bigint = (SELECT max(xmin::text::bigint) FROM weir_delivery); DELETE FROM $t")
+    if goes_on:
+        table.put({"id": 2})
+    wait_for("the gap", 90, has_gap)
+    table.ctl("rewind", "--from", "trim-horizon")
+    table.becomes([(1,), (2,)] if goes_on else [(1,)])
+
+
 def test_deletions_wait_for_a_policy(table):
     table.use_own_role()
     table.sql("""CREATE TABLE $t (id int PRIMARY KEY, v int); ALTER TABLE $t ENABLE ROW LEVEL SECURITY;

@@ -161,7 +161,7 @@ static enum weir_processed on_initialised(struct weir_lease *lease,
     return lane != NULL ? WEIR_PROCESSED : WEIR_FAILED;
 }
 
-static void count_gap(struct delivery *delivery)
+void delivery_count_gap(struct delivery *delivery)
 {
     atomic_store(&delivery->gap_at_ms, clock_steady_ms());
     atomic_fetch_add(&delivery->gaps, 1);
@@ -172,7 +172,7 @@ static enum weir_processed on_records(struct weir_lease *lease, const struct wei
 {
     struct delivery *delivery = context;
     if (records->skipped || records->lost) {
-        count_gap(delivery);
+        delivery_count_gap(delivery);
         trace(TRACE_WARNING, "delivery", "%s: %s: %s", delivery->name, weir_lease_shard(lease),
               records->lost
                   ? "records were lost in a forced recovery or a restore, or given up as damaged"
@@ -382,7 +382,7 @@ uint64_t delivery_waiting_ms(struct delivery *delivery, uint64_t now_ms)
 bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *out)
 {
     if (delivery->consumer != NULL && consumer_take_misrouted(delivery->consumer) > 0) {
-        count_gap(delivery);
+        delivery_count_gap(delivery);
         trace(TRACE_WARNING, "delivery", "%s: " MISROUTED_TEXT, delivery->name);
     }
     struct report sum = {.records = atomic_load(&delivery->records),

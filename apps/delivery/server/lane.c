@@ -11,7 +11,8 @@
 #include "base/trace.h"
 
 enum {
-    LOOK_MS = 30000, /* however quiet it is */
+    LOOK_MS = 30000,    /* however quiet it is */
+    COMMIT_CHECKS = 20, /* one every LOOK_MS; then an idle database is left alone */
     MEMORY_WAIT_MS = 20,
     PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
     MEMORY_SHARES = 4,      /* one window has at most so much of it */
@@ -114,6 +115,35 @@ static void move_open(struct lane *lane)
     (void)pthread_cond_broadcast(&lane->news); /* there is room */
 }
 
+static void report_lost_rows(const struct lane *lane, struct sink *sink)
+{
+    if (sink_take_loss(sink)) {
+        delivery_count_gap(lane->delivery);
+        trace(
+            TRACE_ERROR, "delivery",
+            "%s, %s: the database has lost committed rows, as in a failover or a restore; weirctl delivery rewind delivers them again",
+            lane->delivery->name, weir_lease_shard(lane->lease));
+    }
+}
+
+/* For a shard without a next window. Called with the lock, which is free meanwhile. */
+static void check_last_commit(struct lane *lane, struct sink *sink)
+{
+    struct plan *plan = plan_keep(lane->newest);
+    (void)pthread_mutex_unlock(&lane->lock);
+    struct error ignored;
+    struct place *place = place_find_bound(lane->delivery->worker, plan->spec.own_target,
+                                           plan->spec.target, plan->spec.function_name, &ignored);
+    if (place == NULL || sink_check_commit(sink, &place->target)) {
+        lane->checks_left--;
+    }
+    place_drop(place);
+    plan_drop(plan);
+    report_lost_rows(lane, sink);
+    lane->check_due_ms = clock_steady_ms() + LOOK_MS;
+    (void)pthread_mutex_lock(&lane->lock);
+}
+
 /* Called with the lock, which is free meanwhile. */
 static bool carry_out(struct lane *lane, struct sink *sink, enum window_order order)
 {
@@ -128,7 +158,10 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
     (void)pthread_mutex_unlock(&lane->lock);
     bool done = order == WINDOW_DELIVER ? send_window(lane, sink, &window.sent)
                                         : store_until_done(lane, order, &window);
+    report_lost_rows(lane, sink);
     (void)pthread_mutex_lock(&lane->lock);
+    lane->checks_left = lane->newest->spec.table[0] != '\0' ? COMMIT_CHECKS : 0;
+    lane->check_due_ms = clock_steady_ms() + LOOK_MS;
     lane->waiting_ms = 0;
     return done;
 }
@@ -140,6 +173,10 @@ static void *run(void *context)
     CHECK(sink != NULL);
     (void)pthread_mutex_lock(&lane->lock);
     while (!lane->quit) {
+        if (lane->checks_left > 0 && clock_steady_ms() >= lane->check_due_ms &&
+            !atomic_load(&lane->stop)) {
+            check_last_commit(lane, sink);
+        }
         struct window_input input = {.type = WINDOW_TICK};
         struct window_effect effect = window_step(&lane->window, clock_steady_ms(), &input);
         while (effect.order != WINDOW_WAIT) {

@@ -296,6 +296,9 @@ void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink,
 void retry_done(struct retry *retry, struct lane *lane);
 void lane_tell(struct lane *lane, const char *trouble);
 
+/* delivery.c: records are lost, which health reports. Any thread. */
+void delivery_count_gap(struct delivery *delivery);
+
 /* members.c: which workers deliver what. */
 
 /* All know all, by what each says of itself. */
@@ -330,6 +333,8 @@ struct lane {
     uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
     uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */
+    uint32_t checks_left;  /* its thread's: how often the last commit to a table is still checked */
+    uint64_t check_due_ms; /* steady */
     struct plan *newest, *open_plan, *sent_plan;
     atomic_bool stop; /* ends requests under way */
     bool quit;

@@ -6,7 +6,17 @@
 
 #include "apps/delivery/sink/sql.h"
 
-enum { SQL_CODE_BYTES = 6, SQL_IDENTITY_BYTES = 32 };
+enum { SQL_CODE_BYTES = 6, SQL_IDENTITY_BYTES = 32, MARK_BYTES = 160 };
+
+/* A row of weir_delivery, as a lease has written it. */
+struct sql_mark {
+    char id[MARK_BYTES]; /* empty: there is none */
+    uint64_t offset;
+    uint32_t sub_sequence;
+    uint8_t identity[SQL_IDENTITY_BYTES];
+    bool (*is_leased)(const void *lease);
+    const void *lease;
+};
 
 struct sql {
     const struct guard *guard;
@@ -17,6 +27,8 @@ struct sql {
     bool lacks_set_constraints;           /* the server does not know that statement */
     const char *log_query;    /* reads the log of load errors that Redshift has named; or NULL */
     uint64_t uncopied_ranges; /* large ones of a keyed delivery, since a COPY last succeeded */
+    struct sql_mark written, committed; /* by the open transaction, and by the last commit */
+    bool has_lost_rows;                 /* until sql_take_loss() */
     /* Of the last failure. */
     char code[SQL_CODE_BYTES]; /* SQLSTATE; "": the connection was lost */
     bool is_in_value;          /* it was raised while the server read the value of a column */

@@ -114,6 +114,16 @@ void sink_rollback(struct sink *sink)
     }
 }
 
+bool sink_check_commit(struct sink *sink, const struct target *target)
+{
+    return sink->sql == NULL || sql_check_commit(sink->sql, target);
+}
+
+bool sink_take_loss(struct sink *sink)
+{
+    return sink->sql != NULL && sql_take_loss(sink->sql);
+}
+
 enum status sink_invoke(struct sink *sink, const struct target *target, struct function_call *call,
                         struct error *error)
 {

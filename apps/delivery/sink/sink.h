@@ -35,6 +35,10 @@ NODISCARD enum status sink_commit(struct sink *sink, const struct target *target
                                   struct error *error);
 /* Instead of that: none of its rows is stored. */
 void sink_rollback(struct sink *sink);
+/* Checks that PostgreSQL still has the last commit, as sink_send() does. False: it did not respond. */
+bool sink_check_commit(struct sink *sink, const struct target *target);
+/* Whether a check has found committed rows missing since the last call. */
+bool sink_take_loss(struct sink *sink);
 
 /* Refuses the pending ones of `count` records from parcel->first on. The search service may have stored
  * some, so their errors have the documents' ids for a redrive. NO_MEMORY. */

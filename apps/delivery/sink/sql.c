@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/sink/commits.h"
 #include "apps/delivery/sink/connection.h"
 #include "apps/delivery/sink/copy.h"
 #include "apps/delivery/sink/table.h"
@@ -13,7 +14,6 @@
 #include "base/clock.h"
 
 enum {
-    MARK_BYTES = 160,
     UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
     BACKLOG_BYTES = UPSERT_BYTES / 4,
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
@@ -58,6 +58,7 @@ enum status sql_commit(struct sql *sql, const struct target *target, struct erro
         return error_set(error, STATUS_UNAVAILABLE, "%s: the connection was lost", target->url);
     }
     enum status status = sql_run(sql, target, "COMMIT", error);
+    commits_note_end(sql, status == STATUS_OK);
     if (status != STATUS_OK) {
         sql_disconnect(sql);
     }
@@ -143,6 +144,7 @@ static enum status set_mark(struct sql *sql, const struct target *target,
     const struct name_origin *origin = &parcel->origin;
     char id[MARK_BYTES], text[4 * MARK_BYTES];
     write_mark_id(parcel, id);
+    commits_note_mark(sql, target, parcel, id);
     (void)snprintf(text, sizeof(text),
                    "INSERT INTO weir_delivery SELECT '%s', -1, 0 WHERE NOT EXISTS "
                    "(SELECT 1 FROM weir_delivery WHERE id = '%s')",
@@ -491,7 +493,20 @@ static enum status open_transaction(struct sql *sql, const struct target *target
         status = sql_run(sql, target, text, error);
     }
     status = status == STATUS_OK ? make_marks(sql, target, error) : status;
-    return status == STATUS_OK ? begin(sql, target, error) : status;
+    status = status == STATUS_OK ? begin(sql, target, error) : status;
+    return status == STATUS_OK ? commits_check(sql, target, error) : status;
+}
+
+bool sql_check_commit(struct sql *sql, const struct target *target)
+{
+    struct error ignored;
+    if (sql->committed.id[0] == '\0' || target->type != TARGET_POSTGRES ||
+        (open_transaction(sql, target, 0, &ignored) == STATUS_OK &&
+         sql_run(sql, target, "ROLLBACK", &ignored) == STATUS_OK)) {
+        return true;
+    }
+    sql_disconnect(sql);
+    return false;
 }
 
 enum status sql_send(struct sql *sql, const struct target *target, const struct parcel *parcel,

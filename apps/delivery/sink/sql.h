@@ -23,6 +23,9 @@ NODISCARD enum status sql_store_rejected(struct sql *sql, const struct target *t
                                          struct error *error);
 NODISCARD enum status sql_commit(struct sql *sql, const struct target *target, struct error *error);
 void sql_rollback(struct sql *sql);
+/* As sink_check_commit() and sink_take_loss(). */
+bool sql_check_commit(struct sql *sql, const struct target *target);
+bool sql_take_loss(struct sql *sql);
 /* As sink_try(): a transaction without rows, which is rolled back. It makes the table of marks. */
 NODISCARD enum status sql_try(struct sql *sql, const struct target *target, const struct spec *spec,
                               const struct columns *columns, struct error *error);
