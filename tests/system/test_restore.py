@@ -177,6 +177,22 @@ def test_a_queue_keeps_its_records_while_a_retention_can_be_undone(archive, set_
         assert sorted(numbers_in(text)) == list(wanted)
 
 
+def test_an_undo_names_who_has_skipped_records(archive, set_clocks):
+    cluster, records = archive.cluster, archive.create("orders", local="24h")
+    queue_over(Administrator(cluster).kinesis, "orders", "tasks")
+    records.put(3)
+    wait_counts(archive, "orders/tasks", visible=3)
+    set_clocks("+3h")
+    wait_hours_ahead(archive, 3)
+    ctl(archive, "stream retention orders 1")
+    archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=30)
+    text = cluster.run("weirctl", "archive", "undo", "orders", "--dry-run").stdout
+    [rewind] = cluster.json("weirctl", "archive", "undo", "orders")["rewinds"]
+    assert rewind["flow"] == "queue/orders/tasks" and rewind["command"] in text
+    cluster.run(*rewind["command"].split())
+    wait_counts(archive, "orders/tasks-again", visible=3)
+
+
 def test_a_drained_queue_counts_no_archived_control_batches(archive):
     records, kinesis = archive.create("orders"), Administrator(archive.cluster).kinesis
     queue = queue_over(kinesis, "orders", "tasks")

@@ -3,9 +3,13 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "apps/cli/common/text.h"
+#include "base/cleanup.h"
+#include "client/admin/admin.h"
 #include "client/admin/empty_shard.h"
+#include "lib/flow/flow.h"
 
 static bool is_dry_run(const struct program *program)
 {
@@ -30,6 +34,71 @@ static unsigned flags_of(const struct program *program)
            (program->insist || program->force ? WEIR_ARCHIVE_INSIST : 0U);
 }
 
+enum { REWIND_BYTES = 640 };
+
+/* The command with which a flow reads the stream again. False: it has no gap, or reads another stream. */
+static bool write_rewind(const Weir__Flow *flow, const char *stream, char out[REWIND_BYTES])
+{
+    const char *name = flow->name;
+    size_t size = strlen(stream);
+    out[0] = '\0';
+    if (flow->kind == FLOW_KIND(APP)) { /* it may read several streams */
+        (void)snprintf(out, REWIND_BYTES,
+                       "weirctl app reset %.300s --stream %.200s --from trim-horizon", name,
+                       stream);
+    } else if (flow->kind == FLOW_KIND(DELIVERY) &&
+               (flow->source[0] == '\0' || strcmp(flow->source, stream) == 0)) {
+        (void)snprintf(out, REWIND_BYTES, "weirctl delivery rewind %.300s --from trim-horizon",
+                       name);
+    } else if (flow->kind == FLOW_KIND(SQL)) {
+        (void)snprintf(out, REWIND_BYTES,
+                       "weirctl sql stop %.200s && weirctl sql start %.200s --from trim-horizon",
+                       name, name);
+    } else if (flow->kind == FLOW_KIND(QUEUE) && strncmp(name, stream, size) == 0 &&
+               name[size] == '/') {
+        (void)snprintf(out, REWIND_BYTES, "weir queue create %.300s-again --from trim-horizon",
+                       name);
+    }
+    return out[0] != '\0' && flow_is_dropping(flow);
+}
+
+/* Names the flows that may have skipped the hidden records: in `json`, or as text if that is NULL. */
+static void list_rewinds(struct program *program, const char *stream, struct json *json)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__GetFlows request = WEIR__GET_FLOWS__INIT;
+    struct admin_read call = {RPC_FLOWS, &request.base, &weir__flows__descriptor, &arena, NULL};
+    const Weir__Flows *flows =
+        admin_read(program->client, &call, program->timeout_ms, NULL) == WEIR_OK ? call.reply
+                                                                                 : NULL;
+    if (flows == NULL || flows->left_out > 0 || flows->is_incomplete || flows->hidden_kinds != 0) {
+        (void)fprintf(stderr, "%s: warning: not all readers could be checked for gaps\n",
+                      program->name);
+    }
+    const char *heading =
+        "\nThese have a gap. Their commands also repeat what they have processed:\n";
+    for (size_t i = 0; flows != NULL && i < flows->n_flows; i++) {
+        const Weir__Flow *flow = flows->flows[i];
+        char id[FLOW_ID_BYTES], command[REWIND_BYTES];
+        if (!write_rewind(flow, stream, command)) {
+            continue;
+        }
+        bool reads_it = flow->kind == FLOW_KIND(QUEUE) || strcmp(flow->source, stream) == 0;
+        flow_id(flow->kind, flow->name, flow->detail, id);
+        if (json != NULL) {
+            json_object_begin(json, NULL);
+            json_string(json, "flow", id);
+            json_bool(json, "known_reader", reads_it);
+            json_string(json, "command", command);
+            json_object_end(json);
+        } else {
+            (void)printf("%s  %s%s\n    %s\n", heading, id,
+                         reads_it ? "" : ", if it reads this stream", command);
+            heading = "";
+        }
+    }
+}
+
 static int print_json(struct program *program, const char *stream,
                       const struct weir_archive_recovered *result)
 {
@@ -47,6 +116,11 @@ static int print_json(struct program *program, const char *stream,
     }
     json_bool(&json, "loses_checkpoints", loses_checkpoints(result));
     json_number(&json, "until_ms", result->until_ms);
+    if (result->shards == 0) {
+        json_array_begin(&json, "rewinds");
+        list_rewinds(program, stream, &json);
+        json_array_end(&json);
+    }
     json_object_end(&json);
     return program_print_json(program, &json);
 }
@@ -82,6 +156,7 @@ static int print(struct program *program, const char *stream,
         (void)printf(
             "lost       0 records, but consumers, deliveries and queues that have skipped some\n"
             "           meanwhile do not go back: see weirctl health\n");
+        list_rewinds(program, stream, NULL);
     } else {
         (void)printf("shards     %u %s\n", result->shards,
                      starts_empty(program) ? "empty" : "from the archive");
