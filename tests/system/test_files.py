@@ -191,6 +191,14 @@ def test_a_column_that_begins_empty_has_numbers(stream):
     assert '"n" NUMBER' in stream.cluster.run("weir", "sql", "discover", stream.name).stdout
 
 
+def test_a_star_names_fields_that_the_sample_lacked(stream):
+    early, late = b'{"a":1,"o":{"x":1}}\n', b'{"a":2,"ab":1,"o":{"y":1}}\n{"o":null}\n'
+    assert stream.put(early * 300 + late * 2, "--key", "k")[0] == 0
+    said = stream.sql("SELECT * FROM $s")[1]
+    assert said.count("leaves out") == 2 and f"{stream.name}.ab," in said and f"{stream.name}.o.y," in said
+    assert "leaves out" not in stream.sql("SELECT a FROM $s")[1]
+
+
 def test_a_column_that_is_empty_in_the_whole_sample_gets_a_warning(stream):
     assert stream.put((b'{"n":null,"pad":"%s"}\n' % (b"x" * 20000)) * 1800)[0] == 0
     assert "no value in the sample" in stream.cluster.run("weir", "sql", "discover", stream.name).stderr

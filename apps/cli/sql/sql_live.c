@@ -7,6 +7,7 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/sql/late_fields.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 
@@ -128,6 +129,12 @@ int run_sql_discover(struct program *program, const char *const *words)
             exit_code = print_columns(program, sample, buf_bytes(&text));
         } else {
             (void)fwrite(text.data, 1, text.size, stdout);
+            if (!program->quiet) {
+                (void)fprintf(
+                    stderr,
+                    "These are the fields of up to %d of the oldest records. SELECT * names later ones.\n",
+                    SAMPLE_RECORDS);
+            }
         }
     }
     buf_release(&text);
@@ -170,6 +177,8 @@ struct running {
     struct table_files *tables;
     struct live_counts counts;
     bool shows_progress, lacks_key, has_gaps;
+    struct late_fields late;
+    bool shows_progress, lacks_key;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
 
@@ -213,6 +222,12 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
     show_rows(running->show, stream, rows);
 }
 
+static void on_record(void *context, size_t input, struct bytes data)
+{
+    struct running *running = context;
+    late_fields_add(&running->late, input, data);
+}
+
 static bool is_over(void *context)
 {
     struct running *running = context;
@@ -220,6 +235,7 @@ static bool is_over(void *context)
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
         warn_of_missing_key(running);
+        late_fields_report(&running->late);
         warn_of_gaps(running, &running->counts);
     }
     return !show_flush(running->show) || signals_received() != 0 ||
@@ -266,6 +282,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                               .most = UINT64_MAX,
                               .plan = plan,
                               .tables = tables,
+                              .late = {.program = program, .plan = plan},
                               .shows_progress =
                                   args_given(&program->args, "--progress", 0) != NULL};
     struct live_options options = {.client = program->client,
@@ -275,6 +292,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                    .timeout_ms = program->timeout_ms,
                                    .tables = tables->texts,
                                    .rows = on_rows,
+                                   .on_record = plan->has_star ? on_record : NULL,
                                    .is_over = is_over,
                                    .counts = &running.counts,
                                    .context = &running};
@@ -301,6 +319,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
             exit_code =
                 program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
         }
+        late_fields_report(&running.late);
         if (!program->quiet && !running.shows_progress) {
             print_summary(mode, &counts, show_count(running.show));
         }

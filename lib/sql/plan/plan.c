@@ -242,6 +242,7 @@ static void add_input(struct planner *planner, const struct statement *given, bo
                             .format = s->format,
                             .start = s->start,
                             .start_ms = s->start_ms,
+                            .is_discovered = is_found,
                             .reader = reader};
     input_declare(planner, s);
 }

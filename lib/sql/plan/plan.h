@@ -52,8 +52,9 @@ struct plan_input {
     struct place source_place;
     struct record_format format;
     enum start start;
-    int64_t start_ms; /* of START_AT_TIME */
-    bool is_table;    /* only joins read it, as a table: they need all that it retains */
+    int64_t start_ms;   /* of START_AT_TIME */
+    bool is_table;      /* only joins read it, as a table: they need all that it retains */
+    bool is_discovered; /* its columns come from a sample */
     struct record_reader *reader;
 };
 
@@ -89,6 +90,7 @@ struct plan {
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     struct place corrected;          /* likewise, a call whose result SQL_RULES_3 have changed */
     bool lacks_correction;           /* SQL_RULES_3 would correct its result, or reject it */
+    bool has_star;                   /* a SELECT list has * */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
     struct flow flow;

@@ -59,6 +59,7 @@ static bool expand(struct query *query, const struct node *star)
 {
     bool has_any = false;
     warn_of_using(query, star);
+    query->planner->plan->has_star = true;
     for (size_t i = 0; i < query->rows.count; i++) {
         const struct visible *column = &query->rows.columns[i];
         bool is_wanted = star->qualifier.size == 0 || bytes_equal(star->qualifier, column->source);
