@@ -230,15 +230,18 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     ctl(archive, "stream retention orders 1")
     records = Records(archive, "orders")
     behind, done = (queue_over(kinesis, "orders", name) for name in ("behind", "done"))
-    for queue, count in (behind, 1), (done, 40):
+    for queue, count in (behind, 1), (done, 1):
         records.put(count)
         for record in receive_all(archive, kinesis, queue, records.count):
             kinesis.acknowledge_queue_records(QueueARN=queue, Entries=[{"ReceiptHandle": record["ReceiptHandle"]}])
     queue_over(kinesis, "orders", "later")
+    cluster.run("weir", "queue", "create", "orders/unread", "--from", "trim-horizon")
+    wait_counts(archive, "orders/unread", visible=2)
     set_clocks("+2h", while_down=[name for name in cluster.names() if name.startswith("broker")])
     archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=20)
     wait_states(archive, 2)
     health = cluster.run("weirctl", "health", check=False).stdout
+    assert "queue orders/unread has a gap" in health
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 

@@ -80,8 +80,11 @@ static struct source *use_source(struct leadership *l, const struct catalog_part
     if (source == NULL) {
         return NULL;
     }
-    *source = (struct source){
-        .part = part->id, .shard = shard, .start_ms = listed->row->start_ms, .end = UINT64_MAX};
+    *source = (struct source){.part = part->id,
+                              .shard = shard,
+                              .start_ms = listed->row->start_ms,
+                              .created_ms = listed->row->created_ms,
+                              .end = UINT64_MAX};
     cache_log_init(&source->cached, &l->set->cache);
     memmove(part->sources + at + 1, part->sources + at,
             (part->count++ - at) * sizeof(struct source *));
@@ -103,7 +106,7 @@ static void follow_retention(struct source *source, const struct route_stream *s
 {
     if (stream->retention_hours > source->retention_hours &&
         stream->attributes->archive_local_s != 0 && source->retention_hours != 0) {
-        source->floor = source->reported_floor = source->resolved_us = 0;
+        source->floor = source->records_end = source->reported_floor = source->resolved_us = 0;
         source->is_floor_stale = true;
         if (source->is_resolving) {
             return; /* that reply is outdated too */

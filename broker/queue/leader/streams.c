@@ -198,6 +198,7 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
     source->resolved_us = call->cookie;
     if (position != NULL) {
         source->floor = max_u64(source->floor, position->offset);
+        source->records_end = position->records_end;
         source->is_floor_stale = false;
     } else if (source->is_floor_stale) {
         note_failure(call->leadership, source, status, reason_of(reply, status));
@@ -403,9 +404,10 @@ static uint64_t horizon_ms(struct leadership *l, const struct source *source)
     return max_u64(earliest_ms(l, source), expires ? now_ms - retention_ms : 0);
 }
 
-/* Whether more offsets have expired unseen than consecutive control batches can take: the start
+/* Whether the replica knows of an expired record at or after `offset`, or more offsets have expired
+ * unseen than consecutive control batches can take: the start
  * and a roll batch of each epoch, a LINEAGE of each generation, and a SEAL. */
-static bool has_unseen_records(struct leadership *l, const struct source *source)
+static bool has_unseen_records(struct leadership *l, const struct source *source, uint64_t offset)
 {
     const struct route *route = l->set->options.route;
     const struct route_stream *stream = route_stream(route, (uint32_t)(source->shard >> 32));
@@ -414,12 +416,22 @@ static bool has_unseen_records(struct leadership *l, const struct source *source
         ledgers_cluster_ms(l->set) < source->start_ms + stream->retention_hours * HOUR_MS) {
         return false; /* the floor has only moved to the queue's start */
     }
-    return source->expired_unseen >
-           2 * (uint64_t)shard->epoch + (uint64_t)shard->generation * BATCH_LINEAGE_OFFSETS + 1;
+    return offset < source->records_end ||
+           source->expired_unseen >
+               2 * (uint64_t)shard->epoch + (uint64_t)shard->generation * BATCH_LINEAGE_OFFSETS + 1;
+}
+
+/* Whether no record of the shard can lie before the queue's start, or have expired before its creation. */
+static bool has_whole_shard(const struct leadership *l, const struct source *source)
+{
+    const struct route_shard *shard = route_shard(l->set->options.route, source->shard);
+    return shard != NULL && shard->created_s * 1000 >= source->start_ms &&
+           shard->created_s * 1000 + HOUR_MS >= source->created_ms;
 }
 
 /* Whether the floor has newly passed a record of the queue at or after the position. The periodic
- * counts usually keep the next record in the cache. Otherwise only the number of offsets tells. */
+ * counts usually keep the next record in the cache. Otherwise the replica tells, and for an archive or
+ * a broker of 1.0 only the number of offsets. */
 static bool report_expired(struct leadership *l, struct source *source,
                            const struct ledger_position *position)
 {
@@ -430,7 +442,8 @@ static bool report_expired(struct leadership *l, struct source *source,
     if (offset == position->offset) {
         source->expired_unseen = 0;
     }
-    bool knows_start = offset > 0; /* a new cursor is 0, wherever the queue starts */
+    /* A new cursor is 0, wherever the queue starts. */
+    bool knows_start = offset > 0 || has_whole_shard(l, source);
     bool has_record = false;
     struct cached_record found;
     for (; !has_record && offset < source->floor && cache_find(&source->cached, offset, &found);
@@ -439,7 +452,7 @@ static bool report_expired(struct leadership *l, struct source *source,
     }
     if (!has_record && knows_start && offset < source->floor) {
         source->expired_unseen += source->floor - offset;
-        has_record = has_unseen_records(l, source);
+        has_record = has_unseen_records(l, source, offset);
     }
     if (has_record) {
         source->expired_unseen = 0;

@@ -6,7 +6,7 @@
 /* One shard of a stream, as one part reads it. */
 struct source {
     uint64_t part, shard;
-    uint64_t start_ms; /* of the queue */
+    uint64_t start_ms, created_ms; /* of the queue */
     struct cache_log cached;
 
     uint64_t floor;      /* the queue has nothing below this offset ... */
@@ -16,6 +16,7 @@ struct source {
     uint64_t end;        /* of a closed shard; UINT64_MAX: not known */
     bool is_awaited;     /* the core was told that there is nothing */
 
+    uint64_t records_end;     /* of the last record below the floor; 0: none, or not known */
     uint64_t reported_floor;  /* expired records below it have been reported */
     uint64_t expired_unseen;  /* uncached offsets that expired since the last report or receive */
     uint32_t retention_hours; /* by which the floor was found */

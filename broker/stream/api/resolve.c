@@ -149,6 +149,17 @@ static void on_search_confirmed(struct api *api, struct session_call *call, stru
     }
 }
 
+static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset)
+{
+    Weir__Position position = WEIR__POSITION__INIT;
+    position.offset = offset;
+    if (offset >= shard->log_start) {
+        const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
+        position.records_end = below.count > 0 ? below.end : shard_log_dropped_end(shard->log);
+    }
+    session_reply(call, (struct session_payload){.body = &position.base});
+}
+
 /* In the log below `end` it is at `offset`. Times never fall along a log: unless the log has an
  * older batch, the archive may have an earlier one that is recent enough (A13). */
 static void finish_search(const struct search *search, const struct shard *shard, uint64_t offset,
@@ -161,7 +172,7 @@ static void finish_search(const struct search *search, const struct shard *shard
         /* Nothing that recent here; a leader may know better. */
         confirm_tip(search->api, search->call, shard, search->time_ms, on_search_confirmed);
     } else {
-        reply(search->call, offset);
+        reply_found(search->call, shard, offset);
     }
 }
 
