@@ -21,7 +21,7 @@ weir_library(client_program
             data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/give_up.c queue/send.c queue/work.c
-            sql/applications.c sql/forecast.c sql/late_fields.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
+            sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
             sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c topic/topic.c

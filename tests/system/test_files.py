@@ -195,7 +195,7 @@ def test_a_star_names_fields_that_the_sample_lacked(stream):
     early, late = b'{"a":1,"o":{"x":1}}\n', b'{"a":2,"ab":1,"o":{"y":1}}\n{"o":null}\n'
     assert stream.put(early * 300 + late * 2, "--key", "k")[0] == 0
     said = stream.sql("SELECT * FROM $s")[1]
-    assert said.count("leaves out") == 2 and f"{stream.name}.ab," in said and f"{stream.name}.o.y," in said
+    assert said.count("leaves out") == 2 and "field ab," in said and "field y," in said
     assert "leaves out" not in stream.sql("SELECT a FROM $s")[1]
 
 

@@ -54,9 +54,6 @@ static void put_record(struct live *live, const struct shard *shard)
         out.sequence_number = arena_copy(&live->texts, bytes_of_string(number));
     }
     mark_if_counted(live, shard->input, shard->shard, &out);
-    if (live->options->on_record) {
-        live->options->on_record(live->options->context, shard->input, out.data);
-    }
     course_put(&live->course, shard->number, shard->input, &out);
 }
 

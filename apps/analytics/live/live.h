@@ -48,8 +48,6 @@ struct live_options {
     const struct bytes *tables;
     /* Rows of the streams that the plan exports; borrowed for the call. */
     void (*rows)(void *context, size_t stream, const struct batch *rows);
-    /* Each record that is read from an input; borrowed for the call. May be NULL. */
-    void (*on_record)(void *context, size_t input, struct bytes data);
     /* After each round, some ten a second at least: true ends the run. */
     bool (*is_over)(void *context);
     void *context;

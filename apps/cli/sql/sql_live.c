@@ -7,9 +7,9 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/text.h"
-#include "apps/cli/sql/late_fields.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
+#include "lib/record/unmatched.h"
 
 enum { SAMPLE_RECORDS = 200, PROGRESS_EVERY_MS = 500 };
 
@@ -129,12 +129,6 @@ int run_sql_discover(struct program *program, const char *const *words)
             exit_code = print_columns(program, sample, buf_bytes(&text));
         } else {
             (void)fwrite(text.data, 1, text.size, stdout);
-            if (!program->quiet) {
-                (void)fprintf(
-                    stderr,
-                    "These are the fields of up to %d of the oldest records. SELECT * names later ones.\n",
-                    SAMPLE_RECORDS);
-            }
         }
     }
     buf_release(&text);
@@ -176,9 +170,9 @@ struct running {
     const struct plan *plan;
     struct table_files *tables;
     struct live_counts counts;
+    const struct unmatched *late_fields; /* may be NULL */
+    size_t late_fields_shown;
     bool shows_progress, lacks_key, has_gaps;
-    struct late_fields late;
-    bool shows_progress, lacks_key;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
 
@@ -202,6 +196,29 @@ static void warn_of_missing_key(struct running *running)
     }
 }
 
+/* The fields that SELECT * leaves out, as the readers meet them. NULL: there is no *, or no memory. */
+static const struct unmatched *track_late_fields(struct plan *plan)
+{
+    struct unmatched *late = plan->has_star ? arena_take(&plan->arena, sizeof(*late)) : NULL;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        if (plan->inputs[i].is_discovered) {
+            record_reader_note_unmatched(plan->inputs[i].reader, late);
+        }
+    }
+    return late;
+}
+
+static void warn_of_late_fields(struct running *running)
+{
+    const struct unmatched *late = running->late_fields;
+    while (late != NULL && running->late_fields_shown < late->count) {
+        (void)fprintf(
+            stderr,
+            "%s: warning: * leaves out the field %s, for which the sample gave no column: declare the stream's columns\n",
+            running->program->name, late->names[running->late_fields_shown++].name);
+    }
+}
+
 static void print_progress(struct running *running, const struct live_counts *counts)
 {
     running->progress_ms = clock_steady_ms() + PROGRESS_EVERY_MS;
@@ -222,12 +239,6 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
     show_rows(running->show, stream, rows);
 }
 
-static void on_record(void *context, size_t input, struct bytes data)
-{
-    struct running *running = context;
-    late_fields_add(&running->late, input, data);
-}
-
 static bool is_over(void *context)
 {
     struct running *running = context;
@@ -235,7 +246,7 @@ static bool is_over(void *context)
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
         warn_of_missing_key(running);
-        late_fields_report(&running->late);
+        warn_of_late_fields(running);
         warn_of_gaps(running, &running->counts);
     }
     return !show_flush(running->show) || signals_received() != 0 ||
@@ -282,7 +293,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                               .most = UINT64_MAX,
                               .plan = plan,
                               .tables = tables,
-                              .late = {.program = program, .plan = plan},
+                              .late_fields = track_late_fields(plan),
                               .shows_progress =
                                   args_given(&program->args, "--progress", 0) != NULL};
     struct live_options options = {.client = program->client,
@@ -292,7 +303,6 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                    .timeout_ms = program->timeout_ms,
                                    .tables = tables->texts,
                                    .rows = on_rows,
-                                   .on_record = plan->has_star ? on_record : NULL,
                                    .is_over = is_over,
                                    .counts = &running.counts,
                                    .context = &running};
@@ -314,12 +324,12 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
         (void)show_flush(running.show);
         print_progress(&running, &counts);
         warn_of_missing_key(&running);
+        warn_of_late_fields(&running);
         warn_of_gaps(&running, &counts);
         if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
             exit_code =
                 program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
         }
-        late_fields_report(&running.late);
         if (!program->quiet && !running.shows_progress) {
             print_summary(mode, &counts, show_count(running.show));
         }

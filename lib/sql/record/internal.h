@@ -42,10 +42,11 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
-    bool is_strict;          /* READING_STRICT */
-    struct layouts *layouts; /* of JSON */
-    uint64_t objects;        /* read so far */
-    bool has_one_line;       /* the present record of CSV */
+    bool is_strict;              /* READING_STRICT */
+    struct layouts *layouts;     /* of JSON */
+    uint64_t objects;            /* read so far */
+    bool has_one_line;           /* the present record of CSV */
+    struct unmatched *unmatched; /* may be NULL */
     /* Of CSV with a header: */
     bool has_read_header;
     size_t *places;     /* the field of each column */
@@ -65,6 +66,9 @@ void raw_record(const struct record_reader *reader, struct bytes record,
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 void csv_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 
+/* Passes over the value of a member that has no column. False: it is not JSON. */
+bool skip_unmatched(const struct record_reader *reader, struct json_reader *json,
+                    struct bytes name);
 /* The first whose name differs at most in case; or NULL. */
 const struct member *json_find_member(const struct member *members, struct bytes name);
 /* The next value into that column of the sink's row. False: it has an error, which is not reported. */

@@ -374,7 +374,7 @@ static bool take_named(struct scan *scan, const struct member *member, struct by
             }
         }
     }
-    return is_taken || skip(scan);
+    return is_taken || skip_unmatched(scan->reader, &scan->json, name);
 }
 
 /* The same for a member that was guessed, and so has none alike. Most are one column's value. */

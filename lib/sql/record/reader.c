@@ -5,6 +5,8 @@
 #include "lib/record/change.h"
 #include "lib/record/names.h"
 #include "lib/record/path.h"
+#include "lib/record/scan.h"
+#include "lib/record/unmatched.h"
 #include "lib/sql/record/layout.h"
 
 const char *encoding_by_beginning(struct bytes text)
@@ -146,6 +148,19 @@ void record_reader_be_lenient(struct record_reader *reader)
 void record_reader_read_table(struct record_reader *reader)
 {
     reader->is_table = true;
+}
+
+void record_reader_note_unmatched(struct record_reader *reader, struct unmatched *to)
+{
+    reader->unmatched = to;
+}
+
+bool skip_unmatched(const struct record_reader *reader, struct json_reader *json, struct bytes name)
+{
+    if (reader->unmatched && reader->unmatched->count < UNMATCHED_NAMES_MAX && name.size > 0) {
+        unmatched_add(reader->unmatched, bytes_of("", 0), name, 1);
+    }
+    return scan_skip(json, reader->is_strict);
 }
 
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)

@@ -55,6 +55,11 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
 void record_reader_be_lenient(struct record_reader *reader);
 void record_reader_read_table(struct record_reader *reader);
 
+/* From now on, the names of JSON members without a column are added to *to, which must outlive the
+ * reader. Their counts mean nothing, since only the first record of each layout is sure to add them. */
+struct unmatched;
+void record_reader_note_unmatched(struct record_reader *reader, struct unmatched *to);
+
 /* NULL: the text is UTF-8. Else what it is instead, as "UTF-16, not UTF-8", and from where on. */
 const char *record_encoding(struct bytes text, size_t *out_offset);
 
