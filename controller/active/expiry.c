@@ -62,7 +62,8 @@ static void clear_misdated_raises(struct controller *c)
     size_t count = 0, total = 0;
     const struct db_stream *const *streams = watch_streams(c->watch, &total);
     for (size_t i = 0; i < total && count < AT_ONCE_MAX; i++) {
-        if (stream_raise_is_misdated(watch_attributes(c->watch, streams[i]->id), wall_ms)) {
+        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i]->id);
+        if (a != NULL && stream_raise_is_misdated(a, wall_ms)) {
             ids[count++] = streams[i]->id;
         }
     }
