@@ -218,7 +218,7 @@ def test_health_reports_the_expired_backlog_of_a_queue(archive, set_clocks):
         {"ReceiptHandle": record["ReceiptHandle"]} for record in receive_all(archive, kinesis, done, 5)])
     wait_counts(archive, "orders/unread", visible=5)
     set_clocks("+2h")
-    archive.wait("health names both gaps", lambda: cluster.run("weirctl", "health", check=False).stdout.count("has a gap") >= 2, seconds=20)
+    archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=20)
     wait_states(archive, 2)
     health = cluster.run("weirctl", "health", check=False).stdout
     assert "queue orders/unread has a gap" in health and "orders/done" not in health and "orders/later" not in health
@@ -238,7 +238,7 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     cluster.run("weir", "queue", "create", "orders/unread", "--from", "trim-horizon")
     wait_counts(archive, "orders/unread", visible=2)
     set_clocks("+2h", while_down=[name for name in cluster.names() if name.startswith("broker")])
-    archive.wait("health names the gap", lambda: "flow_dropping" in archive.findings(), seconds=20)
+    archive.wait("health names both gaps", lambda: cluster.run("weirctl", "health", check=False).stdout.count("has a gap") >= 2, seconds=20)
     wait_states(archive, 2)
     health = cluster.run("weirctl", "health", check=False).stdout
     assert "queue orders/unread has a gap" in health

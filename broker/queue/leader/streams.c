@@ -198,7 +198,7 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
     source->resolved_us = call->cookie;
     if (position != NULL) {
         source->floor = max_u64(source->floor, position->offset);
-        source->records_end = position->records_end;
+        source->records_end = max_u64(source->records_end, position->records_end);
         source->is_floor_stale = false;
     } else if (source->is_floor_stale) {
         note_failure(call->leadership, source, status, reason_of(reply, status));

@@ -478,7 +478,7 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
     tail_cut(&log->cached, 0);
     log_history_cut(log, 0);
     log_history_note(log, start->epoch, start->end - 1); /* where it began nobody asks any more */
-    log->seal_end = log->roll_end = 0;
+    log->seal_end = log->roll_end = log->trimmed_end = 0;
     log->control_below = 0;
     log->last = *start;
     log->cut_lsn = span.lsn;
@@ -491,9 +491,9 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
 }
 
 /* How many offsets right below `offset` hold no record. */
-static uint32_t control_below(const struct shard_log *log, uint64_t offset)
+static uint32_t control_below(const struct shard_log *log, uint64_t offset,
+                              struct log_records records)
 {
-    struct log_records records = shard_log_records(log, offset, log->seal_end);
     uint64_t count =
         records.count > 0 ? offset - records.end : offset - log->log_start + log->control_below;
     return (uint32_t)min_u64(count, JOURNAL_CONTROL_BELOW_MAX);
@@ -503,7 +503,8 @@ enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out
 {
     CHECK(offset <= log->last.end); /* I7: log start <= commit <= end */
     offset = max_u64(offset, log->log_start);
-    uint32_t drop = 0, control = control_below(log, offset);
+    const struct log_records records = shard_log_records(log, offset, log->seal_end);
+    uint32_t drop = 0, control = control_below(log, offset, records);
     uint32_t roll = log->roll_end == offset + 1 ? 1 : 0;
     (void)log_segment_holding(log, offset, &drop);
     enum status status = log_ops_reserve(log->store, drop);
@@ -517,6 +518,7 @@ enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out
     }
     log->log_start = offset;
     log->control_below = control;
+    log->trimmed_end = records.count > 0 ? records.end : log->trimmed_end;
     for (uint32_t i = 0; i < drop; i++) {
         struct op op = {.type = OP_UNLINK,
                         .lsn = span.lsn,

@@ -155,7 +155,7 @@ static void reply_found(struct session_call *call, const struct shard *shard, ui
     position.offset = offset;
     if (offset >= shard->log_start) {
         const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
-        position.records_end = below.count > 0 ? below.end : shard_log_dropped_end(shard->log);
+        position.records_end = below.count > 0 ? below.end : shard_log_trimmed_end(shard->log);
     }
     session_reply(call, (struct session_payload){.body = &position.base});
 }
