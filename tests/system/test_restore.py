@@ -231,17 +231,22 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     records = Records(archive, "orders")
     behind, done = (queue_over(kinesis, "orders", name) for name in ("behind", "done"))
     for queue, count in (behind, 1), (done, 1):
+        if queue == done:
+            queue_over(kinesis, "orders", "between")
         records.put(count)
         for record in receive_all(archive, kinesis, queue, records.count):
             kinesis.acknowledge_queue_records(QueueARN=queue, Entries=[{"ReceiptHandle": record["ReceiptHandle"]}])
     queue_over(kinesis, "orders", "later")
     cluster.run("weir", "queue", "create", "orders/unread", "--from", "trim-horizon")
     wait_counts(archive, "orders/unread", visible=2)
+    for _ in range(2):  # a count finds the start, and a later tick stores it
+        wait_counts(archive, "orders/between", visible=1)
+        wait_states(archive, 2)
     set_clocks("+2h", while_down=[name for name in cluster.names() if name.startswith("broker")])
-    archive.wait("health names both gaps", lambda: cluster.run("weirctl", "health", check=False).stdout.count("has a gap") >= 2, seconds=20)
+    archive.wait("health names all gaps", lambda: cluster.run("weirctl", "health", check=False).stdout.count("has a gap") >= 3, seconds=20)
     wait_states(archive, 2)
     health = cluster.run("weirctl", "health", check=False).stdout
-    assert "queue orders/unread has a gap" in health
+    assert "queue orders/unread has a gap" in health and "queue orders/between has a gap" in health
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 

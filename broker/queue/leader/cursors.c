@@ -233,6 +233,12 @@ static void tick_sources(struct leadership *l, struct stream_part *part, bool is
         struct source *source = part->sources[i];
         bool is_busy = source->is_polling || source->is_resolving || source->is_measuring ||
                        source->is_checking || source->is_reading[0] || source->is_reading[1];
+        if (source->start_offset != 0 && !is_idle) {
+            const struct ledger_cursor start = {.shard = (uint32_t)source->shard,
+                                                .offset = source->start_offset};
+            source->start_offset = 0;
+            ledger_start_cursor(l->core, ledgers_cluster_ms(l->set), part->id, start);
+        }
         if (!source->is_polling) {
             source_notify(l, source);
         }

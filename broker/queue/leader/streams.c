@@ -26,6 +26,8 @@ enum {
     READS_MAX = 256,
     POLLS_MAX = 1024, /* further shards are asked at each tick */
     SIZE_FRESH_US = 1000 * 1000,
+    CLOCK_SKEW_MS = 1000,
+    NEW_QUEUE_MS = 60 * 1000,
 };
 
 static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
@@ -461,6 +463,34 @@ static bool report_expired(struct leadership *l, struct source *source,
     return has_record;
 }
 
+/* Whether all that a cursor at 0 skips now was never the queue's, so that no undo can be meant for it. */
+static bool skips_only_to_start(struct leadership *l, const struct source *source)
+{
+    const struct route_stream *row =
+        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
+    uint64_t now_ms = ledgers_cluster_ms(l->set);
+    if (row == NULL || !l->replicas.clock_confirmed || now_ms < source->start_ms + CLOCK_SKEW_MS) {
+        return false;
+    }
+    uint64_t retention_ms = row->retention_hours * HOUR_MS;
+    if (now_ms + CLOCK_SKEW_MS < source->start_ms + retention_ms &&
+        earliest_ms(l, source) == source->start_ms) {
+        return true;
+    }
+    return source->floor == 0 ||
+           (now_ms < source->created_ms + NEW_QUEUE_MS &&
+            streams_retention_ms(l, (uint32_t)(source->shard >> 32)) == retention_ms);
+}
+
+/* `offset` is the next record, or the tip. Once that has expired, no leader could find the start. */
+static void note_start(struct leadership *l, struct source *source,
+                       const struct ledger_position *position, uint64_t offset)
+{
+    if (position->offset == 0 && !has_whole_shard(l, source) && skips_only_to_start(l, source)) {
+        source->start_offset = offset;
+    }
+}
+
 enum status streams_read(void *context, const struct ledger_position *position,
                          struct ledger_stream_record *out)
 {
@@ -484,6 +514,7 @@ enum status streams_read(void *context, const struct ledger_position *position,
             source->floor = found.batch_end;
             source->is_floor_stale = true;
         } else {
+            note_start(l, source, position, lost == 0 ? offset : 0);
             *out = (struct ledger_stream_record){
                 .offset = offset,
                 .arrival_ms = found.append_ms,
@@ -496,5 +527,9 @@ enum status streams_read(void *context, const struct ledger_position *position,
         }
     }
     out->skips_expired = report_expired(l, source, position);
-    return fetch(l, source, offset);
+    status = fetch(l, source, offset);
+    if (status == STATUS_NOT_FOUND && lost == 0) {
+        note_start(l, source, position, offset);
+    }
+    return status;
 }

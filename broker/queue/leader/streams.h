@@ -16,6 +16,7 @@ struct source {
     uint64_t end;        /* of a closed shard; UINT64_MAX: not known */
     bool is_awaited;     /* the core was told that there is nothing */
 
+    uint64_t start_offset;    /* for a cursor at 0, until the next tick stores it; 0: none */
     uint64_t records_end;     /* of the last record below the floor; 0: none, or not known */
     uint64_t reported_floor;  /* expired records below it have been reported */
     uint64_t expired_unseen;  /* uncached offsets that expired since the last report or receive */

@@ -284,6 +284,20 @@ static void add_cursors(void)
     ledger_add_cursors(rig.ledger, rig.now_ms, CLICKS / 100, CLICKS, cursors, 2);
 }
 
+RIG_TEST(only_a_new_cursor_moves_to_the_start_and_the_next_leader_knows_it)
+{
+    add_cursors();
+    rig.shards[0].end = rig.shards[1].end = 3;
+    for (uint32_t shard = 0; shard < 3; shard++) {
+        ledger_start_cursor(rig.ledger, rig.now_ms, CLICKS,
+                            (struct ledger_cursor){.shard = shard, .offset = 2});
+    }
+    rig_run();
+    assert_int_equal(rig_part(CLICKS).counters.expired, 0);
+    rig_fail_over(rig.end);
+    assert_string_equal(PEEK(CLICKS, .max = 2), "0.1 0.2 1.2");
+}
+
 RIG_TEST(shards_take_turns_and_one_that_has_ended_is_not_read_again)
 {
     add_cursors();
