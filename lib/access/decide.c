@@ -279,6 +279,23 @@ static bool is_builtin_key(const struct check *c, const char *id)
     return false;
 }
 
+/* Whether a Deny is meant for the queue that a message came from. "Deny unless the context is this
+ * queue" is not: with both queues as the context it does not apply. */
+static bool denies_source(const struct check *c, struct rights_request request)
+{
+    if (probe(c, request).why != IAM_EXPLICIT) {
+        return false;
+    }
+    const struct bytes queues[] = {bytes_of_string(request.via_stream), bytes_of_string(c->arn)};
+    const struct iam_fact both = {.key = IAM_KMS_CONTEXT,
+                                  .tag = bytes_of_string("aws:sqs:arn"),
+                                  .values = queues,
+                                  .count = 2};
+    request.facts = &both;
+    request.fact_count = 1;
+    return probe(c, request).why == IAM_EXPLICIT;
+}
+
 static enum access_verdict decide_key_use(const struct check *c, const struct key_use *use)
 {
     const struct access_resource *r = c->resource;
@@ -295,10 +312,17 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(r->name, "/"), r->name);
         request.via_stream = arn_format(scope_of(c->caller), ARN_STREAM, name, stream);
     }
-    /* The resource's own key is allowed with the request. Another queue's context can only deny it. */
-    if (use->queue[0] != '\0' && strcmp(use->id, access_current_key(r->stream)) == 0) {
-        request.via_key = key_name(r);
-        return probe(c, request).why == IAM_EXPLICIT ? decide(c, &request) : ACCESS_ALLOWED;
+    /* Under a key that is or was the resource's own, another queue's context can only deny. */
+    bool is_current = use->queue[0] != '\0' && strcmp(use->id, access_current_key(r->stream)) == 0;
+    if (is_current || use->name[0] == '=') {
+        request.via_key = is_current ? key_name(r) : use->name + 1;
+        if (denies_source(c, request)) {
+            return decide(c, &request);
+        }
+        if (is_current) {
+            return ACCESS_ALLOWED; /* with the request */
+        }
+        request.via_stream = c->arn;
     }
     /* Named by its id or ARN, it needs no Allow either. A Deny holds, as in 1.0.0. */
     if (is_builtin_key(c, use->id) && probe(c, request).why == IAM_MISSING) {

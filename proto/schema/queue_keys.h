@@ -2,7 +2,8 @@
  *
  * A label is the text "ID ALIAS QUEUE": a customer managed key, the alias by which it was named, and
  * the queue that a message was sent to. The last two may be empty. "ID" alone stands for a queue's own
- * labels of that key, and the empty label for data that needs no permission. Labels are stored in ledgers. */
+ * labels of that key, and the empty label for data that needs no permission. Labels are stored in ledgers.
+ * "ID =ALIAS QUEUE" is a context label: the message has left QUEUE, but not its key. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +13,7 @@
 
 enum {
     KEY_LABEL_BYTES = 512,
-    FOREIGN_KEYS_MAX = 64, /* of a part; ANY_KEY stands for further ones */
+    FOREIGN_KEYS_MAX = 64, /* of a part, without context labels; ANY_KEY stands for more */
 };
 #define ANY_KEY "*"
 
@@ -20,6 +21,12 @@ static inline bool key_labels_share_key(const char *a, const char *b)
 {
     size_t size = strcspn(a, " ");
     return strcspn(b, " ") == size && memcmp(a, b, size) == 0;
+}
+
+static inline bool key_label_is_context(const char *label)
+{
+    const char *space = strchr(label, ' ');
+    return space != NULL && space[1] == '=';
 }
 
 /* Whether a closed part is known to have no message any more. */

@@ -134,3 +134,8 @@ def test_dead_letters_keep_their_context_under_the_same_key(admin):
     sqs.send_message(QueueUrl=source, MessageBody="secret")
     wait_for("the dead letter", 20, lambda: not receive(admin, source) and receive(narrow, dead))
     assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
+    fenced = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", dead).replace("StringLike", "StringNotLike"))
+    wait_for("a Deny of all other queues admits it", 20, lambda: receive(fenced, dead))
+    sqs.set_queue_attributes(QueueUrl=dead, Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
+    wait_for("the former key needs no other Allow", 20, lambda: receive(narrow, dead))
+    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED

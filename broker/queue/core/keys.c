@@ -3,6 +3,8 @@
  *
  * A foreign key is a label and a zero byte in field 2047 of the metadata. That field comes first, and
  * its length always takes two bytes. Brokers that do not know it pass it on. */
+#include <stdio.h>
+
 #include "base/array.h"
 #include "broker/queue/core/leader.h"
 
@@ -90,25 +92,40 @@ static const char *queue_of_label(const char *label)
     return space == NULL ? "" : space + 1;
 }
 
-/* Whether the target's own label has the same key and context. */
-static bool is_covered(const char *label, const char *target)
+/* What a message keeps of its label in a part whose own is `target`. It may be in `room`. */
+static const char *label_at_target(const char *label, const char *target,
+                                   char room[KEY_LABEL_BYTES])
 {
-    const char *queue = queue_of_label(label);
-    return key_labels_share_key(label, target) &&
-           (queue[0] == '\0' || strcmp(queue, queue_of_label(target)) == 0);
+    if (!key_labels_share_key(label, target)) {
+        return label;
+    }
+    const char *queue = queue_of_label(label), *space = strchr(target, ' ');
+    if (queue[0] == '\0' || space == NULL || strcmp(queue, queue_of_label(target)) == 0) {
+        return "";
+    }
+    int size = snprintf(room, KEY_LABEL_BYTES, "%.*s =%.*s %s", (int)(space - target), target,
+                        (int)strcspn(space + 1, " "), space + 1, queue);
+    return size < KEY_LABEL_BYTES ? room : label;
 }
 
 ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct aim *aim,
                                            const struct content *content, struct arena *arena)
 {
-    char own[KEY_LABEL_BYTES], target[KEY_LABEL_BYTES];
+    char own[KEY_LABEL_BYTES], target[KEY_LABEL_BYTES], kept[KEY_LABEL_BYTES];
     const char *label = content->foreign_key;
+    if (label != NULL && !aim->redrive && key_label_is_context(label) &&
+        !key_labels_share_key(label, stored_label(part->ledger, aim->part, 0, target))) {
+        label = NULL; /* it leaves its key here, so it needs this queue's Allow */
+    }
     if (aim->redrive && (label == NULL || is_released(part, label))) {
         label = ""; /* it is sent anew */
     } else if (label == NULL) {
         label = stored_label(part->ledger, part->node.key, 0, own);
     }
-    if (label[0] == '\0' || is_covered(label, stored_label(part->ledger, aim->part, 0, target))) {
+    if (label[0] != '\0') {
+        label = label_at_target(label, stored_label(part->ledger, aim->part, 0, target), kept);
+    }
+    if (label[0] == '\0') {
         return arena_binary_of(arena, content->metadata);
     }
     size_t size = strlen(label) + 1, total = HEAD_BYTES + size + content->metadata.size;
@@ -138,9 +155,11 @@ void keys_on_transfer(struct part *part, struct bytes encoded)
         return;
     }
     struct extras *extras = part->extras;
-    for (uint32_t i = 0; i < extras->foreign_key_count; i++) {
-        /* One more than a row takes makes it list ANY_KEY. */
-        if (i == FOREIGN_KEYS_MAX || strcmp(extras->foreign_keys[i], content.foreign_key) == 0) {
+    bool is_context = key_label_is_context(content.foreign_key);
+    for (uint32_t i = 0, alike = 0; i < extras->foreign_key_count; i++) {
+        alike += key_label_is_context(extras->foreign_keys[i]) == is_context;
+        /* One more than a row takes makes it list ANY_KEY. Further context labels are not listed. */
+        if (alike > FOREIGN_KEYS_MAX || strcmp(extras->foreign_keys[i], content.foreign_key) == 0) {
             return;
         }
     }

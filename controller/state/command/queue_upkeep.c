@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "controller/state/command/queues.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum {
@@ -69,17 +70,26 @@ static const char *new_foreign_key(const Weir__QueueRow *row, const Weir__QueueL
     return NULL;
 }
 
+/* Context labels must not lead to ANY_KEY, which needs an Allow of all keys. */
+static bool is_limited(struct queue_change *c, const char *label)
+{
+    return !key_label_is_context(label) || !command_has_reached(c->db, COMMAND_VERSION_6);
+}
+
 static void add_foreign_keys(struct queue_change *c, Weir__QueueRow *row,
                              const Weir__QueueLoads__Part *report)
 {
     size_t count = 0;
     for (size_t i = 0; i < row->n_foreign_keys; i++) {
-        count += row->foreign_keys[i]->part == report->part;
+        count += row->foreign_keys[i]->part == report->part &&
+                 is_limited(c, row->foreign_keys[i]->label);
     }
-    for (const char *label; (label = new_foreign_key(row, report)) != NULL; count++) {
+    for (const char *label; (label = new_foreign_key(row, report)) != NULL;) {
+        bool counts = is_limited(c, label);
         Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
         key->part = report->part;
-        key->label = queue_text(c, count < FOREIGN_KEYS_MAX ? label : ANY_KEY);
+        key->label = queue_text(c, !counts || count < FOREIGN_KEYS_MAX ? label : ANY_KEY);
+        count += counts;
         key->version = row->version;
         queue_list_insert(c, &row->foreign_keys, &row->n_foreign_keys, row->n_foreign_keys, key);
     }
