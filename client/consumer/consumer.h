@@ -12,6 +12,7 @@
 #include <weir/consumer.h>
 
 #include "client/consumer/core.h"
+#include "client/consumer/memo.h"
 #include "client/handle/handle.h"
 #include "client/reader/reader.h"
 #include "proto/schema/lease.pb-c.h"
@@ -59,6 +60,7 @@ struct weir_lease {
     uint64_t newest_ms; /* arrival of the last record read */
     struct consumer_trouble trouble, job_trouble;
     struct list checkpoint; /* on consumer.checkpoints */
+    struct lease_memo sent_memo;
 
     /* The callback under way; the processing thread's from consumer_run() to `processed`. */
     struct list job; /* on consumer.jobs */
@@ -75,6 +77,7 @@ struct weir_lease {
     uint64_t begun_ms;   /* of the callback; 0: it has not begun */
     struct mark seen;    /* job_end of the last one that began, unless it failed */
     struct list resumed; /* on consumer.resumed */
+    struct lease_memo memo;
 
     void *data; /* the program's */
 };

@@ -391,6 +391,21 @@ void *weir_lease_data(const struct weir_lease *lease)
     return lease->data;
 }
 
+struct lease_memo lease_get_memo(struct weir_lease *lease)
+{
+    (void)pthread_mutex_lock(&lease->consumer->lock);
+    const struct lease_memo memo = lease->memo;
+    (void)pthread_mutex_unlock(&lease->consumer->lock);
+    return memo;
+}
+
+void lease_set_memo(struct weir_lease *lease, const struct lease_memo *memo)
+{
+    (void)pthread_mutex_lock(&lease->consumer->lock);
+    lease->memo = *memo;
+    (void)pthread_mutex_unlock(&lease->consumer->lock);
+}
+
 struct checkpoint_call {
     struct core_request request;
     struct net_mail mail;

@@ -1,6 +1,7 @@
 /* What goes to the controllers and comes back: LEASE_SYNC and LEASE_CHECKPOINT. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/minmax.h"
@@ -127,6 +128,9 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
                               bytes_of(row->note.data, row->note.len));
     }
     (void)pthread_mutex_lock(&consumer->lock);
+    if (row->memo.len > 0 && row->memo.len < sizeof(lease->memo.text)) {
+        memcpy(lease->memo.text, row->memo.data, row->memo.len);
+    }
     consumer->counters.leases++;
     (void)pthread_mutex_unlock(&consumer->lock);
 }
@@ -348,6 +352,11 @@ void consumer_checkpoint(struct weir_consumer *consumer)
             CONTAINER_OF(list_pop(&consumer->checkpoints), struct weir_lease, checkpoint);
         size_t i = body->n_items++;
         fill_item(&lease->core, &consumer->items[i], &consumer->positions[2 * i]);
+        if (consumer->items[i].checkpoint != NULL) {
+            lease->sent_memo = lease_get_memo(lease);
+            consumer->items[i].memo.data = (uint8_t *)lease->sent_memo.text;
+            consumer->items[i].memo.len = strlen(lease->sent_memo.text);
+        }
         consumer->item_list[i] = &consumer->items[i];
         consumer->item_leases[i] = lease;
     }

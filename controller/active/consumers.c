@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "controller/active/leases.h"
 #include "lib/delivery/spec/spec.h"
+#include "proto/schema/command_version.h"
 
 enum { HELD_MAX = 100000 };
 
@@ -16,7 +17,7 @@ struct assigned_message {
     Weir__LeasePosition checkpoint, pending;
     uint64_t parents[DB_PARENTS_MAX];
     char stream[STREAM_NAME_MAX + 1];
-    uint8_t note[DB_LEASE_NOTE_BYTES];
+    uint8_t note[DB_LEASE_NOTE_BYTES], memo[DB_LEASE_NOTE_BYTES];
 };
 
 struct sync_reply {
@@ -49,6 +50,20 @@ static bool sync_reply_init(struct sync_reply *reply, const struct lease_answer 
            reply->hand_over_list != NULL && reply->missing != NULL;
 }
 
+static void fill_memo(struct db *db, uint64_t application, struct assigned_message *out)
+{
+    Weir__LeaseAssigned *m = &out->message;
+    for (size_t i = 0; i <= m->n_parents; i++) {
+        uint8_t memo[DB_LEASE_NOTE_BYTES] = {0};
+        uint64_t shard = i < m->n_parents ? m->parents[i] : m->shard;
+        size_t size = db_lease_note_get(db, application, shard | DB_LEASE_MEMO, memo);
+        if (m->memo.len == 0 || memcmp(memo, out->memo, sizeof(memo)) > 0) {
+            m->memo.data = memcpy(out->memo, memo, sizeof(memo));
+            m->memo.len = size;
+        }
+    }
+}
+
 static bool fill_assigned(const struct controller *c, uint64_t application, uint64_t shard,
                           struct assigned_message *out)
 {
@@ -73,6 +88,7 @@ static bool fill_assigned(const struct controller *c, uint64_t application, uint
     lease_start_describe(c->db, &lease, controller_clock_ms(c), &out->message);
     out->message.n_parents = lease_parents(c, shard, out->parents);
     out->message.parents = out->parents;
+    fill_memo(c->db, application, out);
     return true;
 }
 
@@ -408,6 +424,10 @@ void handle_lease_checkpoint(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_INVALID, NULL, "a call has 1 to %d checkpoints",
                             COMMAND_CHECKPOINT_ITEMS_MAX);
     } else {
+        bool knows_memos = command_version_is_known(c, COMMAND_VERSION_6);
+        for (size_t i = 0; !knows_memos && i < in->n_items; i++) {
+            in->items[i]->memo.len = 0;
+        }
         Weir__CmdLeaseCheckpoint checkpoint = WEIR__CMD_LEASE_CHECKPOINT__INIT;
         checkpoint.checkpoint = in;
         command_for_call(c, call, &COMMAND(LEASE_CHECKPOINT, lease_checkpoint, &checkpoint),

@@ -332,6 +332,29 @@ def test_health_reports_rows_that_the_database_has_lost(table, goes_on):
     table.becomes([(1,), (2,)] if goes_on else [(1,)])
 
 
+@pytest.mark.parametrize("change", ["worker", "shards"])
+def test_the_next_lease_notices_lost_rows(table, cluster, change):
+    def has_gap():
+        return f"{table.name} has a gap" in cluster.run("weirctl", "health", check=False).stdout
+
+    def put_under_next_lease(n):
+        if change == "worker":
+            table.rig.kill_worker()
+        else:
+            cluster.run("weirctl", "stream", "reshard", table.name, str(4 - n))
+        table.put({"id": n})
+        assert table.counted(n) == (n, 0)
+
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY)")
+    table.deliver("id int", [{"id": 1}])
+    table.counted(1)
+    put_under_next_lease(2)
+    expect_throughout(3, lambda: not has_gap(), "a gap without a loss")
+    table.sql("DELETE FROM weir_delivery WHERE xmin::text::bigint = (SELECT max(xmin::text::bigint) FROM weir_delivery); DELETE FROM $t WHERE id = 2")
+    put_under_next_lease(3)
+    wait_for("the gap", 30, has_gap)
+
+
 def test_deletions_wait_for_a_policy(table):
     table.use_own_role()
     table.sql("""CREATE TABLE $t (id int PRIMARY KEY, v int); ALTER TABLE $t ENABLE ROW LEVEL SECURITY;

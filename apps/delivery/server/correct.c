@@ -273,7 +273,7 @@ static void move_or_wait(struct course *c, struct retry *retry)
     retry_wait(retry, c->lane, t->sink, why);
 }
 
-static bool is_lease_held(const void *lease)
+bool is_lease_held(const void *lease)
 {
     enum weir_lease_state state = weir_lease_get_state(lease);
     return state == WEIR_LEASE_HELD || state == WEIR_LEASE_LEAVING;

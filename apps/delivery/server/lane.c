@@ -158,6 +158,10 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
     (void)pthread_mutex_unlock(&lane->lock);
     bool done = order == WINDOW_DELIVER ? send_window(lane, sink, &window.sent)
                                         : store_until_done(lane, order, &window);
+    struct lease_memo memo = {0};
+    if (order == WINDOW_DELIVER && sink_write_memo(sink, window.sent.note.run, &memo)) {
+        lease_set_memo(lane->lease, &memo);
+    }
     report_lost_rows(lane, sink);
     (void)pthread_mutex_lock(&lane->lock);
     lane->checks_left = lane->newest->spec.table[0] != '\0' ? COMMIT_CHECKS : 0;
@@ -171,7 +175,12 @@ static void *run(void *context)
     struct lane *lane = context;
     struct sink *sink = sink_new(&lane->delivery->worker->guard, &lane->stop);
     CHECK(sink != NULL);
+    const struct lease_memo memo = lease_get_memo(lane->lease);
     (void)pthread_mutex_lock(&lane->lock);
+    if (sink_read_memo(sink, lane->window.newest.run, memo, is_lease_held, lane->lease)) {
+        lane->checks_left = COMMIT_CHECKS;
+        lane->check_due_ms = clock_steady_ms() + LOOK_MS;
+    }
     while (!lane->quit) {
         if (lane->checks_left > 0 && clock_steady_ms() >= lane->check_due_ms &&
             !atomic_load(&lane->stop)) {

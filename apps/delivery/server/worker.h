@@ -264,6 +264,8 @@ void made_object_release(struct made_object *object);
 struct lane;
 /* All groups of the window that the lane sends. False: the shard is somebody else's. */
 bool send_window(struct lane *lane, struct sink *sink, const struct window_span *span);
+/* For parcel.is_leased, of a struct weir_lease. */
+bool is_lease_held(const void *lease);
 
 /* trial.c */
 

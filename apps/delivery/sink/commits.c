@@ -1,7 +1,10 @@
 #include "apps/delivery/sink/commits.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "base/clock.h"
 
 void commits_note_mark(struct sql *sql, const struct target *target, const struct parcel *parcel,
                        const char id[MARK_BYTES])
@@ -12,7 +15,7 @@ void commits_note_mark(struct sql *sql, const struct target *target, const struc
                                      .lease = parcel->lease};
     if (target->type == TARGET_POSTGRES && parcel->is_leased != NULL) {
         memcpy(sql->written.id, id, strlen(id) + 1);
-        memcpy(sql->written.identity, sql->identity, sizeof(sql->identity));
+        sql->written.identity = get_u16(sql->identity);
     }
 }
 
@@ -20,9 +23,29 @@ void commits_note_end(struct sql *sql, bool is_confirmed)
 {
     if (is_confirmed) {
         sql->committed = sql->written;
+        sql->committed.committed_ms = clock_unix_ms();
     } else if (strcmp(sql->committed.id, sql->written.id) != 0) {
         sql->committed.id[0] = '\0'; /* the transaction may have deleted that mark */
     }
+}
+
+/* A later owner may have replaced the mark by its own, and have died before its checkpoint. */
+static enum status find_successor(struct sql *sql, const struct target *target, bool *out_is_lost,
+                                  struct error *error)
+{
+    const struct sql_mark *mark = &sql->committed;
+    size_t tag = strcspn(mark->id, "/") + 1;
+    char text[4 * MARK_BYTES];
+    PGresult *result = NULL;
+    (void)snprintf(
+        text, sizeof(text),
+        "SELECT 1 FROM weir_delivery WHERE id LIKE '%.*s__________%s' AND (next_offset, next_part) >= (%llu, %u)",
+        (int)tag, mark->id, mark->id + tag + strcspn(mark->id + tag, "/"),
+        (unsigned long long)mark->offset, mark->sub_sequence);
+    enum status status = sql_query(sql, target, text, &result, error);
+    *out_is_lost = status == STATUS_OK && PQntuples(result) == 0 && mark->is_leased(mark->lease);
+    PQclear(result);
+    return status;
 }
 
 enum status commits_check(struct sql *sql, const struct target *target, struct error *error)
@@ -39,14 +62,15 @@ enum status commits_check(struct sql *sql, const struct target *target, struct e
         "SELECT (next_offset, next_part) < (%llu, %u) FROM weir_delivery WHERE id = '%s' FOR UPDATE",
         (unsigned long long)mark->offset, mark->sub_sequence, mark->id);
     enum status status = sql_query(sql, target, text, &result, error);
-    if (status == STATUS_OK) {
-        /* Another database never had the mark, and the shard's next owner deletes it. */
-        bool is_expected = memcmp(mark->identity, sql->identity, sizeof(sql->identity)) == 0 &&
-                           mark->is_leased(mark->lease);
-        if (PQntuples(result) > 0 ? PQgetvalue(result, 0, 0)[0] == 't' : is_expected) {
-            sql->has_lost_rows = true;
-            mark->id[0] = '\0';
-        }
+    bool is_lost = false;
+    if (status == STATUS_OK && PQntuples(result) > 0) {
+        is_lost = PQgetvalue(result, 0, 0)[0] == 't';
+    } else if (status == STATUS_OK && mark->identity == get_u16(sql->identity)) {
+        status = find_successor(sql, target, &is_lost, error); /* another database never had it */
+    }
+    if (is_lost) {
+        sql->has_lost_rows = true;
+        mark->id[0] = '\0';
     }
     PQclear(result);
     return status;
@@ -57,4 +81,35 @@ bool sql_take_loss(struct sql *sql)
     bool has_lost_rows = sql->has_lost_rows;
     sql->has_lost_rows = false;
     return has_lost_rows;
+}
+
+/* ---- the memo: "TIME RUN IDENTITY OFFSET SUB_SEQUENCE ID", which sorts by time ---- */
+
+bool sql_write_memo(const struct sql *sql, uint32_t run, struct lease_memo *out)
+{
+    const struct sql_mark *mark = &sql->committed;
+    (void)snprintf(out->text, sizeof(out->text), "%015llu %u %u %llu %u %s",
+                   (unsigned long long)mark->committed_ms, run, mark->identity,
+                   (unsigned long long)mark->offset, mark->sub_sequence, mark->id);
+    return mark->id[0] != '\0';
+}
+
+bool sql_read_memo(struct sql *sql, uint32_t run, struct lease_memo memo,
+                   bool (*is_leased)(const void *lease), const void *lease)
+{
+    struct sql_mark mark = {.is_leased = is_leased, .lease = lease};
+    char *at = memo.text;
+    mark.committed_ms = strtoull(at, &at, 10);
+    bool is_same_run = strtoull(at, &at, 10) == run;
+    mark.identity = (uint32_t)strtoull(at, &at, 10);
+    mark.offset = strtoull(at, &at, 10);
+    mark.sub_sequence = (uint32_t)strtoull(at, &at, 10);
+    at += strspn(at, " ");
+    size_t size = strspn(at, "0123456789/"); /* it becomes part of statements */
+    if (!is_same_run || at[size] != '\0' || size >= MARK_BYTES || strchr(at, '/') == NULL) {
+        return false;
+    }
+    memcpy(mark.id, at, size);
+    sql->committed = mark;
+    return true;
 }

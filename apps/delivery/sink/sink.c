@@ -124,6 +124,19 @@ bool sink_take_loss(struct sink *sink)
     return sink->sql != NULL && sql_take_loss(sink->sql);
 }
 
+bool sink_write_memo(const struct sink *sink, uint32_t run, struct lease_memo *out)
+{
+    return sink->sql != NULL && sql_write_memo(sink->sql, run, out);
+}
+
+bool sink_read_memo(struct sink *sink, uint32_t run, struct lease_memo memo,
+                    bool (*is_leased)(const void *lease), const void *lease)
+{
+    struct error ignored;
+    return memo.text[0] != '\0' && need_sql(sink, &ignored) == STATUS_OK &&
+           sql_read_memo(sink->sql, run, memo, is_leased, lease);
+}
+
 enum status sink_invoke(struct sink *sink, const struct target *target, struct function_call *call,
                         struct error *error)
 {

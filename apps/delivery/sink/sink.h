@@ -7,6 +7,7 @@
 #include "apps/delivery/record/record.h"
 #include "apps/delivery/sink/parcel.h"
 #include "base/arena.h"
+#include "client/consumer/memo.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/objects/objects.h"
 
@@ -39,6 +40,11 @@ void sink_rollback(struct sink *sink);
 bool sink_check_commit(struct sink *sink, const struct target *target);
 /* Whether a check has found committed rows missing since the last call. */
 bool sink_take_loss(struct sink *sink);
+/* Names the last commit for the shard's next owner. False: there is none. */
+bool sink_write_memo(const struct sink *sink, uint32_t run, struct lease_memo *out);
+/* Takes that for its own last commit. False: it names none of this run, or out of memory. */
+bool sink_read_memo(struct sink *sink, uint32_t run, struct lease_memo memo,
+                    bool (*is_leased)(const void *lease), const void *lease);
 
 /* Refuses the pending ones of `count` records from parcel->first on. The search service may have stored
  * some, so their errors have the documents' ids for a redrive. NO_MEMORY. */

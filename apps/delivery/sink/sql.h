@@ -26,6 +26,10 @@ void sql_rollback(struct sql *sql);
 /* As sink_check_commit() and sink_take_loss(). */
 bool sql_check_commit(struct sql *sql, const struct target *target);
 bool sql_take_loss(struct sql *sql);
+/* As sink_write_memo() and sink_read_memo(). */
+bool sql_write_memo(const struct sql *sql, uint32_t run, struct lease_memo *out);
+bool sql_read_memo(struct sql *sql, uint32_t run, struct lease_memo memo,
+                   bool (*is_leased)(const void *lease), const void *lease);
 /* As sink_try(): a transaction without rows, which is rolled back. It makes the table of marks. */
 NODISCARD enum status sql_try(struct sql *sql, const struct target *target, const struct spec *spec,
                               const struct columns *columns, struct error *error);

@@ -113,6 +113,16 @@ static void keep_arrival(struct db *db, struct db_lease *lease,
     }
 }
 
+/* A controller of 1.0 passes the field on without knowing it, so it never causes a rejection. */
+static void keep_memo(struct db *db, uint64_t application, const Weir__LeaseCheckpointItem *item)
+{
+    if (item->memo.len > 0 && item->memo.len <= DB_LEASE_NOTE_BYTES &&
+        command_has_reached(db, COMMAND_VERSION_6)) {
+        db_lease_note_put(db, application, item->shard | DB_LEASE_MEMO,
+                          bytes_of(item->memo.data, item->memo.len));
+    }
+}
+
 static enum status judge(struct db *db, const struct db_lease_worker *worker,
                          const Weir__LeaseCheckpointItem *item)
 {
@@ -154,6 +164,7 @@ static enum status judge(struct db *db, const struct db_lease_worker *worker,
         lease.flags = has_gaps ? item->checkpoint->sub_sequence & DB_LEASE_GAPS : 0;
         lease.origin = 0;
         lease.checkpoint = to;
+        keep_memo(db, worker->application, item);
         lease.checkpoint_ms = db_meta(db)->time_ms;
     }
     keep_arrival(db, &lease, item);

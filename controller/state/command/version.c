@@ -21,6 +21,7 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_TABLE_CONTROL, 3},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_TABLE_WRITES, 3},
     {&weir__lease_checkpoint_item__descriptor, 5 /* note */, 3},
+    {&weir__lease_checkpoint_item__descriptor, 140 /* memo */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_DEFINITION, 3},
     {&weir__tag__descriptor, 270 /* colon */, 3},
     {&weir__cmd_create_stream__descriptor, 270 /* spread */, 3},

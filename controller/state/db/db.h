@@ -442,6 +442,8 @@ bool db_definition_body_get(struct db *db, uint64_t id, uint32_t version, struct
 
 /* What the pending checkpoint of a lease says beside its place. Means nothing without one. */
 enum { DB_LEASE_NOTE_BYTES = 256 };
+/* No shard has this bit. With it, the note is the lease's memo (LeaseCheckpointItem.memo). */
+#define DB_LEASE_MEMO (UINT64_C(1) << 31)
 void db_lease_note_put(struct db *db, uint64_t application, uint64_t shard, struct bytes note);
 /* How long it is; 0: there is none. */
 size_t db_lease_note_get(struct db *db, uint64_t application, uint64_t shard,

@@ -302,6 +302,8 @@ void db_lease_delete(struct db *db, uint64_t application, uint64_t shard)
 {
     note_lease(db, application, shard);
     DB_RUN(db, DB_LEASE_DELETE, application, shard);
+    const uint64_t memo = shard | DB_LEASE_MEMO;
+    DB_RUN(db, DB_LEASE_NOTE_DELETE, application, memo);
     DB_RUN(db, DB_LEASE_NOTE_DELETE, application, shard);
 }
 
