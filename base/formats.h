@@ -42,6 +42,7 @@
  * Ledger 2 marks tentative receives, which release 1.0 takes for plain ones, and adds the times of
  * marks and cursors where 1.0 ignores them. So records still say 1.
  * It also stores what a raised retention leaves expired, after a zero byte in a part's name.
+ * Its context labels (proto/schema/queue_keys.h) are plain labels to 1.0.
  * The rows and values that only command 6 writes into the state belong to that version.
  *
  * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version

@@ -56,10 +56,10 @@ enum status commits_check(struct sql *sql, const struct target *target, struct e
     }
     char text[2 * MARK_BYTES];
     PGresult *result = NULL;
-    /* A standby, which may only be late, rejects FOR UPDATE. */
+    /* A standby, which may only be late, rejects any lock. Child shards share their parent's mark. */
     (void)snprintf(
         text, sizeof(text),
-        "SELECT (next_offset, next_part) < (%llu, %u) FROM weir_delivery WHERE id = '%s' FOR UPDATE",
+        "SELECT (next_offset, next_part) < (%llu, %u) FROM weir_delivery WHERE id = '%s' FOR KEY SHARE",
         (unsigned long long)mark->offset, mark->sub_sequence, mark->id);
     enum status status = sql_query(sql, target, text, &result, error);
     bool is_lost = false;
