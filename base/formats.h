@@ -122,7 +122,7 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 #define OLDEST_SQL_STATE 1
 /* Version 3 adds op.drained_ms, and is written only if an operator has one. */
 #define USUAL_SQL_STATE 2
-/* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts and flags where
+/* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts, drains and flags where
  * earlier releases do not read, so a record's header still says 1: the version needed to read it. */
 #define FORMAT_SQL_TASKS 3
 #define OLDEST_SQL_TASKS 1

@@ -340,20 +340,6 @@ def lose_snapshots(cluster):
         cluster.run("weirctl", "stream", "delete", name)
 
 
-def test_a_snapshot_that_is_lost_after_a_drain_is_reported_across_restarts(own_cluster):
-    c = own_cluster
-    drain_to_other_time(c, f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};")
-    wait_for("the new version's snapshot", 60, lambda: c.log("analyst-1").partition("the update keeps")[2].count("restoring a snapshot") >= 2)
-    lose_snapshots(c)
-    c.local("start", "analyst-1")
-    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
-    c.local("term", "analyst-1")
-    reports = c.log("analyst-1").count("could not continue exactly")
-    c.local("start", "analyst-1")
-    wait_for("the next task's report", 60, lambda: c.log("analyst-1").count("could not continue exactly") > reports)
-    wait_for("the finding", 120, lambda: "both versions" in health(c))
-
-
 def test_a_snapshot_that_is_lost_before_an_update_is_rebuilt(own_cluster):
     c = own_cluster
     sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"

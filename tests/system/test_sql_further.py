@@ -2,7 +2,7 @@
 from collections import Counter
 
 import pytest
-from test_sql_closed import TABLES, describe, minutes, sums_of
+from test_sql_closed import TABLES, describe, health, lose_snapshots, minutes, sums_of
 from test_sql_failing import WINDOWS, beside, feed, start
 
 from harness import wait_for
@@ -78,17 +78,65 @@ def test_the_errors_of_a_drain_count_once(own_cluster):
     assert describe(c)["counts"]["rejected"] == 1
 
 
-def test_keys_change_only_after_the_drained_windows_have_closed(own_cluster):
-    c, seconds = own_cluster, iter(range(9000, 9000000, 600))
-    sql = drain_by_key(c).replace("SELECT k,", "SELECT MIN(k) AS id,").replace("BY k,", "BY v,")
+def drain(cluster, sql):
+    offset = len(cluster.log("analyst-1"))
+    assert "drains" in update(cluster, sql)
+    wait_for_migration(cluster, offset, 1)
 
-    def attempt(*options):
-        return c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql, check=False)
 
-    wait_for("the refusal", 60, lambda: "changes the keys" in attempt("--dry-run").stderr)
-    assert attempt().returncode != 0
-    wait_for("closed windows", 90, lambda: feed(c, [next(seconds)]) or "changes the keys" not in attempt("--dry-run").stderr)
-    update(c, sql)
-    feed(c, [9000000, 9009000])
-    wait_for("the last window", 90, lambda: 9000000 in sums_of(c, "o"))
-    assert {k: n for k, n in sums_of(c, "o").items() if k < 90} == Counter(range(90))
+def wait_for_migration(cluster, offset, writers):
+    """Each writer restores the old snapshot to drain and to migrate it, and then the new one."""
+    wait_for("the new snapshots", 90, lambda: cluster.log("analyst-1")[offset:].partition("draining the old")[2].count("restoring a snapshot") >= 3 * writers)
+
+
+def restart_without_snapshots(cluster):
+    lose_snapshots(cluster)
+    cluster.local("start", "analyst-1")
+    wait_for("the replay", 90, lambda: "replaying a drain" in cluster.log("analyst-1"))
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_keys_change_while_drained_windows_are_open(own_cluster, is_stopped):
+    c = own_cluster
+    sql = drain_by_key(c).replace("BY k,", "BY k + 0,").replace("SELECT k,", "SELECT MIN(k) AS id,")
+    wait_for_migration(c, 0, 2)
+    if is_stopped:
+        c.run("weirctl", "sql", "stop", "a")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    if is_stopped:
+        c.run("weirctl", "sql", "start", "a")
+    wait_for("the replay", 90, lambda: "replaying a drain" in c.log("analyst-1"))
+    expect_each_once(c, "op", 90)
+
+
+def test_compute_tasks_lose_their_snapshots_after_a_drain(own_cluster):
+    drain_by_key(own_cluster)
+    wait_for_migration(own_cluster, 0, 2)
+    restart_without_snapshots(own_cluster)
+    expect_each_once(own_cluster, "op", 90)
+
+
+@pytest.mark.parametrize("drains", [1, 2])
+def test_a_snapshot_is_lost_after_drains(own_cluster, drains):
+    c, sql = own_cluster, WINDOWS + beside("p").replace(minutes(1), minutes(3))
+    start(c, sql)
+    for i in range(drains):
+        drain(c, sql.replace("TUMBLE", "SESSION", i + 1))
+        feed(c, [90 + i])
+    restart_without_snapshots(c)
+    expect_each_once(c, "op", 90 + drains)
+
+
+def test_a_replay_with_another_watermark_loses_nothing_and_is_reported_across_restarts(own_cluster):
+    c = own_cluster
+    start(c, WINDOWS)
+    drain(c, WINDOWS.replace("TUMBLE", "SESSION").replace("'5' SECOND", "'1' SECOND"))
+    restart_without_snapshots(c)
+    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
+    c.local("term", "analyst-1")
+    reports = c.log("analyst-1").count("could not continue exactly")
+    c.local("start", "analyst-1")
+    wait_for("the next task's report", 60, lambda: c.log("analyst-1").count("could not continue exactly") > reports)
+    wait_for("the finding", 120, lambda: "both versions" in health(c))
+    feed(c, [9000])
+    wait_for("every record", 90, lambda: sums_of(c, "o").keys() >= set(range(90)))

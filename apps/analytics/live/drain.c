@@ -17,7 +17,7 @@ struct drain_side {
 _Static_assert(PLAN_INPUTS_MAX <= 16, "a bit for each output");
 
 /* A clock counts too: it would reject rows that are earlier than the drained ones. */
-static bool is_drainable(const struct op *op)
+bool drain_applies_to(const struct op *op)
 {
     return op->kind->finish || op->kind->is_clock;
 }
@@ -32,17 +32,16 @@ static void find_changes(struct drain_side *side, const struct drain_side *other
         for (size_t k = 0; own->other && k < other->diff->plan->operator_count; k++) {
             same |= other->diff->operators[k].other == own->op ? other->feeds[k] : 0U; /* copies */
         }
-        side->changes[i] = is_drainable(own->op) ? (uint16_t)(side->feeds[i] & ~same) : 0;
+        side->changes[i] = drain_applies_to(own->op) ? (uint16_t)(side->feeds[i] & ~same) : 0;
     }
 }
 
-/* Marks an operator and all that follow it, in an array of bool by op.number. */
-static void mark_downstream(struct op *op, void *context)
+void drain_mark_downstream(struct op *op, void *context)
 {
     bool *marks = context;
     if (!marks[op->number]) {
         marks[op->number] = true;
-        operator_each_reader(op, mark_downstream, marks);
+        operator_each_reader(op, drain_mark_downstream, marks);
     }
 }
 
@@ -51,7 +50,7 @@ static void mark_changes(const struct drain_side *side, uint32_t outputs, bool *
 {
     for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
         if (side->changes[i] & outputs) {
-            mark_downstream(side->diff->operators[i].op, marks);
+            drain_mark_downstream(side->diff->operators[i].op, marks);
         }
     }
 }
@@ -107,8 +106,8 @@ static void widen(const struct drain_side *before, const struct drain_side *afte
             struct op *old = counterpart(before->diff->plan, own);
             if (old && drain->closes[old->number] != drain->empties[i] &&
                 (before->feeds[old->number] & after->feeds[i] & drain->outputs)) {
-                mark_downstream(old, drain->closes);
-                mark_downstream(own->op, drain->empties);
+                drain_mark_downstream(old, drain->closes);
+                drain_mark_downstream(own->op, drain->empties);
                 has_grown = true;
             }
         }
@@ -135,13 +134,13 @@ static void add_overlapping(const struct drain_side *before, const struct drain_
         if (after->feeds[i] != 0 && after->feeds[i] == (after->changes[i] & outputs) &&
             shape_is_window(op)) {
             memset(marks, 0, sizeof(marks));
-            mark_downstream(op, marks);
+            drain_mark_downstream(op, marks);
             drain->empties[i] |= !harms_kept_state(after, marks);
         }
     }
 }
 
-/* As mark_downstream(), but it stops before operators with state. */
+/* As drain_mark_downstream(), but it stops before operators with state. */
 static void mark_stateless(struct op *op, void *context)
 {
     bool *marks = context;
@@ -159,8 +158,8 @@ static void skip_held_rows(const struct drain_side *before, const struct drain_s
     const struct plan *old = before->diff->plan, *plan = after->diff->plan;
     bool skips[PLAN_OPERATORS_MAX] = {0}, is_direct[PLAN_OPERATORS_MAX] = {0}, is_exact = true;
     for (size_t i = 0; i < old->operator_count; i++) {
-        is_exact &= !(before->feeds[i] & drain->overlapping) || !is_drainable(old->operators[i]) ||
-                    drain->closes[i];
+        is_exact &= !(before->feeds[i] & drain->overlapping) ||
+                    !drain_applies_to(old->operators[i]) || drain->closes[i];
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
@@ -221,12 +220,13 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         out->old_outputs |= (out->outputs & existing) >> i & 1 ? 1U << outputs[i].old : 0;
     }
     for (size_t i = 0; i < old->operator_count; i++) {
-        out->closes[i] &= is_drainable(old->operators[i]) && (before.feeds[i] & out->outputs) != 0;
+        out->closes[i] &=
+            drain_applies_to(old->operators[i]) && (before.feeds[i] & out->outputs) != 0;
     }
     for (size_t i = 0; out->outputs != 0 && i < plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
         out->empties[i] =
-            is_drainable(own->op) && (after.feeds[i] != 0 ? out->empties[i] : !own->other);
+            drain_applies_to(own->op) && (after.feeds[i] != 0 ? out->empties[i] : !own->other);
     }
     skip_held_rows(&before, &after, out);
 }

@@ -34,5 +34,10 @@ bool drain_inherit_skips(struct plan *old, struct plan *plan);
  * two outputs swap their windows. Running results do not count: they are written again. */
 bool drain_finds_rerouting(const struct plan_diff *diff);
 
+/* Whether a drain can close or empty the operator. */
+bool drain_applies_to(const struct op *op);
+/* Marks an operator and all that follow it. `context` is an array of bool by op.number. */
+void drain_mark_downstream(struct op *op, void *context);
+
 /* Makes the operators that are `chosen`, by op.number, emit all that they hold. Only between two records. */
 void drain_operators(const struct plan *plan, const bool *chosen);

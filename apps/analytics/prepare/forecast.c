@@ -318,20 +318,6 @@ enum weir_status forecast_scale(const struct preparation *p, struct parallelism 
     return status;
 }
 
-/* Only the present compute tasks know what a drain has emitted. A version that fails may always be
- * replaced, since its windows would never close. */
-static enum weir_status check_drained_keys(const struct outlook *o, struct weir_error *error)
-{
-    if (o->report.task_count == 0 || report_is_blocked(&o->report)) {
-        return WEIR_OK;
-    }
-    *error = (struct weir_error){
-        .status = WEIR_INVALID,
-        .text =
-            "the update changes the keys that divide the compute tasks, which would repeat the results that the last update drained: try again when those windows have closed, or start over with --from"};
-    return WEIR_INVALID;
-}
-
 enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,
                                  struct plan_diff *diff, struct forecast *out,
                                  struct weir_error *error)
@@ -354,9 +340,6 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     }
     out->follows_drain =
         o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
-    if (status == WEIR_OK && out->follows_drain && !may_keep) {
-        status = check_drained_keys(&o, error);
-    }
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
         list_fates(&o, out);
         warn_of_undeleted_keys(diff, out);

@@ -125,13 +125,32 @@ static void code_tally(struct codec *c, struct task_tally *tally)
     code_turns(c, tally->turns);
 }
 
-/* Format 3 puts the tally behind the zero that ends the text, where release 1.0 does not look. It
- * shortens a text that leaves no room. */
+/* A time of 0 ends the list. */
+static void code_drains(struct codec *c, struct past_drains *drains)
+{
+    for (size_t i = 0; i < PAST_DRAINS_MAX; i++) {
+        struct past_drain *drain = &drains->items[i];
+        CODE(c, drain->time_ms);
+        if (drain->time_ms == 0) {
+            return;
+        }
+        CODE(c, drain->empties);
+        CODE(c, drain->skips);
+        drain->clocks = (uint32_t)code_number(c, (uint32_t)drain->clocks);
+    }
+}
+
+_Static_assert(31 + 5 * SCHEDULE_STREAMS_MAX + 35 * PAST_DRAINS_MAX <= DEFINITION_TROUBLE_BYTES - 2,
+               "the longest tally and drains fit behind an empty text");
+
+/* Format 3 puts the tally and the drains behind the zero that ends the text, where release 1.0 does not
+ * look. It shortens a text that leaves no room. */
 static void write_trouble_and_counts(struct encoder *out, struct task_status *status)
 {
     struct encoder counts = {0};
     char field[sizeof(status->trouble) - 1] = "";
     code_tally(&(struct codec){.out = &counts}, &status->tally);
+    code_drains(&(struct codec){.out = &counts}, &status->checkpoint.drains);
     out->failed |= counts.failed;
     if (!counts.failed) {
         size_t length = strnlen(status->trouble, sizeof(field) - 1 - counts.buf.size);
@@ -147,15 +166,17 @@ static void write_trouble_and_counts(struct encoder *out, struct task_status *st
 
 static void code_trouble_and_counts(struct codec *c, struct task_status *status)
 {
-    if (c->out && status->tally.until_ms != 0) {
+    if (c->out &&
+        (status->tally.until_ms != 0 || status->checkpoint.drains.items[0].time_ms != 0)) {
         write_trouble_and_counts(c->out, status);
         return;
     }
     code_text(c, status->trouble, sizeof(status->trouble));
     size_t used = strlen(status->trouble) + 1, rest = sizeof(status->trouble) - used;
-    if (!c->out && rest > 0 && status->trouble[used] != '\0') {
+    if (!c->out && rest > 0) { /* zeros decode as neither */
         struct codec counts = {.in = reader_of(bytes_of(status->trouble + used, rest))};
         code_tally(&counts, &status->tally);
+        code_drains(&counts, &status->checkpoint.drains);
     }
 }
 

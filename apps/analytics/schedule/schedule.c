@@ -132,6 +132,8 @@ static void keep_fallback(struct scheduled_app *app)
         (struct fallback){.layout = app->layout, .epoch = app->epoch, .epoch_ms = app->epoch_ms};
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         app->fallback.checkpoints[i] = app->tasks[i].status.checkpoint;
+        app->fallback.checkpoints[i].drains =
+            (struct past_drains){0}; /* their windows have closed */
     }
 }
 
@@ -159,6 +161,20 @@ static bool next_layout_may_repeat(const struct scheduled_app *app)
     return may_repeat;
 }
 
+/* A writer whose drain has failed still holds its rows, so a replay for all keys would lose them. */
+static struct past_drains common_drains(const struct scheduled_app *app)
+{
+    const struct checkpoint *first = &app->tasks[0].status.checkpoint;
+    for (uint32_t i = 1; i < app->layout.writers; i++) {
+        const struct checkpoint *other = &app->tasks[i].status.checkpoint;
+        if (other->text_sum != first->text_sum ||
+            memcmp(&other->drains, &first->drains, sizeof(first->drains)) != 0) {
+            return (struct past_drains){0};
+        }
+    }
+    return first->drains;
+}
+
 static bool switch_layout(struct scheduled_app *app)
 {
     struct scheduled_task *tasks = calloc(layout_tasks(&app->next), sizeof(*tasks));
@@ -166,7 +182,8 @@ static bool switch_layout(struct scheduled_app *app)
         free(tasks);
         return false;
     }
-    const struct checkpoint last = app_checkpoint(app);
+    struct checkpoint last = app_checkpoint(app);
+    last.drains = common_drains(app);
     bool falls_back = app->next.writers == app->fallback.layout.writers;
     for (uint32_t i = 0; i < app->next.writers; i++) {
         struct task_status *status = &tasks[i].status;

@@ -18,6 +18,7 @@ enum {
     SCHEDULE_STREAMS_MAX = 16, /* inputs of an application, and outputs */
     SCHEDULE_ALL_SLOTS = (1 << DEFINITION_SLOTS) - 1,
     CHECKPOINT_SNAPSHOT_BYTES = 32,
+    PAST_DRAINS_MAX = 4,
 };
 
 /* How an application can be divided. */
@@ -66,6 +67,19 @@ static inline enum task_stage layout_stage(const struct layout *layout, uint32_t
     return layout->readers == 0 ? STAGE_WHOLE : task < layout->writers ? STAGE_COMPUTE : STAGE_READ;
 }
 
+/* A drain that has ended, in terms of the checkpoint's text (docs/decisions/0133). */
+struct past_drain {
+    int64_t time_ms; /* 0: unused */
+    /* As in struct drain, with a bit for each of the first 64 operators that can be drained. */
+    uint64_t empties, skips;
+    uint64_t clocks; /* a CRC-32C of the event times that were reached */
+};
+
+/* The oldest first. Zeroed: unknown. No entry's effect depends on them, since release 1.0 lacks them. */
+struct past_drains {
+    struct past_drain items[PAST_DRAINS_MAX];
+};
+
 /* Where a task continues. Zeroed: at the application's start. */
 struct checkpoint {
     int64_t time_ms, from_ms; /* as in struct position */
@@ -73,6 +87,7 @@ struct checkpoint {
     uint32_t attempts;        /* as in course_options */
     int64_t snapshot_ms;      /* 0: `snapshot` cannot be restored */
     uint8_t snapshot[CHECKPOINT_SNAPSHOT_BYTES];
+    struct past_drains drains;
 };
 
 /* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,

@@ -115,7 +115,8 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct app_text *old = &run->migration.old;
-    bool needs_snapshot = runner->transition.needs_snapshot;
+    bool needs_snapshot =
+        runner->transition.needs_snapshot || (old->plan && replay_next(checkpoint));
     if (has_shards_ahead(run) && !runner->has_tried_recovery) {
         return app->crashed_ms;
     }
@@ -302,15 +303,12 @@ bool migration_must_replan(struct runner *runner, const struct plan *old)
 }
 
 /* False: run.error. */
-static bool empty_drained(struct run *run)
+static bool empty_drained(struct run *run, const struct drain *drain)
 {
     const struct runner *runner = run->runner;
     struct migration *m = &run->migration;
-    if (runner->transition.drain.outputs == 0) {
-        return true;
-    }
-    if (text_fetch(&m->unused, runner->client, runner->task->name, runner->task->app,
-                   runner->view.app.layout.version, &run->error) != WEIR_OK) {
+    if (text_fetch(&m->unused, runner->client, runner->task->name, runner->task->app, run->version,
+                   &run->error) != WEIR_OK) {
         return false;
     }
     if (m->unused.sum != run->text.sum) {
@@ -321,8 +319,13 @@ static bool empty_drained(struct run *run)
         run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
         return false;
     }
-    course_empty(run->course, &runner->transition.drain, &m->diff, m->unused.plan);
+    course_empty(run->course, drain, &m->diff, m->unused.plan);
     return true;
+}
+
+bool migration_save(struct run *run, const struct drain *drain)
+{
+    return (!drain || empty_drained(run, drain)) && run_write_snapshot(run, save_both, &run->error);
 }
 
 static void migration_finish(struct run *run)
@@ -334,11 +337,14 @@ static void migration_finish(struct run *run)
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", task_failure(m->task));
         return;
     }
-    if (!empty_drained(run) || !run_write_snapshot(run, save_both, &run->error)) {
+    const struct drain *drain = &run->runner->transition.drain;
+    const struct past_drains history = replay_history(run);
+    if (!migration_save(run, drain->outputs != 0 ? drain : NULL)) {
         return;
     }
     tally_store(run, m->resume_ms);
     checkpoint->text_sum = run->text.sum;
+    checkpoint->drains = history;
     checkpoint->snapshot_ms = m->time_ms;
     checkpoint->time_ms = m->resume_ms;
     checkpoint->attempts = 0;
@@ -346,7 +352,7 @@ static void migration_finish(struct run *run)
         checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = run->counts.from_ms;
     }
-    if (run->runner->transition.drain.outputs != 0) {
+    if (drain->outputs != 0) {
         checkpoint->from_ms = FROM_MS_DRAINED;
     }
 }
@@ -365,7 +371,7 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms)
 bool migration_start(struct run *run)
 {
     struct migration *m = &run->migration;
-    if (m->is_recovery) {
+    if (m->is_recovery || m->is_replay) {
         return true;
     }
     if (m->has_snapshot) {
@@ -413,7 +419,9 @@ bool migration_continues(struct run *run, int64_t position_ms)
     if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
         return true;
     }
-    if (m->is_recovery) {
+    if (m->is_replay) {
+        replay_finish(run);
+    } else if (m->is_recovery) {
         finish_recovery(run, position_ms);
     } else {
         migration_finish(run);

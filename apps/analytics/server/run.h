@@ -85,6 +85,7 @@ struct migration {
     bool reads_input;       /* up to `time_ms`, before it writes its snapshot */
     bool has_snapshot;      /* of the old text, and needs it */
     bool is_recovery;       /* see runner.recovers_version: then only `time_ms` is set */
+    bool is_replay;         /* of the drain at `time_ms`, also in place of a recovery */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
     uint32_t old_version;
     struct app_text old;
@@ -101,6 +102,7 @@ struct run {
     struct live_tally tally;
     const char *last_error; /* the name of one that the controllers have not been told */
     struct app_text text;
+    uint32_t version; /* of `text` */
     struct migration migration;
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
@@ -180,4 +182,16 @@ void migration_warn(struct runner *runner, const char *cause);
 const char *migration_warning(struct runner *runner);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
+/* Empties the operators of `drain`, unless that is NULL, and writes the snapshot. False: run.error, or a
+ * further update stops the task. */
+bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
+
+/* Of a migration, before migration_save(): the drains for the new version's checkpoint. */
+struct past_drains replay_history(const struct run *run);
+/* The first drain that the checkpoint's snapshot lacks; NULL: none is known. */
+const struct past_drain *replay_next(const struct checkpoint *checkpoint);
+/* If the run's text has such a drain, makes the run its replay, and moves the position there. */
+void replay_plan(struct run *run, struct position *position);
+/* At that position. The run must end. */
+void replay_finish(struct run *run);

@@ -87,7 +87,8 @@ bool run_restore(struct run *run)
     if (has_snapshot && !run_read_snapshot(run, run->course->task, restore_course)) {
         return false;
     }
-    if (checkpoint->snapshot_ms == 0 && checkpoint->from_ms == FROM_MS_DRAINED &&
+    if ((checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) &&
+        checkpoint->from_ms == FROM_MS_DRAINED && !run->migration.is_replay &&
         run->text.plan->has_state) {
         migration_warn(run->runner, "drained windows are refilled for lack of a snapshot");
     }

@@ -225,7 +225,8 @@ static bool on_start(void *context, struct course *course)
         tally_begin_drain(run);
         return !migration_must_replan(run->runner, run->text.plan);
     }
-    if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !tally_begin(run)) {
+    if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !run->migration.is_replay &&
+        !tally_begin(run)) {
         return false;
     }
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
@@ -313,7 +314,10 @@ static bool on_position(void *context, int64_t time_ms)
     }
     tally_store(run, time_ms);
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
-    checkpoint->snapshot_ms = checkpoint->text_sum == run->text.sum ? checkpoint->snapshot_ms : 0;
+    if (checkpoint->text_sum != run->text.sum) {
+        checkpoint->snapshot_ms = 0;
+        checkpoint->drains = (struct past_drains){0};
+    }
     checkpoint->text_sum = run->text.sum;
     checkpoint->time_ms = time_ms;
     checkpoint->from_ms = migration_from_ms(run, time_ms);
@@ -367,6 +371,7 @@ static bool set_position(struct run *run, struct live_options *options)
         !migration_plan(run, &position)) {
         return false;
     }
+    replay_plan(run, &position);
     options->resume_ms = position.time_ms;
     options->from_ms = position.from_ms;
     options->attempts = checkpoint->attempts;
@@ -453,15 +458,15 @@ static uint32_t run_once(struct runner *runner)
     struct task_status *status = &runner->news.status;
     struct run run = {.runner = runner,
                       .text.given = {.may_take = tenancy_may_take, .context = &run}};
-    uint32_t version = runner->view.app.layout.version;
+    run.version = runner->view.app.layout.version;
     bool is_recovery = runner->recovers_version != 0;
     if (is_recovery) {
         run.migration = (struct migration){.is_recovery = true, .time_ms = runner->recovers_ms};
-        version = runner->recovers_version;
+        run.version = runner->recovers_version;
         runner->recovers_version = 0;
     }
     tenancy_begin(&run);
-    if (text_fetch(&run.text, runner->client, task->name, task->app, version, &run.error) ==
+    if (text_fetch(&run.text, runner->client, task->name, task->app, run.version, &run.error) ==
             WEIR_OK &&
         (task->index > 0 || run.migration.is_recovery || announce(&run) == WEIR_OK) &&
         (stage_of(runner) == STAGE_READ ||

@@ -134,3 +134,29 @@ TEST(the_errors_of_a_drain_count_once_at_the_same_position)
         assert_int_equal(schedule.apps->counts.errors, 7);
     }
 }
+
+TEST(drains_pass_to_a_merged_task_only_if_all_writers_have_them)
+{
+    const struct task_status none = {0};
+    struct task_status drained = {0};
+    memset(drained.trouble, 'x', sizeof(drained.trouble) - 1);
+    for (int i = 0; i < PAST_DRAINS_MAX; i++) {
+        drained.checkpoint.drains.items[i] =
+            (struct past_drain){1800000000000 + i, INT64_MAX, 2, UINT32_MAX};
+    }
+    for (int i = 0; i < 2; i++) {
+        const struct task_status *second = i == 0 ? &drained : &none;
+        begin(2, 2);
+        report(0, drained);
+        report(1, *second);
+        resize(1, 0);
+
+        struct encoder saved = {0};
+        schedule_save(&schedule, &saved);
+        schedule_release(&schedule);
+        assert_int_equal(schedule_load(&schedule, encoded(&saved)), STATUS_OK);
+        buf_release(&saved.buf);
+        assert_memory_equal(&schedule.apps->tasks->status.checkpoint.drains,
+                            &second->checkpoint.drains, sizeof(struct past_drains));
+    }
+}
