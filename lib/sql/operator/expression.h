@@ -180,7 +180,7 @@ scalar_fn scalar_ceil_step;
 scalar_fn scalar_floor_month; /* parameter: 1 or 12 months; CEIL: negative */
 scalar_fn scalar_step_double; /* the second argument is the step */
 scalar_fn scalar_floor_double, scalar_ceil_double;
-scalar_fn scalar_extract; /* parameter: 'y', 'M', 'd', 'h', 'm', 's'; seconds are a DOUBLE */
+scalar_fn scalar_extract; /* parameter: 'y', 'M', 'd', 'h', 'm', 's' (a DOUBLE); '0' gives 0 */
 
 /* Functions that lose no digit: their arguments are whole numbers, DECIMAL or NUMBER, of any scale.
  * A result that is a NUMBER or a DOUBLE is computed as a DOUBLE when an argument is such a fraction. */
@@ -195,6 +195,7 @@ scalar_fn scalar_exact_quotient;
 /* GREATEST (parameter: 1) and LEAST (-1) of two values of the result's type. */
 scalar_fn scalar_extreme;
 scalar_fn scalar_try_cast;
+scalar_fn scalar_written_date; /* of a text with a date and an offset; other text is unchanged */
 
 /* The function with Flink's values; mostly `run` itself. */
 scalar_fn *scalar_in_flink(scalar_fn *run);

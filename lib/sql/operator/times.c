@@ -1,4 +1,5 @@
 /* Functions of time: steps, parts, and Java's format letters. */
+#include "lib/record/times.h"
 #include "lib/sql/operator/functions.h"
 
 /* A result that is a time must lie in the years that can be written. */
@@ -66,6 +67,9 @@ enum fault scalar_extract(struct scalar *s, const union cell *a, union cell *out
     struct civil c = civil_of(a[0].integer);
     bool is_interval = s->e->arguments[0]->type.kind == TYPE_INTERVAL;
     switch (s->e->parameter) {
+    case '0':
+        out->integer = 0;
+        break;
     case 'y':
         out->integer = c.year;
         break;
@@ -90,6 +94,22 @@ enum fault scalar_extract(struct scalar *s, const union cell *a, union cell *out
 }
 
 /* ---- formats ---- */
+
+enum fault scalar_written_date(struct scalar *s, const union cell *a, union cell *out)
+{
+    struct iso_time iso;
+    if (a[0].text.size < sizeof("2026-03-01") || !times_read_iso(a[0].text, &iso) ||
+        !iso.has_date || iso.offset_s == 0) {
+        *out = a[0];
+        return FAULT_NONE;
+    }
+    uint8_t *text;
+    enum fault fault = scalar_text(s, TIME_TEXT_BYTES, &text, out);
+    if (fault == FAULT_NONE) {
+        out->text.size = time_print(TYPE_DATE, times_floor(iso.local_us, 1000), (char *)text);
+    }
+    return fault;
+}
 
 enum fault time_format_print(struct scalar *scalar, struct time_pattern pattern,
                              const struct zoned_time *time, union cell *out)

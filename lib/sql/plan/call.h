@@ -50,6 +50,10 @@ bool call_is_corrected(const struct call *call);
 /* CREATE FUNCTION: its expression stands in place of the call. */
 struct expression *call_own(struct call *call, const struct statement *function);
 
+/* Prepares `e` for a conversion: the DATE of a text is the day as written, whatever its offset. NULL: out of
+ * memory. */
+struct expression *keep_written_date(struct binder *binder, const struct node *node,
+                                     struct expression *e, struct type to);
 struct expression *call_cast(struct call *call, int64_t tries);
 struct expression *call_numeric(struct call *call, int64_t unused); /* x::NUMERIC */
 /* Of a CAST or a function's signature, in the present statement's dialect. */

@@ -20,30 +20,25 @@ static bool prints_as_flink(const struct call *call)
                       : from.kind == TYPE_BOOLEAN && !follows_ksqldb(planner));
 }
 
-/* A DATE column takes the day as it is written. A file for Flink has DIFFERENCE_TIME_TEXT instead. */
-static void warn_of_date_in_utc(const struct call *call)
+struct expression *keep_written_date(struct binder *binder, const struct node *node,
+                                     struct expression *e, struct type to)
 {
-    const struct planner *planner = call->binder->planner;
-    const struct node *text = call->node->arguments.list[0];
     union cell value;
-    bool has_only_date = constant_of(call->arguments[0], &value)
-                             ? value.text.size < sizeof("2026-03-01")
-                             : text->kind == NODE_CALL &&
-                                   is_among(text->written.size > 0 ? text->written : text->name,
-                                            " LEFT SUBSTR SUBSTRING ");
-    if (!has_only_date && planner->is_standard && !planner->script->is_flink) {
-        plan_warn(planner->plan, call->node->place,
-                  "cast LEFT(text, 10) for the day as written, or cast to TIMESTAMP first",
-                  "if this text has a time with an offset, its DATE is that in UTC");
+    if (to.kind != TYPE_DATE || !type_is_text(e->type) || !binder->planner->is_standard ||
+        (constant_of(e, &value) && value.text.size < sizeof("2026-03-01")) ||
+        !call_is_corrected(&(struct call){.binder = binder, .node = node})) {
+        return e;
     }
+    return scalar_new(binder, node, e->type, scalar_written_date, &e, 1);
 }
 
 struct expression *call_cast(struct call *call, int64_t tries)
 {
     struct type from = call->arguments[0]->type;
     struct type to = type_as_declared(call->binder->planner, call->node->type);
-    if (type_is_text(from) && to.kind == TYPE_DATE) {
-        warn_of_date_in_utc(call);
+    call->arguments[0] = keep_written_date(call->binder, call->node, call->arguments[0], to);
+    if (!call->arguments[0]) {
+        return NULL;
     }
     if (tries && type_is_nested(to) && call->binder->planner->plan->rules >= SQL_RULES_2) {
         struct expression *given = call->arguments[0], *e = call_as(call, 0, to, "this");

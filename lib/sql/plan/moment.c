@@ -79,7 +79,10 @@ struct expression *call_extract(struct call *call)
     if (type.kind == TYPE_INTERVAL && call->node->unit >= UNIT_MONTH) {
         plan_warn(call->binder->planner->plan, call->node->place,
                   "write TIMESTAMPDIFF(YEAR, earlier, later), or MONTH",
-                  "an interval has no years or months, so this reads it as a time since 1970");
+                  "an interval has no years or months");
+        if (call_is_corrected(call)) {
+            return call_with(call_scalar(call, type_of(TYPE_BIGINT), scalar_extract), '0');
+        }
     }
     struct type seconds = {.kind = TYPE_DOUBLE, .length = FRACTION_CUT};
     type = call->node->unit == UNIT_SECOND ? seconds : type_of(TYPE_BIGINT);

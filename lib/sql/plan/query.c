@@ -1,6 +1,7 @@
 /* SELECT: rows of a relation are chosen, grouped, computed and sorted. */
 #include <stdio.h>
 
+#include "lib/sql/plan/call.h"
 #include "lib/sql/plan/query.h"
 
 /* ---- the list of a SELECT ---- */
@@ -164,6 +165,8 @@ static bool bind_results(struct query *query)
             char what[160];
             (void)snprintf(what, sizeof(what), "the value for column \"%.*s\"",
                            NAME_ARGUMENTS(column->name));
+            result->value =
+                keep_written_date(&query->binder, result->node, result->value, column->type);
             result->value =
                 convert_to(&query->binder, result->node, result->value, column->type, what);
             if (result->value && column->not_null) {

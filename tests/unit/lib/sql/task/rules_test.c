@@ -312,9 +312,20 @@ TEST(a_time_that_may_be_local_has_a_warning)
     assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
 }
 
-TEST(the_year_of_an_interval_and_the_date_of_a_text_have_warnings)
+TEST(an_interval_has_no_years_or_months)
 {
+    const char *parts = "EXTRACT(YEAR FROM ts - ts), EXTRACT(MONTH FROM ts - ts)";
+    assert_string_equal(value(SQL_RULES_2, STANDARD, parts), "1970,1");
+    assert_string_equal(value(SQL_RULES_3, STANDARD, parts), "0,0");
     assert_warning(STANDARD " EXTRACT(YEAR FROM ts - ts) FROM e", "no years or months");
-    assert_warning(STANDARD " CAST(s AS DATE) FROM e", "that in UTC");
-    assert_warning(STANDARD " CAST(LEFT(s, 10) AS DATE), '2026-03-01'::DATE FROM e", NULL);
+}
+
+TEST(the_date_of_a_text_is_the_day_as_written)
+{
+    const char *dates = "CAST('2026-03-01T23:30:00-05:00' AS DATE), "
+                        "TRY_CAST('2026-03-01T00:30:00+02:00' AS DATE), TRY_CAST(s AS DATE)";
+    assert_string_equal(value(SQL_RULES_2, STANDARD, dates), "2026-03-02,2026-02-28,NULL");
+    assert_string_equal(value(SQL_RULES_3, STANDARD, dates), "2026-03-01,2026-03-01,NULL");
+    assert_int_equal(chosen_rules("'2026-03-01'::DATE"), SQL_RULES_2);
+    assert_warning(STANDARD " CAST(s AS DATE) FROM e", NULL);
 }
