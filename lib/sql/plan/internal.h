@@ -41,8 +41,9 @@ struct visible {
     bool copies_event_time; /* it is an input's event time unchanged, or the MAX of that */
     struct bytes spelling;  /* {NULL, 0}: as `name` */
     size_t key_part;        /* which column of its relation's key it is, from 1; 0: none */
-    size_t copy_of; /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
-    bool is_rank;   /* of top N */
+    size_t copy_of;  /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
+    bool is_using;   /* hidden only by USING, so b.* has it */
+    bool is_rank;    /* of top N */
     bool may_change; /* in an updating result: a later row of the same key may have another value */
     const struct node *zone; /* of its local times: a literal or &uncertain_zone; NULL: UTC */
 };

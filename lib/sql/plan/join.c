@@ -38,7 +38,9 @@ bool join_columns(struct planner *planner, const struct source *source, const st
         struct visible column = is_left ? left->columns[i] : right->columns[i - left->count];
         column.offset.is_known |= column.index == COLUMN_TIME;
         for (size_t k = 0; !is_left && k < source->using.count; k++) {
-            column.is_hidden |= mentions_name(source->using.list[k], column.name);
+            if (!column.is_hidden && mentions_name(source->using.list[k], column.name)) {
+                column.is_hidden = column.is_using = true;
+            }
         }
         column.index += COLUMN_FIRST + (is_left ? 0 : left->width);
         if (!right->table && column.rising) { /* a side's time is not that of the pair */

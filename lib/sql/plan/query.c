@@ -1,5 +1,6 @@
 /* SELECT: rows of a relation are chosen, grouped, computed and sorted. */
 #include <stdio.h>
+#include <string.h>
 
 #include "lib/sql/plan/call.h"
 #include "lib/sql/plan/query.h"
@@ -33,38 +34,16 @@ bool query_add(struct query *query, const struct node *node, struct bytes name, 
     return true;
 }
 
-/* Adding the columns of USING to b.* would break an INSERT that counts on their absence. */
-static void warn_of_using(const struct query *query, const struct node *star)
-{
-    for (const struct source *join = query->select->from; join; join = join->left) {
-        for (size_t i = 0; i < join->using.count; i++) {
-            const struct node *name = join->using.list[i];
-            bool is_missing = bytes_equal(name->qualifier, star->qualifier);
-            for (const struct item *item = query->select->items; item && is_missing;
-                 item = item->next) {
-                const struct node *other = item->value;
-                is_missing = other == star || !(other->kind == NODE_STAR ||
-                                                is_same_in_any_case(other->name, name->name));
-            }
-            if (is_missing) {
-                plan_warn(query->planner->plan, star->place, "select it by name, or join with ON",
-                          "this * leaves out the column \"%.*s\" of USING",
-                          NAME_ARGUMENTS(name->name));
-            }
-        }
-    }
-}
-
 /* SELECT * and s.* */
 static bool expand(struct query *query, const struct node *star)
 {
     bool has_any = false;
-    warn_of_using(query, star);
     query->planner->plan->has_star = true;
     for (size_t i = 0; i < query->rows.count; i++) {
         const struct visible *column = &query->rows.columns[i];
         bool is_wanted = star->qualifier.size == 0 || bytes_equal(star->qualifier, column->source);
-        if (column->is_hidden || !is_wanted) {
+        bool is_using = column->is_using && star->qualifier.size > 0;
+        if ((column->is_hidden && !is_using) || !is_wanted) {
             continue;
         }
         const struct node *node = made_column(query->planner, star->place, &query->rows, i);
@@ -72,6 +51,7 @@ static bool expand(struct query *query, const struct node *star)
         if (!query_add(query, node, bytes_of(NULL, 0), column->record)) {
             return false;
         }
+        query->results[query->result_count - 1].is_using = is_using;
     }
     if (!has_any) {
         plan_error(query->planner, star->place, NULL, "FROM has no stream \"%.*s\"",
@@ -88,6 +68,42 @@ static bool target_has(const struct target *target, struct bytes name)
         }
     }
     return false;
+}
+
+/* Whether another selected column has the name of this one. */
+static bool is_repeated(const struct query *query, size_t at)
+{
+    size_t count = query->result_count;
+    for (const struct item *term = query->select->rank_terms; term && count > 0;
+         term = term->next) {
+        count--;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (i != at && is_same_in_any_case(query->results[i].name, query->results[at].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* In release 1.0, b.* lacked the columns of USING. It still does where a text relies on that: it selects
+ * them otherwise, or its INSERT has no room for them. */
+static void drop_surplus_using(struct query *query)
+{
+    for (size_t i = query->result_count; i-- > 0;) {
+        struct result *result = &query->results[i];
+        if (!result->is_using) {
+            continue;
+        }
+        bool is_surplus =
+            query->target ? query->result_count > query->target->count : is_repeated(query, i);
+        struct binder binder = {.planner = query->planner};
+        if (is_surplus ||
+            !call_is_corrected(&(struct call){.binder = &binder, .node = result->node})) {
+            query->result_count--;
+            memmove(result, result + 1, (query->result_count - i) * sizeof(*result));
+        }
+    }
 }
 
 static bool take_items(struct query *query)
@@ -114,6 +130,7 @@ static bool take_items(struct query *query)
             return false;
         }
     }
+    drop_surplus_using(query);
     return true;
 }
 

@@ -8,6 +8,7 @@ struct result {
     const struct node *node;
     struct bytes name, record; /* r.COLUMN1 */
     struct expression *value;
+    bool is_using; /* a column of USING in b.* */
 };
 
 struct query {

@@ -135,6 +135,7 @@ static bool plan_rows(struct ranked *r)
             r, &end,
             (struct item){NULL, item == r->item ? one : item->value, item->alias, item->spelling});
     }
+    struct item **added = end;
     for (; r->options.key_count < r->over->partition.count; r->options.key_count++) {
         add_item(r, &end, term_item(r, r->over->partition.list[r->options.key_count]));
     }
@@ -143,6 +144,7 @@ static bool plan_rows(struct ranked *r)
         r->options.term_count++;
     }
     add_item(r, &end, (struct item){.value = one});
+    inner->rank_terms = *added;
     size_t terms = r->options.key_count + r->options.term_count;
     if (terms > GROUP_KEYS_MAX) {
         plan_error(planner, r->over->place, NULL, "at most %d terms in OVER", GROUP_KEYS_MAX);

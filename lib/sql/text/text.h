@@ -192,8 +192,9 @@ struct select {
     struct window *stagger; /* WINDOWED BY STAGGER: its partition is the group */
     struct window *windows;
     struct order *order;
-    int64_t within_ms;        /* ORDER BY … WITHIN INTERVAL */
-    struct select *union_all; /* the next part */
+    int64_t within_ms;             /* ORDER BY … WITHIN INTERVAL */
+    struct select *union_all;      /* the next part */
+    const struct item *rank_terms; /* the first item that the planner has added for a top N */
 };
 
 struct definition {

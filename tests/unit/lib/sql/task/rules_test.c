@@ -276,11 +276,17 @@ TEST(an_output_whose_key_an_update_changes_has_a_warning)
     assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
 }
 
-TEST(a_star_that_lacks_a_column_of_using_has_a_warning)
+#define USING_I " FROM e JOIN (SELECT i, s FROM e) r WITHIN 1 HOUR USING (i)"
+
+TEST(a_qualified_star_has_the_columns_of_using)
 {
-    assert_warning(STANDARD " r.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", "of USING");
-    assert_warning(STANDARD " r.i, r.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
-    assert_warning(STANDARD " e.* FROM e JOIN e r WITHIN 1 HOUR USING (i)", NULL);
+    assert_string_equal(rows(SQL_RULES_2, STANDARD " r.*" USING_I), "abcdef");
+    assert_string_equal(rows(SQL_RULES_3, STANDARD " r.*" USING_I), "7,abcdef");
+    assert_string_equal(rows(SQL_RULES_3, STANDARD " r.i, r.*" USING_I), "7,abcdef");
+    assert_warning(
+        "CREATE TABLE e " COLUMNS
+        "; CREATE TABLE o (s STRING) WITH ('stream' = 'o'); INSERT INTO o SELECT r.*" USING_I,
+        NULL);
 }
 
 #define TIMED "CREATE TABLE e (i INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts); SELECT"
