@@ -73,6 +73,7 @@ struct relation {
 
 struct parameter { /* of a function that is being put in place */
     struct parameter *next;
+    const struct node *zone; /* as visible.zone */
     struct bytes name;
     struct expression *value;
 };

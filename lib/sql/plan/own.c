@@ -29,7 +29,12 @@ struct expression *call_own(struct call *call, const struct statement *function)
                      "this argument")) {
             return NULL;
         }
-        *parameter = (struct parameter){parameters, definition->name, call->arguments[i]};
+        *parameter =
+            (struct parameter){.next = parameters,
+                               .zone = column_zone(call->binder, call->node->arguments.list[i],
+                                                   call->arguments[i]->type),
+                               .name = definition->name,
+                               .value = call->arguments[i]};
         parameters = parameter;
     }
     struct relation none = {0};

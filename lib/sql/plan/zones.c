@@ -70,6 +70,18 @@ static bool passes_local_time(const struct binder *binder, const struct node *no
     return false;
 }
 
+/* Whether it calls a function of the file whose body has AT TIME ZONE. */
+static bool makes_local_time(const struct planner *planner, const struct node *node)
+{
+    for (const struct statement *s = planner->statements; s && node->kind == NODE_CALL;
+         s = s->next) {
+        if (s->body && bytes_equal(s->name, node->name)) {
+            return mentions_name(s->body, bytes_of_string("AT TIME ZONE"));
+        }
+    }
+    return false;
+}
+
 /* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
 static const struct node *local_zone(const struct binder *binder, const struct node *node)
 {
@@ -80,12 +92,20 @@ static const struct node *local_zone(const struct binder *binder, const struct n
                          node->arguments.list[0]->type.kind == TYPE_INTERVAL;
         node = node->arguments.list[is_turned];
     }
+    for (const struct parameter *p = binder->parameters; p && node->kind == NODE_NAME;
+         p = p->next) {
+        if (bytes_equal(p->name, node->name)) {
+            return p->zone;
+        }
+    }
     if (node->kind == NODE_NAME && binder->relation && !binder->parameters) {
         const struct visible *column = name_resolve(binder, node, true);
         return column ? column->zone : NULL;
     }
     if (!is_call(node, "AT TIME ZONE")) {
-        return passes_local_time(binder, node) ? &uncertain_zone : NULL;
+        return makes_local_time(binder->planner, node) || passes_local_time(binder, node)
+                   ? &uncertain_zone
+                   : NULL;
     }
     const struct node *zone = node->arguments.list[1];
     const struct node *inner = local_zone(binder, node->arguments.list[0]);
@@ -97,7 +117,8 @@ static const struct node *local_zone(const struct binder *binder, const struct n
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type)
 {
-    const struct node *zone = type_is_time(type) ? local_zone(binder, node) : NULL;
+    const struct node *zone =
+        type_is_time(type) || type_is_text(type) ? local_zone(binder, node) : NULL;
     return !zone || zone->kind == NODE_LITERAL ? zone : &uncertain_zone;
 }
 

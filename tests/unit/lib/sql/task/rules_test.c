@@ -335,3 +335,15 @@ TEST(the_date_of_a_text_is_the_day_as_written)
     assert_int_equal(chosen_rules("'2026-03-01'::DATE"), SQL_RULES_2);
     assert_warning(STANDARD " CAST(s AS DATE) FROM e", NULL);
 }
+
+#define IN_TOKYO "CREATE FUNCTION f(t TIMESTAMP) RETURNS TIMESTAMP CONTAINS SQL RETURN t" TOKYO ";"
+
+TEST(a_local_time_is_followed_through_text_and_functions)
+{
+    const char *text = STANDARD " CAST(l AS TIMESTAMP)" TOKYO " FROM (SELECT CAST(ts" TOKYO
+                                " AS STRING) AS l FROM e) v";
+    assert_string_equal(rows(SQL_RULES_3, text), "2026-03-01 10:00:05.678");
+    assert_string_equal(value(SQL_RULES_3, IN_TOKYO STANDARD, "f(ts" TOKYO ")"),
+                        "2026-03-01 10:00:05.678");
+    assert_warning(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e", "already a local time");
+}
