@@ -401,6 +401,15 @@ static bool value_may_change(const struct query *query, const struct expression 
     return may;
 }
 
+static uint64_t columns_read(struct planner *planner, const struct expression *value)
+{
+    uint64_t reads = !value->run && !value->own.cells ? UINT64_C(1) << (value->index % 64) : 0;
+    for (size_t i = 0; i < value->argument_count && plan_spend(planner, 1); i++) {
+        reads |= value->arguments[i] ? columns_read(planner, value->arguments[i]) : 0;
+    }
+    return reads;
+}
+
 void query_pass_key(const struct query *query, struct relation *out)
 {
     const struct relation *rows = &query->rows;
@@ -416,6 +425,7 @@ void query_pass_key(const struct query *query, struct relation *out)
         const struct expression *value = query->results[i].value;
         struct visible *column = &out->columns[i];
         column->copy_of = !value->run && !value->own.cells ? value->index + 1 : 0;
+        column->reads = query->select->rank_terms ? columns_read(query->planner, value) : 0;
         column->may_change = out->is_updating && value_may_change(query, value);
         if (query->is_running && column->copy_of > COLUMN_FIRST &&
             column->copy_of <= COLUMN_FIRST + out->key_count) {
@@ -434,6 +444,10 @@ void relation_set_key(struct relation *rows, size_t first, size_t count)
 {
     rows->has_key = true;
     rows->key_count = count;
+    uint64_t key_reads = 0;
+    for (size_t k = 0; k < count; k++) {
+        key_reads |= rows->columns[first + k].reads;
+    }
     for (struct visible *column = rows->columns; column < rows->columns + first; column++) {
         column->key_part = 0;
         for (size_t k = 0; k < count && column->copy_of != 0; k++) {
@@ -441,6 +455,7 @@ void relation_set_key(struct relation *rows, size_t first, size_t count)
                 column->key_part = k + 1;
             }
         }
-        column->may_change = column->copy_of != 0 && column->key_part == 0;
+        column->may_change =
+            column->copy_of != 0 ? column->key_part == 0 : (column->reads & ~key_reads) != 0;
     }
 }

@@ -42,6 +42,7 @@ struct visible {
     struct bytes spelling;  /* {NULL, 0}: as `name` */
     size_t key_part;        /* which column of its relation's key it is, from 1; 0: none */
     size_t copy_of;  /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
+    uint64_t reads;  /* in rows to rank: a bit for each column that it depends on, modulo 64 */
     bool is_using;   /* hidden only by USING, so b.* has it */
     bool is_rank;    /* of top N */
     bool may_change; /* in an updating result: a later row of the same key may have another value */

@@ -29,7 +29,9 @@ struct plan_stream {
     bool has_key;      /* those with the same COLUMN_KEY */
     size_t retraction; /* a further column, true where a row is withdrawn; 0: none */
     bool loses_rows;   /* a key may leave the result of its query */
-    bool *local_times; /* of its `count` columns: a query inserts local times; NULL: none does */
+    struct inserted_column {
+        bool is_local_time, may_change;
+    } * inserted; /* what queries insert into its `count` columns; NULL: none does */
     const struct plan_output *outputs;
     /* Of an output with deletions: */
     size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */

@@ -44,8 +44,10 @@ bool relation_of_stream(struct planner *planner, const struct plan_stream *strea
     struct type time = type_of(TYPE_TIMESTAMP), text = type_of(TYPE_VARCHAR);
     for (size_t i = 0; i < out->count; i++) {
         out->columns[i].any_case = stream->any_case;
-        out->columns[i].zone =
-            stream->local_times && stream->local_times[i] ? &uncertain_zone : NULL;
+        if (stream->inserted && i < stream->count) {
+            out->columns[i].zone = stream->inserted[i].is_local_time ? &uncertain_zone : NULL;
+            out->columns[i].may_change = stream->inserted[i].may_change;
+        }
     }
     add_column(out, "ROWTIME", time, COLUMN_TIME);
     out->columns[out->count - 1].is_rowtime = true;

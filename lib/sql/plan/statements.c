@@ -199,16 +199,16 @@ static bool changes_target_key(const struct planner *planner, const struct targe
     return changes;
 }
 
-static void note_local_times(struct planner *planner, const struct target *target,
-                             const struct relation *rows, struct plan_stream *stream)
+static void note_inserted(struct planner *planner, const struct target *target,
+                          const struct relation *rows, struct plan_stream *stream)
 {
-    for (size_t i = 0; i < target->count; i++) {
-        if (rows->columns[i].zone && !stream->local_times) {
-            stream->local_times = plan_take(planner, stream->count * sizeof(bool));
-        }
-        if (rows->columns[i].zone && stream->local_times) {
-            stream->local_times[target->places ? target->places[i] : i] = true;
-        }
+    if (!stream->inserted) {
+        stream->inserted = plan_take(planner, (stream->count + 1) * sizeof(*stream->inserted));
+    }
+    for (size_t i = 0; stream->inserted && i < target->count; i++) {
+        struct inserted_column *column = &stream->inserted[target->places ? target->places[i] : i];
+        column->is_local_time |= rows->columns[i].zone != NULL;
+        column->may_change |= rows->columns[i].may_change;
     }
 }
 
@@ -223,7 +223,7 @@ static void add_writer(struct planner *planner, const struct statement *s,
         stream->own_time |= rows.own_time;
         stream->has_key = rows.has_key && stream->writers == 0;
         stream->writers++;
-        note_local_times(planner, target, &rows, stream);
+        note_inserted(planner, target, &rows, stream);
         planner->plan->needs_order |= stream->writers > 1;
         (void)relation_write(planner, &rows, stream);
     }

@@ -271,6 +271,13 @@ TEST(an_output_whose_key_an_update_changes_has_a_warning)
 {
     assert_warning(KEYED_BY("i") BEST, "stays in");
     assert_warning(KEYED_BY("s") BEST, NULL);
+    assert_warning(KEYED_BY("s") " i::TEXT ||" BEST, "stays in");
+    assert_warning(KEYED_BY("s") " '!' ||" BEST, NULL);
+    assert_warning(
+        "CREATE TABLE e " COLUMNS "; CREATE TABLE m (s STRING, i BIGINT);"
+        "CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (i) NOT ENFORCED) WITH ('stream' = 'o');"
+        "INSERT INTO m SELECT s, MAX(i) FROM e GROUP BY s; INSERT INTO o SELECT * FROM m",
+        "stays in");
     assert_warning(KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s", "stays in");
     assert_warning(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s", NULL);
     assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
@@ -336,7 +343,7 @@ TEST(the_date_of_a_text_is_the_day_as_written)
     assert_warning(STANDARD " CAST(s AS DATE) FROM e", NULL);
 }
 
-#define IN_TOKYO "CREATE FUNCTION f(t TIMESTAMP) RETURNS TIMESTAMP CONTAINS SQL RETURN t" TOKYO ";"
+#define IN_TOKYO "CREATE FUNCTION f(t TIMESTAMP) RETURNS TIMESTAMP RETURN t" TOKYO ";"
 
 TEST(a_local_time_is_followed_through_text_and_functions)
 {
