@@ -3,9 +3,14 @@
 
 bool reader_shard_has_expired(const struct weir_reader *reader, const struct route_shard *row)
 {
-    return !reader->is_leased && row != NULL && row->phase == WEIR__SHARD_PHASE__SHARD_DELETED &&
-           row->closed_ms != 0 &&
-           route_stream_alive(cluster_metadata(reader->client->cluster), reader->stream) != NULL;
+    if (reader->is_leased || row == NULL || row->phase != WEIR__SHARD_PHASE__SHARD_DELETED) {
+        return false;
+    }
+    const struct route_stream *stream =
+        route_stream_alive(cluster_metadata(reader->client->cluster), reader->stream);
+    /* Restored controllers may not know when and where it was closed. */
+    return stream != NULL &&
+           (row->closed_ms != 0 || route_next_child(stream, reader->shard, NULL) != NULL);
 }
 
 void reader_check_expiry(struct weir_reader *reader, const struct route_shard *row)
@@ -21,6 +26,8 @@ void reader_check_expiry(struct weir_reader *reader, const struct route_shard *r
     }
     /* The last offset is that of the SEAL. */
     reader->skipped |= reader->offset + 1 < row->final_offset && reader->since_ms <= row->closed_ms;
+    bool wants_only_new = reader->opening.opened != NULL && reader->opening.from == WEIR_LATEST;
+    reader->skipped |= row->closed_ms == 0 && !wants_only_new;
     reader->at_end = true;
     reader_opened(reader);
 }

@@ -105,8 +105,8 @@ static void fill_stream(struct fake *fake, struct image *image)
         image->shard.phase = WEIR__SHARD_PHASE__SHARD_DELETED;
         image->shard.leader = NULL;
         image->shard.config = NULL;
-        image->shard.final_offset = fake->end + 1; /* with the SEAL */
-        image->shard.closed_ms = UINT64_C(1700000001000);
+        image->shard.final_offset = fake->is_end_unknown ? 0 : fake->end + 1; /* with the SEAL */
+        image->shard.closed_ms = fake->is_end_unknown ? 0 : UINT64_C(1700000001000);
     }
 }
 

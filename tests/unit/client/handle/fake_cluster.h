@@ -49,6 +49,7 @@ struct fake {
     uint32_t leader, epoch;
     bool created, deleting, updating;
     bool has_expired;      /* the shard was closed and dropped, and has a child */
+    bool is_end_unknown;   /* of that shard */
     bool stays;            /* what is begun is never done */
     bool drop_next_create; /* after it was done */
     uint8_t last_request[16];

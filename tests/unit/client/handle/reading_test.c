@@ -299,6 +299,18 @@ TEST(a_shard_that_expires_after_its_last_record_was_read_has_no_gap)
     end();
 }
 
+TEST(an_expired_shard_whose_end_is_unknown_ends_with_a_gap)
+{
+    begin(true);
+    fill(1);
+    scene.fake.has_expired = scene.fake.is_end_unknown = true;
+    fake_tell(&scene.fake);
+    fake_run_ms(&scene.fake, 100);
+    assert_int_equal(open_reader(NULL), WEIR_OK);
+    expect_expired_end();
+    end();
+}
+
 TEST(a_range_that_expires_whole_is_told)
 {
     begin(true);
