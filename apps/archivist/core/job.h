@@ -64,6 +64,18 @@ NODISCARD enum status archive_advance(struct archive_job *job);
 /* Whether that would repair an archive of many pieces, which takes time and memory for each. */
 bool archive_long_repair_is_due(const struct archive_job *job);
 
+/* A worker's long repairs take one lane for half of the time at most. Zeroed at first. */
+struct archive_turns {
+    uint64_t began_ms, free_ms; /* steady: when the last one began, and when the next may */
+    uint64_t oldest_repair_ms;  /* the least repair_ms of the shards that wait */
+    uint64_t reserved_until_ms; /* steady: that shard loses its place unless it asks again */
+};
+
+/* True: the shard whose tenure has this `repair_ms` may be repaired, and must then end its turn.
+ * The least recently repaired shard goes first. `now_ms` is steady. */
+bool archive_turn_take(struct archive_turns *turns, uint64_t repair_ms, uint64_t now_ms);
+void archive_turn_end(struct archive_turns *turns, uint64_t now_ms);
+
 /* The fragments in packs. A zeroed struct is empty. */
 struct archive_packs {
     struct archive_pack_ref {

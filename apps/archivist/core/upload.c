@@ -6,7 +6,7 @@
 #include "base/idmap.h"
 
 enum { PIECE_MS_MAX = 6 * 3600 * 1000, REPAIR_MS_MAX = 3600 * 1000, MARK_AHEAD_MS = 60000 };
-enum { LONG_REPAIR_PIECES = 10000 };
+enum { LONG_REPAIR_PIECES = 10000, TURN_RESERVED_MS = 30000 };
 
 static const struct bytes none = {0};
 
@@ -276,6 +276,25 @@ bool archive_long_repair_is_due(const struct archive_job *job)
     return row->state == ARCHIVE_ACTIVE &&
            row->tip.pieces >= row->first.pieces + LONG_REPAIR_PIECES && hash_losses(row) != 0 &&
            repair_is_due(job);
+}
+
+bool archive_turn_take(struct archive_turns *turns, uint64_t repair_ms, uint64_t now_ms)
+{
+    if (now_ms < turns->reserved_until_ms && repair_ms > turns->oldest_repair_ms) {
+        return false;
+    }
+    if (now_ms < turns->free_ms) {
+        turns->oldest_repair_ms = repair_ms;
+        turns->reserved_until_ms = now_ms + TURN_RESERVED_MS;
+        return false;
+    }
+    *turns = (struct archive_turns){.began_ms = now_ms, .free_ms = UINT64_MAX};
+    return true;
+}
+
+void archive_turn_end(struct archive_turns *turns, uint64_t now_ms)
+{
+    turns->free_ms = now_ms + (now_ms - turns->began_ms);
 }
 
 static enum status repair(struct archive_job *job)

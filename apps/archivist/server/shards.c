@@ -193,20 +193,17 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
     slot->is_busy = true;
     uint64_t slots_forgotten = worker->slots_forgotten;
     heap_remove(&worker->due, &slot->due);
-    /* Long repairs take one lane for half of the time at most, so that uploads keep up. */
-    uint64_t began_ms = clock_steady_ms();
     bool is_long = archive_long_repair_is_due(&job);
-    bool has_turn = is_long && began_ms >= worker->long_repair_ms;
+    bool has_turn =
+        is_long && archive_turn_take(&worker->turns, tenure.repair_ms, clock_steady_ms());
     job.view.defers_repair = is_long && !has_turn;
-    worker->long_repair_ms = has_turn ? UINT64_MAX : worker->long_repair_ms;
     worker_unlock(worker);
     lane->was_denied = false;
     objects_wait_if_throttled(lane->objects, restores || has_turn);
     enum status status = restores ? restore(worker, &job) : archive_advance(&job);
     worker_lock(worker);
     if (has_turn) {
-        uint64_t now_ms = clock_steady_ms();
-        worker->long_repair_ms = now_ms + (now_ms - began_ms);
+        archive_turn_end(&worker->turns, clock_steady_ms());
     }
     slot = slot_find(worker, shard);
     if (slot == NULL || !slot->is_busy || worker->slots_forgotten != slots_forgotten) {

@@ -111,7 +111,7 @@ struct worker {
     bool has_objects;          /* the store must have some */
     struct presence presence;
     uint64_t packs_forgotten;        /* counts rounds_forget_packs(), and the next */
-    uint64_t long_repair_ms;         /* steady: none begins before then */
+    struct archive_turns turns;      /* of long repairs */
     uint64_t slots_forgotten;        /* how often all slots were removed */
     Weir__ArchiveSyncReply *streams; /* the last reply that had them, sorted by id */
     struct idmap slots;

@@ -241,6 +241,22 @@ TEST(a_shard_follows_its_log_while_its_long_repair_is_deferred)
     assert_false(archive_long_repair_is_due(&job));
 }
 
+TEST(long_repairs_pause_and_the_least_recently_repaired_shard_goes_first)
+{
+    enum { NEVER, EARLIER, LATER };
+    struct archive_turns turns = {0};
+    assert_true(archive_turn_take(&turns, NEVER, 1000));
+    assert_false(archive_turn_take(&turns, EARLIER, 2000));
+    archive_turn_end(&turns, 3000);
+    assert_false(archive_turn_take(&turns, NEVER, 4999));
+    assert_false(archive_turn_take(&turns, EARLIER, 5000));
+    assert_true(archive_turn_take(&turns, NEVER, 5000));
+    assert_false(archive_turn_take(&turns, EARLIER, 5500)); /* it then moves to another worker */
+    archive_turn_end(&turns, 6000);
+    assert_false(archive_turn_take(&turns, LATER, 7000));
+    assert_true(archive_turn_take(&turns, LATER, 60000));
+}
+
 TEST(damage_in_more_places_than_a_row_has_ranges_joins_the_nearest)
 {
     const struct archive_io io = {.change = change_row};
