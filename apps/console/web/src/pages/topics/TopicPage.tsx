@@ -1,7 +1,7 @@
 import { health } from "@/api/live";
 import type { Subscription } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
-import { atLeast, count, duration, rate } from "@/lib/format";
+import { atLeast, count, rate } from "@/lib/format";
 import { here, useParam } from "@/lib/router";
 import { useStore } from "@/lib/store";
 import { visible } from "@/lib/text";
@@ -80,7 +80,7 @@ function SubscriptionPanel({ topic, of, onClose }: { topic: string; of: Subscrip
           State: <State of={of} />,
           Endpoint: <code>{visible(of.endpoint)}</code>,
           ID: <code>{of.id}</code>,
-          Lag: duration(of.behind_ms),
+          Lag: atLeast(of.behind_ms),
           "Messages behind": count(of.behind_messages),
           Replay: of.replay ?? false,
         }}
