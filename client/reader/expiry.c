@@ -1,4 +1,5 @@
 /* A closed shard that has passed its retention is dropped, so no broker can report its end. */
+#include "base/stream_name.h"
 #include "client/reader/reader.h"
 
 bool reader_shard_has_expired(const struct weir_reader *reader, const struct route_shard *row)
@@ -8,9 +9,9 @@ bool reader_shard_has_expired(const struct weir_reader *reader, const struct rou
     }
     const struct route_stream *stream =
         route_stream_alive(cluster_metadata(reader->client->cluster), reader->stream);
-    /* Restored controllers may not know when and where it was closed. */
-    return stream != NULL &&
-           (row->closed_ms != 0 || route_next_child(stream, reader->shard, NULL) != NULL);
+    /* Restored controllers may not know when and where it was closed, nor, for topics, its children. */
+    return stream != NULL && (row->closed_ms != 0 || stream_is_of_topics(stream->name) ||
+                              route_next_child(stream, reader->shard, NULL) != NULL);
 }
 
 void reader_check_expiry(struct weir_reader *reader, const struct route_shard *row)
