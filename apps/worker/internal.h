@@ -17,7 +17,7 @@ struct count_outbox {
     pthread_mutex_t lock; /* of the rest; no other lock is taken inside it */
     pthread_cond_t has_work, has_stored;
     struct idmap waiting;
-    /* The same increments: with a ticket, without one, and those that no flush waits for. */
+    /* The same increments: with a ticket, and without one. */
     struct list urgent, others;
     uint64_t tickets, stored; /* the last one that was given, and that is stored */
     bool is_refused;

@@ -21,12 +21,12 @@ enum {
     EXPIRY_MARGIN_MS = 60000,
     RETENTION_KEPT_MS = 10000,
     STREAM_RETENTION_MIN_MS = 3600000, /* it is set in hours */
-    PAUSE_MS = 100,             /* between batches during an outage */
-    QUICK_RECEIVES = 10,        /* of a message that fails, before its slot pauses too */
-    SCALE_MIN = 5,              /* Lambda's first concurrency, and its increase per second */
-    BATCHES_PER_INVOCATION = 4, /* held at most, with those that wait for their counts */
-    HOLD_SHOWN_MS = 45000,      /* longer than the pause between two tries of a held message */
-    DRAIN_MS = 20000,           /* for invocations that run when the worker stops */
+    PAUSE_MS = 100,                    /* between batches during an outage */
+    QUICK_RECEIVES = 10,               /* of a message that fails, before its slot pauses too */
+    SCALE_MIN = 5,                     /* Lambda's first concurrency, and its increase per second */
+    BATCHES_PER_INVOCATION = 4,        /* held at most, with those that wait for their counts */
+    HOLD_SHOWN_MS = 45000, /* longer than the pause between two tries of a held message */
+    DRAIN_MS = 20000,      /* for invocations that run when the worker stops */
 };
 
 struct slot {
