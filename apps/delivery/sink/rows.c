@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/record/convert.h"
+#include "apps/delivery/sink/time_array.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/date.h"
@@ -293,6 +294,16 @@ static enum status add_json_array(struct json_reader *json, struct rows_column i
 
 /* ---- strings, which the database parses ---- */
 
+static enum status add_time_array(struct rows_column in_table, struct bytes text, struct buf *out)
+{
+    enum status status = STATUS_OK;
+    for (struct time_array array = {.rest = text}; status == STATUS_OK && array.rest.size > 0;) {
+        const struct cell token = {.text = time_array_take(&array)};
+        status = add_string(in_table, &token, out);
+    }
+    return status;
+}
+
 static const char *why_ambiguous(struct bytes text)
 {
     int64_t us = 0;
@@ -331,7 +342,17 @@ static const char *why_misread(const struct column *column, struct rows_column i
         cell->text.size == 0) {
         return NULL;
     }
-    return in_table.is_array ? why_any_ambiguous(cell->text) : why_ambiguous(cell->text);
+    if (!in_table.is_array) {
+        return why_ambiguous(cell->text);
+    }
+    if (!cell->is_quoted) {
+        return why_any_ambiguous(cell->text);
+    }
+    const char *why = NULL;
+    for (struct time_array array = {.rest = cell->text}; why == NULL && array.rest.size > 0;) {
+        why = why_ambiguous(time_array_take(&array));
+    }
+    return why;
 }
 
 /* The same for what Debezium writes without a schema: microseconds, and base64. */
@@ -384,7 +405,10 @@ static enum status add_cell(const struct column *column, struct rows_column in_t
     struct json_reader json = scan_of(cell->text, &arena);
     enum status status = STATUS_OK;
     scratch->size = 0;
-    if (column->type == COLUMN_STRING && in_table.is_array) {
+    bool is_string_for_array = column->type == COLUMN_STRING && in_table.is_array;
+    if (is_string_for_array && cell->is_quoted && in_table.drops_zone) {
+        status = add_time_array(in_table, cell->text, scratch);
+    } else if (is_string_for_array) {
         bool is_list = !cell->is_quoted && json_take(&json, '[');
         status = is_list ? add_json_array(&json, in_table, 1, scratch) : STATUS_INVALID;
         if (status == STATUS_INVALID) { /* the database judges it */

@@ -163,6 +163,22 @@ TEST(the_database_does_not_guess_at_the_strings_of_a_list)
     }
 }
 
+TEST(the_database_does_not_guess_at_the_times_of_an_array_literal)
+{
+    static const struct rows_column table[] = {
+        {.is_array = true, .is_time = true, .drops_zone = true}};
+    static const char *const records[] = {
+        "{\"t\": \"{NULL, 2026-02-01T01:00:00+02:00 }\"}",
+        "{\"t\": \"{\\\"Sun, 01 Feb 2026 10:00:00 +0100\\\",2026-02-01}\"}",
+        "{\"t\": \"{2026-02-01,01/02/2026}\"}", NULL};
+    AUTO(rows_release) struct rows rows = {.table = table};
+    AUTO(receipt_release) struct receipt receipt = {0};
+    make("t string", records, &rows, &receipt);
+    assert_buf(&rows.text, "{NULL, 2026-01-31 23:00:00.000+00 }\n"
+                           "{\"2026-02-01 09:00:00.000+00\",2026-02-01}\n");
+    assert_int_equal(receipt.refused, 1);
+}
+
 TEST(a_key_keeps_its_last_change_and_its_last_deletion)
 {
     struct unmatched unmatched = {0};
