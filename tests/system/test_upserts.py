@@ -204,6 +204,31 @@ def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired)
         table.becomes([], [odd])
 
 
+def test_a_repaired_function_repeats_no_row(table, subscribers):
+    """The commit waits at a gate until the worker is dead."""
+    def respond(request):
+        return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
+                                 for record in request.json()["records"]]}
+    is_picky = True
+    table.sql("""CREATE TABLE $t (id int, v text); CREATE TABLE $t_gate (id int);
+        CREATE FUNCTION $t_defer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL DEFERRED; RETURN new; END $$;
+        CREATE FUNCTION $t_wait() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            WHILE NOT EXISTS (TABLE $t_gate) LOOP PERFORM pg_sleep(0.2); END LOOP; RETURN new; END $$;
+        CREATE TRIGGER t BEFORE INSERT ON $t FOR EACH ROW EXECUTE FUNCTION $t_defer();
+        CREATE CONSTRAINT TRIGGER u AFTER INSERT ON $t DEFERRABLE FOR EACH ROW EXECUTE FUNCTION $t_wait()""")
+    table.rig.ctl("target", "create", "repeated", "--function", subscribers(respond).url)
+    table.deliver("id int, v string", [odd := {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], keys=None,
+                  options=("--through", "repeated", "--backup", "lake"))
+    wait_for("a commit waits", 30, lambda: table.sql("SELECT query FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "COMMIT")
+    table.rig.cluster.local("kill", "delivery-1")
+    is_picky = False
+    table.sql("INSERT INTO $t_gate VALUES (1)")
+    wait_for("the commit ends", 30, table.rows)
+    table.rig.cluster.local("start", "delivery-1")
+    table.put({"id": 3, "v": "later"})
+    table.becomes([(2, "even"), (3, "later")], [odd])
+
+
 def test_faults_of_the_table_reject_nothing(table):
     table.deliver("id int, v int", [{"id": 1, "v": 1}, {"id": 2, **GONE}])
     for message, repair in (("does not exist", "CREATE TABLE $t (id int, more int NOT NULL)"), ('"v"', "ALTER TABLE $t ADD v int"),

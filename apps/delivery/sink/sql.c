@@ -14,6 +14,7 @@
 #include "base/clock.h"
 
 enum {
+    MARK_FIELDS_BEFORE_GROUP = 3,
     UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
     BACKLOG_BYTES = UPSERT_BYTES / 4,
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
@@ -137,6 +138,31 @@ static enum status replace_old_marks(struct sql *sql, const struct target *targe
     return status == STATUS_OK ? check_lease(parcel, error) : status;
 }
 
+/* A mark's ID has the number of the group of rows, which is higher if the function fails the first
+ * record. So an earlier attempt at this window may have committed under another number. */
+static enum status check_other_marks(struct sql *sql, const struct target *target,
+                                     const struct parcel *parcel, const char *id, bool *out_is_due,
+                                     struct error *error)
+{
+    const struct name_origin *origin = &parcel->origin;
+    const char *number = id;
+    for (int i = 0; i < MARK_FIELDS_BEFORE_GROUP; i++) {
+        number += strcspn(number, "/") + 1;
+    }
+    char text[4 * MARK_BYTES];
+    PGresult *result = NULL;
+    unsigned long long from = origin->offset;
+    (void)snprintf(text, sizeof(text),
+                   "SELECT 1 FROM weir_delivery WHERE id LIKE '%.*s_%s' AND id <> '%s' "
+                   "AND (next_offset > %llu OR (next_offset = %llu AND next_part > %u))",
+                   (int)(number - id), id, number + strcspn(number, "/"), id, from, from,
+                   origin->sub_sequence);
+    enum status status = sql_query(sql, target, text, &result, error);
+    *out_is_due = status == STATUS_OK && PQntuples(result) == 0;
+    PQclear(result);
+    return status;
+}
+
 /* Whether the window is still to be written; then the mark says that it is, once it is committed. */
 static enum status set_mark(struct sql *sql, const struct target *target,
                             const struct parcel *parcel, bool *out_is_due, struct error *error)
@@ -173,6 +199,11 @@ static enum status set_mark(struct sql *sql, const struct target *target,
     status = sql_query(sql, target, text, &result, error);
     *out_is_due = status == STATUS_OK && strtoull(PQcmdTuples(result), NULL, 10) > 0;
     PQclear(result);
+    /* Without partition keys, all rows are in one group. */
+    if (*out_is_due && parcel->is_repeated && parcel->is_leased != NULL &&
+        parcel->spec->function[0] != '\0' && parcel->spec->key_count == 0) {
+        status = check_other_marks(sql, target, parcel, id, out_is_due, error);
+    }
     return status;
 }
 
