@@ -26,6 +26,7 @@ struct node {
         uint64_t round;
         uint32_t rounds_behind;     /* in a row in which far more brokers reached another voter */
         uint32_t rounds_missed;     /* in a row in which a client reached only another voter */
+        uint32_t first_missed;      /* the slot of that client in the first of those rounds */
         uint64_t reported_until_ms; /* if we become active before then, it was for a client */
         uint64_t stays_until_ms;    /* before then we do not hand over for a client */
         uint32_t heard_until[REACH_CLIENT_SLOTS]; /* a round, by a hash of the caller's process */

@@ -78,24 +78,39 @@ static uint32_t find_redirected_client(const struct controller *c)
     return controller_now(c) <= last_ms + REACH_REDIRECT_GAP_MS ? slot : 0;
 }
 
+static bool has_heard_client(const struct reach_rounds *reach, uint32_t slot)
+{
+    return reach->heard_until[slot % REACH_CLIENT_SLOTS] >= reach->round;
+}
+
+/* `slot` 0: none is missed. Under load each round can miss another client that is still connecting,
+ * so the count starts again when the first of them arrives. */
+static void count_missed_round(struct reach_rounds *reach, uint32_t slot)
+{
+    if (slot == 0 || reach->rounds_missed == 0 || has_heard_client(reach, reach->first_missed)) {
+        reach->rounds_missed = 0;
+        reach->first_missed = slot;
+    }
+    reach->rounds_missed += slot != 0;
+}
+
 /* A client also goes round while we are slow or busy, but then we have heard it. */
 static void hand_over_for_clients(struct controller *c, const struct raft_node_status *raft,
                                   uint32_t brokers)
 {
     struct reach_rounds *reach = &c->node->reach;
     uint64_t now_ms = controller_now(c);
-    uint32_t best = 0;
-    bool is_missed = false;
+    uint32_t best = 0, missed = 0;
     for (uint32_t i = 0; c->active && i < raft->server_count; i++) {
         uint32_t id = raft->servers[i].server.id;
         const struct raft_node_peer peer = raft_node_peer(c->engine->raft, id);
         if (raft->servers[i].voter && peer.redirected != 0 &&
-            reach->heard_until[peer.redirected % REACH_CLIENT_SLOTS] < reach->round) {
-            is_missed = true;
+            !has_heard_client(reach, peer.redirected)) {
+            missed = peer.redirected;
             best = peer.reach > 0 && peer.reach >= brokers ? id : best;
         }
     }
-    reach->rounds_missed = is_missed ? reach->rounds_missed + 1 : 0;
+    count_missed_round(reach, missed);
     if (c->active && now_ms < reach->reported_until_ms) {
         reach->stays_until_ms = now_ms + REACH_STAY_MS;
     }
