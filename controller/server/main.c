@@ -241,6 +241,12 @@ static enum status prepare(struct server *server, struct error *error)
         return error_set(error, STATUS_INVALID, "controllers: the list has no controller %u, us",
                          config->id);
     }
+    if (config->history_divisor > 1) {
+        trace(TRACE_WARNING, "server",
+              "test-history-divisor is %u: retries can apply twice and topics can lose messages. "
+              "Remove it unless this is a test cluster",
+              config->history_divisor);
+    }
     status =
         net_tls_open(config->ca_file, config->cert_file, config->key_file, &server->tls, error);
     if (status == STATUS_OK) {

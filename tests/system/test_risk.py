@@ -461,6 +461,13 @@ def test_a_controller_that_a_client_cannot_reach_hands_over_once(namespaces, c, 
     wait_green(c)
 
 
+def test_a_controller_warns_of_a_shortened_history(c):
+    warning = "test-history-divisor is"
+    assert warning not in c.log("controller-1")
+    c.configure("controller-1", "test-history-divisor = 2")
+    wait_for("the warning", 30, lambda: f"{warning} 2" in c.log("controller-1"))
+
+
 def test_blocked_aws_ports_are_named(namespaces, c):
     def block(name, how):
         c.run("iptables", "-w", "-A", "INPUT", "-p", "tcp", "--dport", setting(c, name, "kinesis-listen-port"), "-j", how)
