@@ -233,6 +233,7 @@ void group_on_registered(struct group *g)
     g->orders.disk_gen = g->loop->disk_gens[g->index];
     g->orders.floor_version = g->loop->floor_version;
     shards_sweep(g->shards, SHARD_TASK_SIZES, UINT32_MAX); /* this controller may know none */
+    g->loads.round++;
     shards_sweep(g->shards, SHARD_TASK_SCALING, UINT32_MAX);
     set_floors(g);
     peers_on_registered(g->peers);

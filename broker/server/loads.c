@@ -74,6 +74,10 @@ static void repeat_idle_shards(struct loads *l, uint64_t now_ms)
 /* ---- traffic ---- */
 
 enum { RECORD_WEIGHT = 128, GAP_VALUES_IN_MESSAGE = 16 * GAPS_VALUES_MAX };
+enum {
+    ARRIVAL_VALUES_MAX = 2 * ARRIVALS_MAX,
+    ARRIVAL_VALUES_IN_MESSAGE = 256 * ARRIVAL_VALUES_MAX
+};
 
 struct ranked {
     struct shard *shard;
@@ -108,6 +112,8 @@ struct traffic {
     Weir__ShardSize size[LOADS_IN_MESSAGE], *sizes[LOADS_IN_MESSAGE];
     uint64_t gaps[GAP_VALUES_IN_MESSAGE];
     size_t gap_values;
+    uint64_t *arrivals; /* NULL until a shard needs it */
+    size_t arrival_values;
     uint64_t elapsed_ms;
 };
 
@@ -214,10 +220,35 @@ static void report_unknown_seal(const struct loads *l, const struct shard *shard
     }
 }
 
+/* Once in a round, so that a new controller knows the age of older records. */
+static void add_arrivals(const struct loads *l, struct traffic *t, struct shard *shard,
+                         Weir__ShardSize *out)
+{
+    if (shard->arrivals_round == l->round || out->records == 0) {
+        return;
+    }
+    if (t->arrivals == NULL) {
+        t->arrivals = malloc(ARRIVAL_VALUES_IN_MESSAGE * sizeof(*t->arrivals));
+    }
+    if (t->arrivals == NULL) {
+        return;
+    }
+    struct arrivals known;
+    shard_log_arrivals(shard->log, &known);
+    out->arrivals = t->arrivals + t->arrival_values;
+    for (size_t i = 0; i < known.count; i++) {
+        out->arrivals[out->n_arrivals++] = known.moment[i].end;
+        out->arrivals[out->n_arrivals++] = known.moment[i].ms;
+    }
+    t->arrival_values += out->n_arrivals;
+    shard->arrivals_round = l->round;
+}
+
 /* Of the shards led here that have changed, and of idle ones in turn. */
 static void add_sizes(struct loads *l, struct traffic *t)
 {
     t->message.sizes = t->sizes;
+    l->round += l->has_failed;
     shards_sweep(l->shards, SHARD_TASK_SIZES, l->has_failed ? UINT32_MAX : SHARDS_PER_SWEEP);
     FOR_EACH_DUE (shard, l->shards, SHARD_TASK_SIZES) {
         if (!shard->open) {
@@ -236,8 +267,10 @@ static void add_sizes(struct loads *l, struct traffic *t)
         t->gap_values += out->n_gaps;
         out->bytes = shard_log_segment_bytes(shard->log);
         out->written_ms = shard->record_ms != 0 ? shard->record_ms : shard->last_ms;
+        add_arrivals(l, t, shard, out);
         t->sizes[t->message.n_sizes++] = out;
         if (t->message.n_sizes == LOADS_IN_MESSAGE ||
+            t->arrival_values + ARRIVAL_VALUES_MAX > ARRIVAL_VALUES_IN_MESSAGE ||
             t->gap_values + GAPS_VALUES_MAX > GAP_VALUES_IN_MESSAGE) {
             return;
         }
@@ -265,6 +298,7 @@ static void send_traffic(struct loads *l, uint64_t now_ms)
                                    (struct session_payload){.body = &t->message.base},
                                    TRAFFIC_EVERY_MS, &l->request, answered) == STATUS_OK;
         l->has_failed = !l->is_asked;
+        free(t->arrivals);
     }
     l->traffic_ms = now_ms;
 }

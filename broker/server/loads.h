@@ -30,6 +30,7 @@ struct loads {
     bool is_asked;       /* ... and not answered yet */
     struct session_request request;
     bool has_failed; /* the last report may be lost */
+    uint32_t round;  /* raised when the controller may lack earlier reports */
 
     uint64_t sweep_began_ms;
     uint32_t sweep_left; /* reports until all idle shards have been repeated */

@@ -47,6 +47,7 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .reported_ms = controller_now(c)};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
+            lag_report_arrivals(lag_of(c), from->shard, from->arrivals, from->n_arrivals);
             archive_disks_report(c, row, from->bytes);
         }
     }

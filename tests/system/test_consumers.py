@@ -1,5 +1,6 @@
 """Consumers whose surroundings change: starting points, deleted streams, expiry and outages."""
 import contextlib
+import re
 import signal
 import subprocess
 import time
@@ -42,6 +43,24 @@ def test_blocked_callbacks_delay_no_shard_that_has_a_thread(cluster, tmp_path):
     put(cluster, stream, range(400))
     with blocking_worker(cluster, stream, tmp_path / "log", "threads", "4096") as blocked:
         wait_for("a callback of each shard", 30, lambda: blocked() == 8)
+
+
+def test_lag_in_seconds_outlasts_the_controller(cluster):
+    def lags():
+        page = cluster.run("weirctl", "metrics", "controller-1", check=False).stdout
+        return [float(value) for value in re.findall(rf'^weir_application_behind_seconds{{application="{stream}"}} (\S+)', page, re.M)]
+    stream = stream_of(cluster)
+    put(cluster, stream, ["read"])
+    cluster.run("weir", "consume", stream, stream, "--count", "1")
+    put(cluster, stream, ["old"])
+    stored = time.monotonic()
+    wait_for("the record has waited", 30, lambda: sum(lags()) >= 8)
+    put(cluster, stream, ["new"])
+    cluster.local("term", "controller-1")
+    cluster.local("start", "controller-1")
+    wait_for("the leader has reported", 30, lambda: any(lags()))
+    age = time.monotonic() - stored
+    assert sum(lags()) >= age - 3
 
 
 def test_a_start_in_the_future_is_waited_for_over_a_split(cluster):

@@ -28,6 +28,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/arrivals.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/list.h"
@@ -241,6 +242,9 @@ NODISCARD enum status shard_log_trim(struct shard_log *log, uint64_t offset, uin
  * log_start when there is none. The guards of docs/internals/moves.md, "Trimming", are the caller's. */
 uint64_t shard_log_retention(const struct shard_log *log, uint64_t cutoff_ms, uint64_t limit);
 uint64_t shard_log_segment_bytes(const struct shard_log *log); /* of all its segments */
+/* When its records arrived, committed or not. Reads no file, so of the time before this process it
+ * knows only the starts of segments and the indexes that are in memory. */
+void shard_log_arrivals(const struct shard_log *log, struct arrivals *out);
 
 /* ---- the age of segments (broker/storage/log/expiry.h); times are Unix milliseconds ---- */
 

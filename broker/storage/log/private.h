@@ -116,6 +116,7 @@ struct shard_log {
     uint32_t read_point_next;
     struct log_hole *hole; /* NULL: there was none yet */
     uint32_t hole_count;
+    struct arrivals *arrivals; /* NULL: no record was appended since the start */
     struct recovering *recovering;
 };
 
@@ -288,6 +289,9 @@ struct segment *log_segment_holding(const struct shard_log *log, uint64_t offset
                                     uint32_t *out_index);
 /* When the segment's first batch was appended, or later, where damage hides that. */
 uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index);
+/* For shard_log_arrivals(): of each batch that is appended, and after a truncation. */
+void log_arrivals_note(struct shard_log *log, const struct batch_header *h);
+void log_arrivals_cut(struct shard_log *log, uint64_t end);
 
 /* write.c: the writer thread */
 void log_apply_run(struct task *task);

@@ -1,4 +1,6 @@
-/* How many of a log's offsets are records of producers. */
+/* How many of a log's offsets are records of producers, and when those arrived. */
+#include <stdlib.h>
+
 #include "broker/storage/log/private.h"
 
 /* Each epoch begins with a control batch: a LINEAGE, the only one of that size, or an EPOCH_START. */
@@ -45,4 +47,49 @@ struct log_records log_records_between(const struct shard_log *log, uint64_t sta
 struct log_records shard_log_records(const struct shard_log *log, uint64_t end, uint64_t seal_end)
 {
     return log_records_between(log, log->log_start, end, seal_end);
+}
+
+void log_arrivals_note(struct shard_log *log, const struct batch_header *h)
+{
+    enum { STEP_MS = 1024 }; /* the batches of one step share a moment */
+    if ((h->flags & BATCH_CONTROL) != 0) {
+        return;
+    }
+    if (log->arrivals == NULL) {
+        log->arrivals = calloc(1, sizeof(*log->arrivals));
+    }
+    struct arrivals *known = log->arrivals;
+    if (known == NULL) {
+        return; /* ages are only lower bounds */
+    }
+    if (known->count > 0 &&
+        known->moment[known->count - 1].ms / STEP_MS == h->append_ms / STEP_MS) {
+        known->count--;
+    }
+    arrivals_add(known, h->base_offset + h->count, h->append_ms);
+}
+
+void log_arrivals_cut(struct shard_log *log, uint64_t end)
+{
+    if (log->arrivals != NULL) {
+        arrivals_cut(log->arrivals, end);
+    }
+}
+
+void shard_log_arrivals(const struct shard_log *log, struct arrivals *out)
+{
+    *out = (struct arrivals){0};
+    for (uint32_t i = 0; i < log->segment_count; i++) {
+        const struct segment *segment = log->segment[i];
+        const struct segment_index *index = &segment->index;
+        if (segment->first_ms != 0 && segment->end > segment->base) {
+            arrivals_add(out, segment->base + 1, segment->first_ms);
+        }
+        for (uint32_t k = 0; k < index->count; k += index->count / ARRIVALS_MAX + 1) {
+            arrivals_add(out, index->entry[k].offset + 1, index->entry[k].ms);
+        }
+    }
+    if (log->arrivals != NULL) {
+        arrivals_merge(out, log->arrivals);
+    }
 }

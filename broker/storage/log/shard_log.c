@@ -223,6 +223,7 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
         log->seal_end = point.end;
     }
     log->last = point;
+    log_arrivals_note(log, h);
     log->promised = h->epoch > log->promised ? h->epoch : log->promised;
 }
 
@@ -442,6 +443,7 @@ enum status shard_log_truncate(struct shard_log *log, uint64_t end, uint32_t epo
     log->seal_end = log->seal_end <= end ? log->seal_end : 0;
     log->roll_end = log->roll_end <= end ? log->roll_end : 0;
     log->last = cut.point;
+    log_arrivals_cut(log, cut.point.end);
     log->cut_lsn = span.lsn;
     log->cuts++;
     if (log->applied.point.end > end) {
@@ -481,6 +483,7 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
     log->seal_end = log->roll_end = log->trimmed_end = 0;
     log->control_below = 0;
     log->last = *start;
+    log_arrivals_cut(log, 0);
     log->cut_lsn = span.lsn;
     log->cuts++;
     log->applied = log->syncing = log->durable =

@@ -66,6 +66,7 @@ void shard_log_free(struct shard_log *log)
     free(log->segment);
     free(log->history);
     free(log->hole);
+    free(log->arrivals);
     free(log->tail.entry);
     free(log->cached.entry);
     free(log);

@@ -197,6 +197,7 @@ struct shard {
     struct {
         uint64_t in_bytes, out_bytes, records;
     } traffic;
+    uint32_t arrivals_round; /* in which its arrival times were reported. The caller's. */
 
     uint64_t unlisted_ms; /* since when the metadata do not list it; 0: they do. The caller's. */
 };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arrivals.h"
 #include "base/gaps.h"
 #include "base/idmap.h"
 
@@ -10,10 +11,7 @@ struct row {
     struct idmap_node node;
     struct lag_shard shard;
     uint64_t *gaps; /* what shard.gaps points to */
-    size_t count;
-    struct moment {
-        uint64_t end, ms; /* all records below `end` had arrived by then */
-    } moment[LAG_MOMENTS];
+    struct arrivals arrivals;
 };
 
 struct lag {
@@ -75,25 +73,6 @@ static struct row *add(struct lag *lag, uint64_t shard)
     return row;
 }
 
-/* The one goes whose neighbours are nearest to one another for their age. */
-static void thin(struct row *row)
-{
-    const struct moment *m = row->moment;
-    uint64_t now_ms = m[row->count - 1].ms;
-    size_t least = 1;
-    double least_gap = 0;
-    for (size_t i = 1; i + 1 < row->count; i++) {
-        double gap = (double)(m[i + 1].ms - m[i - 1].ms) / (double)(now_ms - m[i].ms + 1);
-        if (i == 1 || gap < least_gap) {
-            least = i;
-            least_gap = gap;
-        }
-    }
-    row->count--;
-    memmove(&row->moment[least], &row->moment[least + 1],
-            (row->count - least) * sizeof(row->moment[0]));
-}
-
 enum status lag_report(struct lag *lag, const struct lag_shard *shard)
 {
     size_t values = shard->gap_values < GAPS_VALUES_MAX ? shard->gap_values : GAPS_VALUES_MAX;
@@ -113,19 +92,26 @@ enum status lag_report(struct lag *lag, const struct lag_shard *shard)
     free(row->gaps);
     row->gaps = gaps;
     if (shard->end < row->shard.end) {
-        row->count = 0; /* a forced recovery has taken records back */
+        row->arrivals.count = 0; /* a forced recovery has taken records back */
     }
     row->shard = *shard;
     row->shard.gaps = gaps;
     row->shard.gap_values = values;
-    if (row->count > 0 && row->moment[row->count - 1].end >= shard->end) {
-        return STATUS_OK;
-    }
-    if (row->count == LAG_MOMENTS) {
-        thin(row);
-    }
-    row->moment[row->count++] = (struct moment){shard->end, shard->written_ms};
+    arrivals_add(&row->arrivals, shard->end, shard->written_ms);
     return STATUS_OK;
+}
+
+void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values, size_t count)
+{
+    struct row *row = count == 0 ? NULL : find(lag, shard);
+    if (row == NULL) {
+        return;
+    }
+    struct arrivals reported = {0};
+    for (size_t i = 0; i + 1 < count && values[i] < row->shard.end; i += 2) {
+        arrivals_add(&reported, values[i], values[i + 1]);
+    }
+    arrivals_merge(&row->arrivals, &reported);
 }
 
 const struct lag_shard *lag_find(const struct lag *lag, uint64_t shard)
@@ -143,9 +129,9 @@ uint64_t lag_behind_records(const struct lag_shard *shard, uint64_t offset)
 uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms)
 {
     const struct row *row = find(lag, shard);
-    for (size_t i = 0; row != NULL && i < row->count; i++) {
-        if (row->moment[i].end > offset) {
-            return now_ms > row->moment[i].ms ? now_ms - row->moment[i].ms : 0;
+    for (size_t i = 0; row != NULL && i < row->arrivals.count; i++) {
+        if (row->arrivals.moment[i].end > offset) {
+            return now_ms > row->arrivals.moment[i].ms ? now_ms - row->arrivals.moment[i].ms : 0;
         }
     }
     return 0;
@@ -155,8 +141,9 @@ uint64_t lag_offset_at(const struct lag *lag, uint64_t shard, uint64_t time_ms)
 {
     const struct row *row = find(lag, shard);
     uint64_t offset = 0;
-    for (size_t i = 0; row != NULL && i < row->count && row->moment[i].ms < time_ms; i++) {
-        offset = row->moment[i].end;
+    for (size_t i = 0;
+         row != NULL && i < row->arrivals.count && row->arrivals.moment[i].ms < time_ms; i++) {
+        offset = row->arrivals.moment[i].end;
     }
     return offset;
 }

@@ -12,8 +12,6 @@
 
 #include "base/status.h"
 
-enum { LAG_MOMENTS = 32 };
-
 struct lag_shard {
     uint64_t shard;
     uint64_t start, end;        /* offsets: the oldest record that is kept; behind the newest */
@@ -35,6 +33,8 @@ void lag_sweep(struct lag *lag, bool (*is_needed)(uint64_t shard, void *context)
 
 /* What a leader says now. NO_MEMORY. */
 NODISCARD enum status lag_report(struct lag *lag, const struct lag_shard *shard);
+/* After lag_report(): earlier moments that the leader knows, as ascending pairs of end and time. */
+void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values, size_t count);
 /* NULL: its leader has said nothing yet. */
 const struct lag_shard *lag_find(const struct lag *lag, uint64_t shard);
 

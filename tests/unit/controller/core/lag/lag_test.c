@@ -128,3 +128,19 @@ TEST(a_sweep_keeps_only_the_shards_that_are_needed)
     }
     lag_free(lag);
 }
+
+TEST(a_new_controller_learns_ages_from_the_leader)
+{
+    static const uint64_t arrivals[] = {10, 1000, 20, 3000, 40, 9500};
+    struct lag *lag = lag_new();
+    assert_non_null(lag);
+    for (int repeat = 0; repeat < 2; repeat++) {
+        report(lag, 7, 30, 9000);
+        lag_report_arrivals(lag, 7, arrivals, 6);
+        assert_int_equal(lag_behind_ms(lag, 7, 9, 10000), 9000);
+        assert_int_equal(lag_behind_ms(lag, 7, 10, 10000), 7000);
+        assert_int_equal(lag_behind_ms(lag, 7, 20, 10000), 1000);
+        assert_int_equal(lag_behind_ms(lag, 7, 30, 10000), 0); /* not committed */
+    }
+    lag_free(lag);
+}
