@@ -393,7 +393,7 @@ void transfer_reset(struct transfer *t, enum window_part first)
         progress_free(t->progress[i]);
     }
     free((void *)t->progress);
-    free((void *)t->is_sent);
+    free(t->is_sent);
     t->progress = NULL;
     t->is_sent = NULL;
     t->group_count = 0;
