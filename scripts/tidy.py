@@ -122,12 +122,13 @@ LAYERS = {
     "apps/status": "lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
     "apps/topics/enqueue": "client/cluster proto/schema",
-    "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/reader lib/delivery/spec lib/topics proto/schema",
+    "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
+                          "lib/topics proto/schema",
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
-    "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics client/producer",
+    "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
                       "client/producer",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
