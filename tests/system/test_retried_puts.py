@@ -1,17 +1,14 @@
 """Writes whose responses are lost, so that the SDK retries them, are stored once."""
-import copy
 import json
 import os
 import random
-import uuid
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ConnectionClosedError
 from botocore.httpsession import URLLib3Session
 from harness import attempt
 from harness.base import wait_for
-from harness.clients import error_of, unique
+from harness.clients import administrator, error_of, unique
 from harness.queue_load import metric
 
 pytestmark = pytest.mark.cluster(deliveries=1, settings=("limit-operations=off", "limit-read-calls=0", "limit-read-bytes=0"))
@@ -105,25 +102,21 @@ def test_random_reshards_losses_sizes_and_keys(admin, seed):
 
 
 def test_a_retry_is_recognized_after_its_token_has_left_memory(admin):
-    kinesis, name, requests, threads, each = admin.client("kinesis"), unique("busy"), [], 32, 1900
+    kinesis, name, calls = admin.kinesis, unique("busy"), 60_000
     kinesis.create_stream(StreamName=name, ShardCount=1)
     wait_active(kinesis, name)
-    admin.run("weirctl", "stream", "limits", name, "--write-records", "100000")
-    kinesis.meta.events.register("before-send", lambda request, **_: requests.append(request))
-    kinesis.put_record(StreamName=name, PartitionKey="k", Data=b"other")
+    admin.run("weirctl", "stream", "limits", name, "--write-records", "1000000", "--write-bytes", "100MiB")
+    access_key, secret = administrator(admin.cluster)
 
-    def repeat(_):  # faster than boto3, which does not sign the ID
-        request, session = copy.deepcopy(requests[0]), URLLib3Session(verify=admin.cluster.env["AWS_CA_BUNDLE"])
-        for _ in range(each):
-            request.headers["amz-sdk-invocation-id"] = str(uuid.uuid4())
-            assert session.send(request).status_code == 200
+    def put_others():  # on a busy machine, Python would take minutes
+        admin.cluster.run("weir_bench_load", "--protocol", "kinesis", "--tls", "true", "--access-key", access_key, "--secret-key", secret,
+                          "--ports", kinesis.meta.endpoint_url.rpartition(":")[2], "--leaders", "0", "--stream", name, "--record-bytes", "64",
+                          "--connections", "64", "--window", "64", "--records", str(calls), "--warm-up", "0s", "--duration", "4m")
 
-    with ThreadPoolExecutor(threads) as pool:
-        late = lossy(admin, "kinesis", [lambda: list(pool.map(repeat, range(threads)))])
-        number = late.put_record(StreamName=name, PartitionKey="k", Data=b"once")["SequenceNumber"]
-    stored = list(read_all(admin.kinesis, name))
-    assert len(stored) == threads * each + 2
-    assert (stored[1]["Data"], stored[1]["SequenceNumber"]) == (b"once", number)
+    number = lossy(admin, "kinesis", [put_others]).put_record(StreamName=name, PartitionKey="k", Data=b"once")["SequenceNumber"]
+    first, *others = read_all(kinesis, name)
+    assert (first["Data"], first["SequenceNumber"]) == (b"once", number)
+    assert len(others) >= calls and all(record["Data"] != b"once" for record in others)
 
 
 def test_firehose_recognizes_a_retry_after_a_reshard(admin, tmp_path):
