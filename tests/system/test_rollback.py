@@ -1,4 +1,5 @@
 """Kinesis readers, SQL applications, queues and subscriptions after a start from snapshots."""
+import contextlib
 import json
 import shutil
 import time
@@ -8,7 +9,7 @@ from test_counts import crash, finding
 from test_identity import BROKERS, SERVERS, data, each, snapshot, swap
 
 from harness import wait_for, wait_until
-from harness.clients import client
+from harness.clients import client, unique
 
 RESTART_S = 2  # machines take longer than this to start from snapshots
 
@@ -69,10 +70,24 @@ def test_kinesis_positions_skip_nothing(own_cluster, count):
     def after(number):
         return iterator("AFTER_SEQUENCE_NUMBER", StartingSequenceNumber=number)
 
+    def push(**position):
+        """What a new subscription sends until it has caught up, and its continuation number."""
+        stream = kinesis.describe_stream_summary(StreamName="e")["StreamDescriptionSummary"]["StreamARN"]
+        arn = kinesis.register_stream_consumer(StreamARN=stream, ConsumerName=unique("reader"))["Consumer"]["ConsumerARN"]
+        wait_for("the consumer is active", 30, lambda: kinesis.describe_stream_consumer(ConsumerARN=arn)["ConsumerDescription"]["ConsumerStatus"] == "ACTIVE")
+        response, records = kinesis.subscribe_to_shard(ConsumerARN=arn, ShardId="shardId-000000000000", StartingPosition=position), []
+        with contextlib.closing(response["EventStream"]) as events:
+            for event in (event["SubscribeToShardEvent"] for event in events):
+                records += [record["Data"].decode() for record in event["Records"]]
+                if not event["MillisBehindLatest"]:
+                    break
+        return records, event["ContinuationSequenceNumber"]
+
     def expect(records):
         c.wait_in_sync("e")
         for position in page["NextShardIterator"], latest, after(last):
             assert [record["Data"].decode() for record in kinesis.get_records(ShardIterator=position)["Records"]] == records
+        assert push(Type="AFTER_SEQUENCE_NUMBER", SequenceNumber=continuation)[0] == records
 
     c, kinesis = own_cluster, client(own_cluster, "kinesis")
     c.create("e", 1)
@@ -83,6 +98,7 @@ def test_kinesis_positions_skip_nothing(own_cluster, count):
     put(c, "e", "undone", 10)
     page, latest = kinesis.get_records(ShardIterator=iterator("TRIM_HORIZON")), iterator("LATEST")
     last = page["Records"][10]["SequenceNumber"]
+    _, continuation = push(Type="TRIM_HORIZON")
     crash(c, *BROKERS)  # which is no rollback
     expect(put(c, "e", "restarted", 1))
     roll_back(c)
@@ -221,16 +237,21 @@ def test_a_subscribed_stream_that_is_ahead_of_its_topic(own_cluster, own_admin):
     def subscribe():
         return sns.subscribe(TopicArn=topic, Protocol="kinesis", Endpoint=arn, Attributes={"RawMessageDelivery": "true"})["SubscriptionArn"]
 
+    def has_failed_over():
+        c.run("weirctl", "cluster", "consent-failover")  # three of six exceed the limit
+        return not any(replica["alive"] for replica in c.shards("sink")[0]["replicas"])
+
     c, sns = own_cluster, own_admin.sns
     c.create("sink", 1)
+    sns.create_topic(Name="first")  # which needs all brokers
     ahead = brokers_of(c, "sink")
     others = {f"broker-{i}" for i in range(1, 7)} - ahead
     each(c, "term", ahead)  # so that the topic's stream is placed on the others
-    wait_until(lambda: not any(replica["alive"] for replica in c.shards("sink")[0]["replicas"]), 60, "the brokers count as alive")
-    c.run("weir", "topic", "create", "news")
+    wait_until(has_failed_over, 60, "the brokers count as alive", every=1)
+    topic = client(c, "sns", broker=int(min(others)[-1]) - 1).create_topic(
+        Name="news", Attributes={"ArchivePolicy": '{"MessageRetentionPeriod": 2}'})["TopicArn"]  # with a stream of its own
     each(c, "start", ahead)
     c.wait_in_sync("sink")
-    topic = sns.create_topic(Name="news")["TopicArn"]
     arn = client(c, "kinesis").describe_stream_summary(StreamName="sink")["StreamDescriptionSummary"]["StreamARN"]
     subscription, undone = subscribe(), [f"undone-{i}" for i in range(60)]
     publish("before")
