@@ -282,6 +282,7 @@ def test_an_old_copy_in_place_of_the_directory_takes_no_uploads(start, restarts)
 def test_a_copy_with_the_newest_head_is_rejected_after_a_restart(start):
     archive = start()
     cluster, path, records = archive.cluster, archive.store.path, with_pieces(archive, 1)
+    records.wait_dropped()  # so the head is committed
     cluster.local("term", "archivist-1")
     shutil.copytree(path, f"{path}.copy")
     cluster.local("start", "archivist-1")

@@ -180,10 +180,10 @@ def test_a_rebalance_outlasts_a_restart_and_relieves_a_full_broker(own_cluster):
     c = own_cluster
     c.create("orders", 4)
     c.run("weir", "put", "orders", stdin="kept\n")
+    c.local("add")  # it copies the settings of broker-1
+    c.local("term", "broker-4")
     c.configure("broker-1", "disk-reserve = 1000000GiB")
     wait_health(c, "disk_full")
-    c.local("add")
-    c.local("term", "broker-4")
     wait_for("it counts as dead", 30, lambda: plans()[3]["down_since_ms"] != 0)
     with Running(c.env, "weirctl", "rebalance") as rebalance:
         wait_for("it waits", 30, lambda: "broker-4 is down" in c.json("weirctl", "moves", "list")["waits_for"])

@@ -746,10 +746,11 @@ def test_a_drill_calls_nobody_and_deletes_nothing_while_the_original_lives(archi
         drill.wait("the deleted stream's objects go", lambda: not records.objects())
 
 
+@pytest.mark.cluster(deliveries=1, lag="3s")
 @pytest.mark.parametrize("adopts", [False, True])
 def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir, adopts):
     records = archive.create("orders")
-    Delivery(records)
+    delivery = Delivery(records)
     records.put(100)
     wait_safe(archive)
     fetch_state(archive)
@@ -760,7 +761,14 @@ def test_a_drill_holds_a_delivery_that_was_resumed_early(archive, bin_dir, adopt
             ctl(drill, "archive adopt --accept-loss")
         ctl(drill, "delivery resume raw")
         archive.cluster.local("start", "archivist-1")
-        drill.wait("health says why", lambda: "may be a drill" in json.dumps(drill.findings()), 120)
+        other.run("weir", "put", "orders", stdin=records.line(100) + "\n")
+        drill.wait("health says why", lambda: 100 in delivery.lines() or "may be a drill" in json.dumps(drill.findings()), 120)
+        assert 100 not in delivery.lines()
+
+        lose(archive.cluster)()
+        drill.wait("it may take the original's place", lambda: ctl(drill, "archive adopt --accept-loss") is not None, 120,
+                   through=["the original cluster still writes"])
+        drill.wait("the delivery runs", lambda: 100 in delivery.lines(), 120)
 
 
 # ---- one shard, one stream ----
