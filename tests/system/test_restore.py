@@ -6,6 +6,7 @@ import shlex
 import shutil
 import signal
 import time
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,7 @@ from archived import PREFIX, Records, archived, offset_of
 from harness.base import FAKETIME
 from harness.clients import Administrator
 from harness.cluster import Cluster
+from harness.running import Running
 from markdown import section
 
 STORE = os.environ.get("WEIR_TEST_STORE", "")
@@ -250,7 +252,42 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 
-def test_a_retention_that_is_raised_with_clocks_ahead_hides_nothing_later(archive, set_clocks):
+def test_a_reader_passes_a_closed_shard_that_has_expired(archive, set_clocks):
+    cluster = archive.cluster
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    cluster.run("weir", "put", "orders", stdin="order 1")
+    with Running(cluster.env, "weir", "get", "orders", "--follow") as get:
+        get.await_lines("order ")
+        get.send_signal(signal.SIGSTOP)
+        set_clocks("+0", while_down=BROKERS)  # so that nothing more reaches its sockets
+        cluster.run("weir", "put", "orders", stdin="order 2")
+        ctl(archive, "stream reshard orders 2")
+        set_clocks("+3h")
+        archive.wait("the parent expires", lambda: "closed shards are older" in cluster.log("controller-1"), seconds=150)
+        wait_states(archive, 2)
+        cluster.run("weir", "put", "orders", stdin="order 3")
+        get.send_signal(signal.SIGCONT)
+        assert get.await_lines("order ", 2) == ["1", "3"]
+        assert any("passed their retention" in line for line in get.lines()), get.lines()
+
+
+def test_a_raised_retention_gives_a_queue_no_expired_record(archive, set_clocks):
+    cluster = archive.cluster
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    cluster.run("weir", "queue", "create", "orders/before")
+    for data, offset in ("expired", "+4m"), ("kept", "+61m"):  # in one segment, which therefore stays
+        cluster.run("weir", "put", "orders", stdin=data)
+        set_clocks(offset)
+        wait_states(archive, 3)
+    ctl(archive, "stream retention orders 24")
+    cluster.run("weir", "queue", "create", "orders/after", "--from", "trim-horizon")
+    for queue in "orders/before", "orders/after":
+        assert cluster.run("weir", "queue", "receive", queue, "--count", "1", "--wait", "20s").stdout == "kept\n", queue
+
+
+def test_a_retention_that_is_raised_with_clocks_ahead_hides_nothing_later(archive, set_clocks, monkeypatch):
     cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
     cluster.create("orders", 1)
     ctl(archive, "stream retention orders 1")
@@ -262,6 +299,7 @@ def test_a_retention_that_is_raised_with_clocks_ahead_hides_nothing_later(archiv
     Records(archive, "orders").put(1)
     set_clocks("+4h")
     wait_hours_ahead(archive, 4)
+    monkeypatch.setattr("botocore.auth.get_current_datetime", lambda: datetime.now(UTC) + timedelta(hours=4))
     start = kinesis.get_shard_iterator(StreamName="orders", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")
     assert len(kinesis.get_records(ShardIterator=start["ShardIterator"])["Records"]) == 1
 
