@@ -143,7 +143,10 @@ TEST(a_new_replica_of_an_archived_shard_begins_where_it_learns_all_calls)
     while (!leader->producers_built) {
         world_settle(&w);
     }
-    assert_int_equal(store_sync(w.broker[1].store, true), STATUS_OK); /* the new snapshots */
+    world_await_spill(leader);
+    /* The new snapshots are queued until the store next writes to its segments. */
+    assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_BUSY);
+    world_await_spill(leader);
     assert_int_equal(shard_producers_at(leader, start, &sent), STATUS_OK);
     assert_calls_are_in(&sent, 0, start - 1);
     world_close(&w);
