@@ -125,7 +125,19 @@ enum table_use {
     TABLE_CHANGES, /* as all rows that come: the join itself finds each key's latest */
 };
 
+/* Corrections of SQL_RULES_3 that can make a text of release 1.0 invalid, as bits. */
+enum correction { CORRECTION_USING = 1, CORRECTION_NAME_CASES = 2, CORRECTIONS_ALL = 3 };
+
+/* One attempt to plan a text. The planner sets all but the first two fields. */
+struct plan_attempt {
+    enum sql_rules rules;
+    unsigned omitted, needed; /* corrections */
+    bool wants_newer;         /* the newest rules would correct its result */
+    bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
+};
+
 struct planner {
+    struct plan_attempt *attempt;
     struct plan *plan;
     const struct plan_given *given; /* NULL: there is no cluster */
     struct sql_errors *errors;
@@ -163,9 +175,11 @@ struct planner {
     } whole_rows;
 };
 
-/* As plan_new(). `out_wants_newer`: the newest rules would correct its result. */
-struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct plan_given *given,
-                        struct sql_errors *errors, bool *out_wants_newer);
+/* As plan_new(). */
+struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
+                      const struct plan_given *given, struct sql_errors *errors);
+/* False: the text is only valid without this correction, and a warning was added. */
+bool correction_applies(struct planner *planner, enum correction which, struct place place);
 
 struct binder {
     struct planner *planner;

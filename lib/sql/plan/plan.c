@@ -191,6 +191,7 @@ static enum status infer_columns(struct planner *planner, struct statement *inpu
                              ? given->describe(given->context, input, &planner->plan->arena, &why)
                              : STATUS_NOT_FOUND;
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
+        planner->attempt->is_aborted = true;
         plan_error(planner, input->name_place, "declare its columns, or try again",
                    "cannot infer the columns of \"%.*s\": %s", NAME_ARGUMENTS(input->target),
                    why.text);
@@ -487,16 +488,18 @@ static void build(struct planner *planner)
     }
 }
 
-struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct plan_given *given,
-                        struct sql_errors *errors, bool *out_wants_newer)
+struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
+                      const struct plan_given *given, struct sql_errors *errors)
 {
     struct plan *plan = calloc(1, sizeof(*plan));
     if (!plan) {
+        attempt->is_aborted = true;
         return NULL;
     }
-    struct planner planner = {.plan = plan, .given = given, .errors = errors, .pump = ""};
+    struct planner planner = {
+        .attempt = attempt, .plan = plan, .given = given, .errors = errors, .pump = ""};
     struct bytes kept = arena_copy(&plan->arena, code); /* names and literals lie in it */
-    plan->rules = rules;
+    plan->rules = attempt->rules;
     plan->flow.rules = plan->rules;
     plan->select = SIZE_MAX;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
@@ -518,14 +521,15 @@ struct plan *plan_under(enum sql_rules rules, struct bytes code, const struct pl
     if (!planner.failed && errors->count == 0) {
         build(&planner);
     }
-    if (rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0) {
+    if (plan->rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0) {
         plan->rules = plan->flow.rules = SQL_RULES_USUAL; /* they have changed nothing */
     }
     if (!plan_spend(&planner, 0)) {
         errors->count = 0; /* they may only follow from that */
         (void)plan_has_budget(&planner);
     }
-    *out_wants_newer = planner.whole_rows.exist && !planner.whole_rows.are_accessed;
+    attempt->is_aborted |= plan->arena.failed;
+    attempt->wants_newer = planner.whole_rows.exist && !planner.whole_rows.are_accessed;
     if (planner.failed || plan->arena.failed || errors->count > 0) {
         plan_free(plan);
         return NULL;

@@ -7,10 +7,24 @@
 
 /* ---- the list of a SELECT ---- */
 
+static void drop_result(struct query *query, size_t at)
+{
+    struct result *result = &query->results[at];
+    query->using_count -= result->is_using;
+    query->result_count--;
+    memmove(result, result + 1, (query->result_count - at) * sizeof(*result));
+}
+
+/* The columns of USING in b.* neither take the room of others nor change their names. */
 bool query_add(struct query *query, const struct node *node, struct bytes name, struct bytes record)
 {
     char made[32];
     struct planner *planner = query->planner;
+    for (size_t i = 0; query->result_count == PROJECT_COLUMNS && i < PROJECT_COLUMNS; i++) {
+        if (query->results[i].is_using) {
+            drop_result(query, i);
+        }
+    }
     if (query->result_count == PROJECT_COLUMNS) {
         plan_error(planner, node->place, NULL, "at most %d columns", PROJECT_COLUMNS);
         return false;
@@ -26,7 +40,7 @@ bool query_add(struct query *query, const struct node *node, struct bytes name, 
     } else if (name.size == 0 && node->spelling.size > 0) {
         name = node->spelling;
     } else if (name.size == 0) {
-        (void)snprintf(made, sizeof(made), "EXPR$%zu", query->result_count);
+        (void)snprintf(made, sizeof(made), "EXPR$%zu", query->result_count - query->using_count);
         name = arena_copy(&planner->plan->arena, bytes_of_string(made));
     }
     query->results[query->result_count++] =
@@ -42,7 +56,8 @@ static bool expand(struct query *query, const struct node *star)
     for (size_t i = 0; i < query->rows.count; i++) {
         const struct visible *column = &query->rows.columns[i];
         bool is_wanted = star->qualifier.size == 0 || bytes_equal(star->qualifier, column->source);
-        bool is_using = column->is_using && star->qualifier.size > 0;
+        bool is_using =
+            column->is_using && star->qualifier.size > 0 && query->result_count < PROJECT_COLUMNS;
         if ((column->is_hidden && !is_using) || !is_wanted) {
             continue;
         }
@@ -52,6 +67,7 @@ static bool expand(struct query *query, const struct node *star)
             return false;
         }
         query->results[query->result_count - 1].is_using = is_using;
+        query->using_count += is_using;
     }
     if (!has_any) {
         plan_error(query->planner, star->place, NULL, "FROM has no stream \"%.*s\"",
@@ -87,11 +103,11 @@ static bool is_repeated(const struct query *query, size_t at)
 }
 
 /* In release 1.0, b.* lacked the columns of USING. It still does where a text relies on that: it selects
- * them otherwise, or its INSERT has no room for them. */
+ * them otherwise, its INSERT has no room for them, or it is invalid with them. */
 static void drop_surplus_using(struct query *query)
 {
     for (size_t i = query->result_count; i-- > 0;) {
-        struct result *result = &query->results[i];
+        const struct result *result = &query->results[i];
         if (!result->is_using) {
             continue;
         }
@@ -99,9 +115,9 @@ static void drop_surplus_using(struct query *query)
             query->target ? query->result_count > query->target->count : is_repeated(query, i);
         struct binder binder = {.planner = query->planner};
         if (is_surplus ||
-            !call_is_corrected(&(struct call){.binder = &binder, .node = result->node})) {
-            query->result_count--;
-            memmove(result, result + 1, (query->result_count - i) * sizeof(*result));
+            !call_is_corrected(&(struct call){.binder = &binder, .node = result->node}) ||
+            !correction_applies(query->planner, CORRECTION_USING, result->node->place)) {
+            drop_result(query, i);
         }
     }
 }

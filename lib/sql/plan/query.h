@@ -23,6 +23,7 @@ struct query {
     struct expression *key; /* of PARTITION BY; NULL: there is none */
     struct result *results;
     size_t result_count;
+    size_t using_count;            /* of the results with is_using */
     const struct node *time;       /* … AS ROWTIME */
     struct expression *time_value; /* of `time`, where that changes the rows' times */
     const struct node *order_nodes[GROUP_KEYS_MAX];

@@ -18,6 +18,7 @@ bool plan_has_budget(struct planner *planner)
     } else if (!given || !given->may_take || given->may_take(given->context, bytes, &error)) {
         return true;
     }
+    planner->attempt->is_aborted = true;
     plan_error(planner, (struct place){1, 1, 0, 1}, "split it into several applications", "%s",
                error.text);
     return false;

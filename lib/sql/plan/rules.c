@@ -1,5 +1,43 @@
-/* Chooses the version of the rules for a text that has none yet. */
+/* Chooses the version of the rules for a text that has none yet, and the corrections that it allows. */
 #include "lib/sql/plan/internal.h"
+
+bool correction_applies(struct planner *planner, enum correction which, struct place place)
+{
+    planner->attempt->needed |= which;
+    if ((planner->attempt->omitted & which) == 0) {
+        return true;
+    }
+    if (which == CORRECTION_USING) {
+        plan_warn(planner->plan, place, "select the columns by name",
+                  "this * leaves out the columns of USING, because the SQL is invalid with them");
+    } else {
+        plan_warn(planner->plan, place, "write a format in the same case in SELECT and GROUP BY",
+                  "names are printed as Mar, Sun and PM, because two formats differ only in case");
+    }
+    return false;
+}
+
+/* A text that a correction makes invalid is planned without it. That depends only on the text and the
+ * rules, so every worker gets the same plan. The errors are those with all corrections. */
+static struct plan *plan_under(enum sql_rules rules, struct bytes code,
+                               const struct plan_given *given, struct sql_errors *errors,
+                               bool *out_wants_newer)
+{
+    struct plan_attempt attempt = {.rules = rules};
+    struct plan *plan = plan_try(&attempt, code, given, errors);
+    while (!plan && errors->count > 0 && !attempt.is_aborted &&
+           ++attempt.omitted <= CORRECTIONS_ALL) {
+        if ((attempt.omitted & ~attempt.needed) == 0) {
+            struct sql_errors others = {0};
+            plan = plan_try(&attempt, code, given, &others);
+            if (plan || attempt.is_aborted) {
+                *errors = others;
+            }
+        }
+    }
+    *out_wants_newer = attempt.wants_newer;
+    return plan;
+}
 
 /* A text that was written for the whole ROW keeps working: it takes the field itself, or is invalid under
  * the newest rules. */

@@ -156,8 +156,10 @@ static struct expression *in_case_of_format(struct call *call, struct expression
         return text;
     }
     scalar_fn *run = function_find(bytes_of_string(is_upper ? "UPPER" : "LOWER"), NULL)->run;
-    return call_is_corrected(call) ? scalar_new(call->binder, call->node, text->type, run, &text, 1)
-                                   : text;
+    return call_is_corrected(call) &&
+                   correction_applies(call->binder->planner, CORRECTION_NAME_CASES, format->place)
+               ? scalar_new(call->binder, call->node, text->type, run, &text, 1)
+               : text;
 }
 
 struct expression *call_time_zone(struct call *call, int64_t function)

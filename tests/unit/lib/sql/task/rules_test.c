@@ -296,6 +296,44 @@ TEST(a_qualified_star_has_the_columns_of_using)
         NULL);
 }
 
+TEST(a_text_that_is_invalid_with_the_columns_of_using_keeps_working)
+{
+    static const char *const texts[] = {
+        STANDARD " r.*" USING_I " UNION ALL SELECT s FROM e",
+        STANDARD " r.*, COUNT(*)" USING_I " GROUP BY r.s",
+        STANDARD " i FROM (SELECT r.*" USING_I ") v JOIN e WITHIN 1 HOUR ON v.s = e.s",
+        "CREATE TABLE e " COLUMNS "; CREATE TABLE o (s STRING); CREATE VIEW v AS SELECT r.*" USING_I
+        "; INSERT INTO o SELECT * FROM v; SELECT * FROM o",
+        "CREATE TABLE e " COLUMNS "; CREATE TABLE o (s STRING); INSERT INTO o SELECT r.*" USING_I
+        " QUALIFY ROW_NUMBER() OVER (PARTITION BY r.s) = 1; SELECT * FROM o",
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        char released[256];
+        (void)snprintf(released, sizeof(released), "%s", rows(SQL_RULES_2, texts[i]));
+        assert_string_equal(rows(SQL_RULES_3, texts[i]), released);
+        assert_warning(texts[i], "columns of USING");
+    }
+    assert_string_equal(
+        rows(SQL_RULES_3, STANDARD " r.*, FLOOR(0.3 / 0.1)" USING_I " GROUP BY r.s"), "abcdef,3");
+}
+
+TEST(the_columns_of_using_rename_no_other_column)
+{
+    const char *sql = STANDARD " \"EXPR$1\" FROM (SELECT r.*, 1 + 1, 2 + 2" USING_I ") v";
+    assert_string_equal(rows(SQL_RULES_2, sql), "2");
+    assert_string_equal(rows(SQL_RULES_3, sql), "2");
+}
+
+TEST(a_format_may_be_grouped_by_in_another_case)
+{
+    const char *sql = STANDARD " TO_CHAR(ts, 'MON') FROM e GROUP BY TO_CHAR(ts, 'Mon')";
+    assert_string_equal(rows(SQL_RULES_3, sql), "Mar");
+    assert_warning(sql, "differ only in case");
+    assert_string_equal(
+        rows(SQL_RULES_3, STANDARD " TO_CHAR(ts, 'Mon') FROM e GROUP BY TO_CHAR(ts, 'MON')"),
+        "Mar");
+}
+
 #define TIMED "CREATE TABLE e (i INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts); SELECT"
 
 TEST(a_running_sum_by_event_time_warns_of_equal_times)
