@@ -372,11 +372,17 @@ static size_t window_number(struct binder *rows, struct sliding *sliding,
 static void warn_of_peers(const struct binder *rows, const struct window *window)
 {
     plan_note_difference(rows->planner, window->place, DIFFERENCE_PEERS);
-    if (!rows->planner->script->is_flink && window->extent == EXTENT_UNBOUNDED && window->order &&
-        mentions_event_time(rows, window->order->value)) {
+    const struct planner *planner = rows->planner;
+    bool is_told =
+        follows_flink(planner) && planner->script->is_flink && !planner->script->is_ksqldb;
+    bool is_by_event = (planner->is_standard && rows->relation->own_time) ||
+                       (window->order && mentions_event_time(rows, window->order->value));
+    if (is_by_event && !is_told) {
         plan_warn(
-            rows->planner->plan, window->place,
-            "write ROWS UNBOUNDED PRECEDING; to add up the rows of one time, GROUP BY it first",
+            planner->plan, window->place,
+            window->extent == EXTENT_UNBOUNDED
+                ? "write ROWS UNBOUNDED PRECEDING; to add up the rows of one time, GROUP BY it first"
+                : "if a key can have several rows of one time, use the last one's result, or GROUP BY the time first",
             "this window leaves out later rows with the same time; other engines include them");
     }
 }
@@ -414,7 +420,7 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
         if (number == SIZE_MAX) {
             return NULL;
         }
-        if (!window->is_rows && !node->is_built_in) {
+        if (!window->is_rows && !node->is_built_in && kind != AGGREGATE_LAG) {
             warn_of_peers(&rows, window);
         }
         sliding->aggregates[i].window = number;

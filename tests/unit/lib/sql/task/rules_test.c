@@ -343,6 +343,17 @@ TEST(a_running_sum_by_event_time_warns_of_equal_times)
     assert_warning(TIMED " LAG(i) OVER (ORDER BY ts) FROM e", NULL);
 }
 
+#define MINUTE_BEFORE " RANGE INTERVAL '1' MINUTE PRECEDING) FROM e"
+
+TEST(a_bounded_range_by_event_time_warns_of_equal_times)
+{
+    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts" MINUTE_BEFORE, "with the same time");
+    assert_warning(TIMED " SUM(i) OVER (ORDER BY ROWTIME" MINUTE_BEFORE, "with the same time");
+    assert_warning(TIMED " SUM(i) OVER (" MINUTE_BEFORE, "with the same time");
+    assert_warning(TIMED " LAG(i) OVER (ORDER BY ts" MINUTE_BEFORE, NULL);
+    assert_warning(KINESIS " SUM(i) OVER (" MINUTE_BEFORE, NULL);
+}
+
 #define TOKYO " AT TIME ZONE 'Asia/Tokyo'"
 
 TEST(a_time_that_may_be_local_has_a_warning)
