@@ -44,6 +44,7 @@ struct visible {
     size_t copy_of;  /* equal for columns of a SELECT that repeat the same one; 0: it is computed */
     uint64_t reads;  /* in rows to rank: a bit for each column that it depends on, modulo 64 */
     bool is_using;   /* hidden only by USING, so b.* has it */
+    bool from_using; /* an inner b.* has selected such a column, unlike in release 1.0 */
     bool is_rank;    /* of top N */
     bool may_change; /* in an updating result: a later row of the same key may have another value */
     const struct node *zone; /* of its local times: a literal or &uncertain_zone; NULL: UTC */

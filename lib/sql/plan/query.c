@@ -66,8 +66,10 @@ static bool expand(struct query *query, const struct node *star)
         if (!query_add(query, node, bytes_of(NULL, 0), column->record)) {
             return false;
         }
-        query->results[query->result_count - 1].is_using = is_using;
-        query->using_count += is_using;
+        struct result *result = &query->results[query->result_count - 1];
+        result->is_using = is_using || column->from_using;
+        result->is_inner = column->from_using;
+        query->using_count += result->is_using;
     }
     if (!has_any) {
         plan_error(query->planner, star->place, NULL, "FROM has no stream \"%.*s\"",
@@ -111,8 +113,9 @@ static void drop_surplus_using(struct query *query)
         if (!result->is_using) {
             continue;
         }
-        bool is_surplus =
-            query->target ? query->result_count > query->target->count : is_repeated(query, i);
+        bool is_surplus = query->target
+                              ? !result->is_inner && query->result_count > query->target->count
+                              : is_repeated(query, i);
         struct binder binder = {.planner = query->planner};
         if (is_surplus ||
             !call_is_corrected(&(struct call){.binder = &binder, .node = result->node}) ||

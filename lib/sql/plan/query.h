@@ -9,6 +9,7 @@ struct result {
     struct bytes name, record; /* r.COLUMN1 */
     struct expression *value;
     bool is_using; /* a column of USING in b.* */
+    bool is_inner; /* that b.* is in an inner query */
 };
 
 struct query {

@@ -421,6 +421,7 @@ bool query_result(struct query *query, struct relation *out)
         out->columns[out->count++] = (struct visible){
             .name = query->results[i].name,
             .record = query->results[i].record,
+            .from_using = query->results[i].is_using,
             .type = out->types[COLUMN_FIRST + i],
             .index = COLUMN_FIRST + i,
             .zone =

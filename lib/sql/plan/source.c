@@ -89,16 +89,33 @@ static bool unknown_source(struct planner *planner, const struct source *source)
     return false;
 }
 
+/* Whether the names of AS x(a, b) fit the columns that b.* had in release 1.0. */
+static bool names_skip_using(const struct source *source, const struct relation *rows)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < rows->count; i++) {
+        count += !rows->columns[i].is_hidden && !rows->columns[i].from_using;
+    }
+    return source->columns.count <= count;
+}
+
 /* AS x(a, b): other names for the columns that can be seen. */
 static bool rename_columns(struct planner *planner, const struct source *source,
                            struct relation *out)
 {
     size_t next = 0;
+    bool skips_using = names_skip_using(source, out);
     for (size_t i = 0; i < out->count && next < source->columns.count; i++) {
         struct visible *column = &out->columns[i];
         if (column->is_hidden) {
             continue;
         }
+        if (column->from_using && skips_using) {
+            plan_warn(planner->plan, source->columns.list[0]->place, "give every column a name",
+                      "these names skip the columns of USING");
+            continue;
+        }
+        column->from_using = false;
         if (column->record.size > 0) { /* a record has one name for all its columns */
             struct bytes record = column->record;
             for (; i < out->count && bytes_equal(out->columns[i].record, record); i++) {

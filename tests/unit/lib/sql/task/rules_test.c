@@ -322,6 +322,12 @@ TEST(the_columns_of_using_rename_no_other_column)
     const char *sql = STANDARD " \"EXPR$1\" FROM (SELECT r.*, 1 + 1, 2 + 2" USING_I ") v";
     assert_string_equal(rows(SQL_RULES_2, sql), "2");
     assert_string_equal(rows(SQL_RULES_3, sql), "2");
+    sql = STANDARD " x FROM (SELECT * FROM (SELECT r.*" USING_I ") u) v(x)";
+    assert_string_equal(rows(SQL_RULES_3, sql), "abcdef");
+    assert_warning(sql, "skip the columns of USING");
+    assert_string_equal(rows(SQL_RULES_3, STANDARD " x FROM (SELECT r.*" USING_I ") v(x, y)"), "7");
+    assert_string_equal(rows(SQL_RULES_3, STANDARD " *, 5 AS i FROM (SELECT r.*" USING_I ") v"),
+                        "abcdef,5");
 }
 
 TEST(a_format_may_be_grouped_by_in_another_case)
