@@ -1,5 +1,6 @@
 /* Which version of its delivery a new lane begins with. */
 #include "apps/delivery/server/worker.h"
+#include "client/consumer/memo.h"
 #include "tests/support/test.h"
 
 uint32_t __wrap_weir_lease_shard_number(const struct weir_lease *lease);
@@ -7,6 +8,13 @@ uint32_t __wrap_weir_lease_shard_number(const struct weir_lease *lease)
 {
     (void)lease;
     return 0;
+}
+
+struct lease_memo __wrap_lease_get_memo(struct weir_lease *lease);
+struct lease_memo __wrap_lease_get_memo(struct weir_lease *lease)
+{
+    (void)lease;
+    return (struct lease_memo){0};
 }
 
 static uint32_t first_version(uint32_t of_lane, uint32_t of_delivery)
