@@ -1,8 +1,9 @@
 """What follows a drain: further updates, and the counts."""
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_sql_closed import TABLES, describe, health, lose_snapshots, minutes, sums_of
+from test_sql_closed import DRAINS, OTHER_TIME, TABLES, describe, health, lines, lose_snapshots, minutes, stamp, sums_of
 from test_sql_failing import WINDOWS, beside, feed, start
 
 from harness import wait_for
@@ -44,8 +45,8 @@ def test_a_further_window_skips_the_drained_rows_of_a_shared_watermark(own_clust
 
 
 def test_a_further_update_removes_a_drained_window(own_cluster):
-    start(own_cluster, WINDOWS)
-    assert "drains" in update(own_cluster, WINDOWS.replace("TUMBLE", "SESSION"))
+    start(own_cluster, WINDOWS.replace(minutes(1), f"{minutes(1, 'k < 70')} UNION ALL {minutes(3, 'k >= 70')}"))
+    drain(own_cluster, WINDOWS)
     update(own_cluster, WINDOWS.replace(minutes(1), "SELECT k, COUNT(*) OVER (PARTITION BY k ORDER BY ts) AS n FROM e"))
     expect_each_once(own_cluster, "o", 90)
 
@@ -140,3 +141,80 @@ def test_a_replay_with_another_watermark_loses_nothing_and_is_reported_across_re
     wait_for("the finding", 120, lambda: "both versions" in health(c))
     feed(c, [9000])
     wait_for("every record", 90, lambda: sums_of(c, "o").keys() >= set(range(90)))
+
+
+def window_starts(count, where="TRUE"):
+    step = f"STEP(s.ROWTIME BY INTERVAL '{count}' MINUTE)"
+    return f"SELECT {step} AS ROWTIME, k, COUNT(*) AS n FROM (SELECT ts AS ROWTIME, k, w FROM e) s WHERE {where} GROUP BY k, {step}"
+
+
+BY_KEY = "SELECT MIN(k) AS id, COUNT(*) AS n FROM e GROUP BY MONOTONIC(k)"
+REPLAYS = {
+    **DRAINS,
+    "join": ("SELECT x.k, 1 AS n FROM e x LEFT JOIN e y ON x.k = y.k + 10000 AND y.ts BETWEEN x.ts AND x.ts + INTERVAL '1' MINUTE", OTHER_TIME),
+    "skips": (f"{BY_KEY}; CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM ({minutes(1)}) GROUP BY k", {BY_KEY: minutes(2)}),
+    "starts": (window_starts(4), {"'4'": "'3'"}),
+    "united-starts": (f"{window_starts(1, 'w = 0')} UNION ALL {window_starts(4, 'w = 1')}", {"'4'": "'3'"}),
+}
+
+
+def test_each_kind_of_drain_is_replayed(own_cluster):
+    c = own_cluster
+
+    def text(name, changes):
+        sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = '{name}') AS {REPLAYS[name][0]};"
+        for old, new in changes.items():
+            sql = sql.replace(old, new)
+        return sql
+
+    def put(seconds):
+        c.run("weir", "put", "e", stdin=lines({"k": i, "v": 1, "w": i % 2, "ts": stamp(i), "us": stamp(i + 1)} for i in seconds))
+
+    def has_migrated(name):
+        return c.log("analyst-1").partition(f" {name}: the update keeps")[2].count(f" {name}: restoring a snapshot") >= 2
+
+    for name in ("e", "p", *REPLAYS):
+        c.create(name, 1)
+    put(range(250))
+    for name in REPLAYS:
+        c.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", "1", stdin=text(name, {}))
+    for name in REPLAYS:
+        wait_for(f"the first rows of {name}", 90, lambda name=name: sums_of(c, name))
+    with ThreadPoolExecutor(len(REPLAYS)) as pool:
+        for result in pool.map(lambda name: c.run("weirctl", "sql", "update", name, "-", stdin=text(name, REPLAYS[name][1])), REPLAYS):
+            assert "drains" in result.stderr and "both versions" not in result.stderr, result.args
+    wait_for("the migrations", 90, lambda: all(map(has_migrated, REPLAYS)))
+    put(range(250, 253))
+    restart_without_snapshots(c)
+    put([*range(253, 500), 9000, 9001, 18000, 18001, 27000])
+    for name in REPLAYS:
+        wait_for(f"the last rows of {name}", 90, lambda name=name: sums_of(c, name).keys() >= {498, 499})
+    sums = {name: sums_of(c, name) for name in REPLAYS}
+    assert not [(name, k, sums[name][k]) for name in REPLAYS for k in range(500) if sums[name][k] != 1]
+    assert "both versions" not in c.log("analyst-1")
+
+
+@pytest.mark.parametrize("length", [4, 5])  # with 5, the windows swap their lengths
+def test_a_replay_hides_no_window_that_starts_before_the_last_row_of_the_old_version(own_cluster, length):
+    def text(inner, outer):
+        step = f"STEP(s.ROWTIME BY INTERVAL '{outer}' MINUTE)"
+        return WINDOWS.replace(minutes(1), f"SELECT {step} AS ROWTIME, k, SUM(n) AS n FROM ({minutes(inner)}) s GROUP BY k, {step}")
+
+    c = own_cluster
+    for name in "eo":
+        c.create(name, 1)
+    feed(c, range(370))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1", stdin=text(5, 1))
+    wait_for("closed windows", 60, lambda: sums_of(c, "o"))
+    drain(c, text(1, length))
+    restart_without_snapshots(c)
+    feed(c, [*range(370, 700), 9000])
+    wait_for("the last window", 60, lambda: 699 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(700))
+
+
+def test_the_windows_of_a_union_swap_their_lengths(own_cluster):
+    sql = WINDOWS.replace(minutes(1), f"{minutes('%d', 'k < 60')} UNION ALL {minutes('%d', 'k >= 60')}")
+    start(own_cluster, sql % (1, 3))
+    drain(own_cluster, sql % (3, 1))
+    expect_each_once(own_cluster, "o", 90)

@@ -57,7 +57,7 @@ static struct change change_of(const struct shape *a, const struct shape *b, boo
     change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
                      (a->windows > 0 &&
                       (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));
-    change.renews = goes_back || (b->has_window_starts && is_longer) ||
+    change.renews = goes_back || (b->has_window_starts && (is_longer || regroups(a, b))) ||
                     (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
     change.repeats =
         regroups(a, b) || b->within_ms > a->within_ms ||
@@ -161,6 +161,9 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
     p.old = find_before(c->update, output, &p.is_same);
     if (p.old != SIZE_MAX) {
         p.a = shape_of(&c->before, &c->before.plan->outputs[p.old]);
+        if (p.a.holder_order != p.b.holder_order && p.a.holder_states != p.b.holder_states) {
+            p.b.holders = ~p.a.holders; /* the sums are equal if windows swap their lengths */
+        }
         p.has_watermark = p.a.clock && p.b.clock && watermark_side_at(p.a.clock, 0) &&
                           watermark_side_at(p.b.clock, 0);
         p.timeline = compare_timelines(c, &p);

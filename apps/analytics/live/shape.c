@@ -202,6 +202,8 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
         shape->has_window_starts |= op->gives_window_starts;
     } else if (holds) {
         shape->holders += sum;
+        shape->holder_order = lineage_mix(shape->holder_order, sum);
+        shape->holder_states += side->lineages[op->number].state;
         add_holder(shape, op);
         add_feeder(shape, flags, sum);
         shape->windows++;

@@ -22,7 +22,8 @@ struct shape {
     struct op *opener;   /* the last stagger or MONOTONIC window; NULL: it has none */
     /* Sessions, stagger windows and joins: each key or row has a deadline of its own. */
     struct op *keyed[SHAPE_KEYED_MAX];
-    size_t keyed_count; /* may exceed the array */
+    size_t keyed_count;                   /* may exceed the array */
+    uint64_t holder_order, holder_states; /* of `holders`: in the plan's order, and by lineage */
     int64_t within_ms, window_ms;
     size_t clock_count;
     size_t windows;  /* of `holders` */
