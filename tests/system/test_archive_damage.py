@@ -282,16 +282,15 @@ def test_an_old_copy_in_place_of_the_directory_takes_no_uploads(start, restarts)
 def test_a_copy_with_the_newest_head_is_rejected_after_a_restart(start):
     archive = start()
     cluster, path, records = archive.cluster, archive.store.path, with_pieces(archive, 1)
-    records.wait_dropped()  # so the head is committed
-    cluster.local("term", "archivist-1")
-    shutil.copytree(path, f"{path}.copy")
-    cluster.local("start", "archivist-1")
+    earlier = archive.store.sizes(PREFIX)
     cluster.create("later", 1)
     archive.wait("the state is saved", lambda: archive.status()["state_lag_ms"] == 0)
     for name in "archivist-1", "controller-1":
         cluster.local("term", name)
-    os.rename(path, f"{path}.true")
-    os.rename(f"{path}.copy", path)
+    shutil.copytree(path, f"{path}.true")
+    for name in archive.store.sizes(PREFIX):
+        if "/state/" in name and name not in earlier:
+            archive.store.delete(name)
     before = archive.store.sizes(PREFIX)
     for name in "controller-1", "archivist-1":
         cluster.local("start", name)
