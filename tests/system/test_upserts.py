@@ -109,6 +109,16 @@ def test_values_are_those_of_inserts(rig, database):
     assert results[0][0][1] == 12
 
 
+@pytest.mark.parametrize("keys", ["id", None])
+def test_elements_of_arrays_follow_the_rules_for_strings(table, keys):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY, times timestamp[], days date[], docs jsonb[])")
+    given, in_utc = "2026-02-01T01:00:00+02:00", "2026-01-31T23:00:00"
+    good = [{"id": 1, "times": [given, None], "days": ["2026-02-01"], "docs": ["123", 123]}, {"id": 2, "times": f"{{{given},NULL}}"}]
+    ambiguous = [{"id": 3, "days": ["01/02/2026"]}, {"id": 4, "days": "{01/02/2026}"}]
+    table.deliver("id int, times string, days string, docs string", good + ambiguous, keys)
+    table.becomes([(1, [in_utc, None], ["2026-02-01"], ["123", 123]), (2, [in_utc, None], None, None)], ambiguous)
+
+
 @pytest.mark.parametrize("kind, spellings", [("citext", ("a{}", "A{}")), ("text COLLATE caseless", ("a{}", "A{}")), ("numeric(4,1)", ("{}", "{}.01")),
                                              ("char(5)", ("{}", "{} "))])
 def test_the_server_decides_which_keys_are_equal(table, kind, spellings):
