@@ -173,19 +173,20 @@ def test_a_correction_brings_no_old_change_back(table, subscribers):
     table.becomes([(1, "new")])
 
 
-def test_a_repaired_function_loses_no_row(table, subscribers):
+@pytest.mark.parametrize("first, second", [("odd", "even"), ("even", "odd")])
+def test_a_repaired_function_loses_no_row(table, subscribers, first, second):
     def respond(request):
         return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
                                  for record in request.json()["records"]]}
     is_picky = True
     table.sql("CREATE TABLE $t (id int, v text)")
-    table.rig.ctl("target", "create", "repaired", "--function", subscribers(respond).url)
-    table.deliver("id int, v string", [{"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], keys=None, options=("--through", "repaired"))
+    table.rig.ctl("target", "create", table.name, "--function", subscribers(respond).url)
+    table.deliver("id int, v string", [{"id": 1, "v": first}, {"id": 2, "v": second}], keys=None, options=("--through", table.name))
     table.rig.waits(table.name, "backup")
     is_picky = False
     for verb, worker in itertools.product(("kill", "start"), table.rig.cluster.workers("delivery")):
         table.rig.cluster.local(verb, worker)
-    table.becomes([(1, "odd"), (2, "even")])
+    table.becomes([(1, first), (2, second)])
 
 
 @pytest.mark.parametrize("is_repaired", [False, True])
