@@ -184,17 +184,22 @@ def test_503_discards_nothing_and_holds_only_what_follows(cluster, admin, new_fl
 
 def test_health_names_the_command_that_frees_a_shard(cluster, new_flow):
     def advice():
-        return re.search(r"503 to (\S+), so its shard waits;[^;]*weirctl delivery reject (\S+) ID", cluster.run("weirctl", "health", "--json", check=False).stdout)
+        return re.search(r"503 to (\S+), so its shard waits;[^;]*weirctl delivery reject (\S+) ID",
+                         cluster.run("weirctl", "health", "--json", check=False).stdout)
 
     done = []
-    flow = new_flow("stream", lambda texts, _: 503 if "bad" in texts else done.extend(texts) or 200).send("bad", "one", "two").start(BatchSize=3)
-    record, name = wait_for("the advice", 120, advice).groups()
-    assert not done and cluster.run("weirctl", "delivery", "reject", name, "ID", check=False).returncode != 0
+    flow = new_flow("stream", lambda texts, _: 503 if "bad" in texts else done.extend(texts) or 200).send("one", "bad", "two").start(BatchSize=3)
+    record, name = wait_until(advice, 180, "health names no record", every=1).groups()
+    assert done == ["one"] and cluster.run("weirctl", "delivery", "reject", name, "ID", check=False).returncode != 0
     cluster.run("weirctl", "delivery", "reject", name, record)
     wait_for("the good records", 90, lambda: done == ["one", "two"] and flow.given_up() == 1)
 
 
-def test_a_rejected_message_frees_its_fifo_group(cluster, admin, new_flow):
+@pytest.mark.parametrize("asks_health", [False, True])
+def test_a_rejected_message_frees_its_fifo_group(cluster, admin, new_flow, asks_health):
+    def advice():
+        return re.search(rf"503 to ({'|'.join(ids)}), so", cluster.run("weirctl", "health", "--json", check=False).stdout)
+
     done, fifo = [], {"FifoQueue": "true", "ContentBasedDeduplication": "true"}
     flow = new_flow("queue", lambda texts, _: 503 if "bad" in texts else done.extend(texts) or 200)
     flow.dead_url = admin.sqs.create_queue(QueueName=flow.name + "-dead.fifo", Attributes=fifo)["QueueUrl"]
@@ -202,6 +207,8 @@ def test_a_rejected_message_frees_its_fifo_group(cluster, admin, new_flow):
     url = admin.sqs.create_queue(QueueName=flow.name + ".fifo", Attributes=fifo | {"VisibilityTimeout": "1", "RedrivePolicy": redrive})["QueueUrl"]
     ids = [admin.sqs.send_message(QueueUrl=url, MessageBody=text, MessageGroupId="g")["MessageId"] for text in ("one", "bad", "two")]
     flow.start(EventSourceArn=flow.source + ".fifo", BatchSize=3).wait("bad", 2)
+    if asks_health:
+        assert (wait_until(advice, 300, "health names no message", every=1)[1], done) == (ids[1], ["one"])
     cluster.run("weirctl", "delivery", "reject", "mapping." + flow.mapping["UUID"], ids[1])
     wait_for("the good messages", 90, lambda: done == ["one", "two"] and flow.given_up() == 1)
 

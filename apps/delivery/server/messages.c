@@ -89,13 +89,6 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
     attempt_begin(&attempt, sink, &place->target, call->spec);
     struct error error = {0};
     enum status status = sink_invoke(sink, &place->target, call, &error);
-    if (status == STATUS_OK) {
-        delivery->objects++;
-    } else if (status == STATUS_TOO_LARGE && call->event->count > 1) {
-        batch->event_max = call->event->count / 2;
-    } else {
-        batch->error = error;
-    }
     place_drop(place);
     trial_note_response(delivery, sink, false);
     batch->retry_after_ms = min_u64(sink_retry_after_ms(sink), RETRY_AFTER_MAX_MS);
@@ -103,9 +96,18 @@ static bool call_function(struct message_batch *batch, struct sink *sink,
                   (call->result == INVOCATION_UNAVAILABLE &&
                    delivery_is_bad_record(delivery, call->ids[0]) && call->event->count == 1);
     note_suspects(batch->suspects, call, &attempt);
-    batch->holds_group = !counts && invocation_is_held(attempt.declines, call->result);
-    if (batch->holds_group) {
+    bool is_held = !counts && invocation_is_held(attempt.declines, call->result);
+    if (status == STATUS_OK) {
+        delivery->objects++;
+    } else if (status == STATUS_TOO_LARGE && call->event->count > 1) {
+        batch->event_max = call->event->count / 2;
+    } else if (is_held && call->event->count > 1) {
+        batch->event_max = 1; /* to find the message that holds up its group */
+    } else if (is_held) {
+        batch->holds_group = true;
         attempt_explain_hold(delivery, call->ids[0], "message group", &batch->error);
+    } else {
+        batch->error = error;
     }
     return counts;
 }
@@ -156,12 +158,12 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
         }
     }
     struct function_call call = {.spec = spec, .event = &event, .ids = ids, .failed = failed};
-    /* After an abort the function may still be at work, so its messages wait like failed ones. */
-    batch->is_outage = count > 0 && !call_function(batch, sink, &call) &&
-                       !(*is_aborted && call.result == INVOCATION_UNCERTAIN);
+    bool is_untried = count > 0 && !call_function(batch, sink, &call);
     if (count > batch->event_max) {
-        return indices[0]; /* it was too large */
+        return indices[0]; /* again, in smaller events */
     }
+    /* After an abort the function may still be at work, so its messages wait like failed ones. */
+    batch->is_outage = is_untried && !(*is_aborted && call.result == INVOCATION_UNCERTAIN);
     for (size_t i = 0; i < count && !batch->is_outage; i++) {
         if (call.result != INVOCATION_SUCCEEDED || failed[i]) {
             batch->fates[indices[i]] = FATE_FAILED;

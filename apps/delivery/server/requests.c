@@ -184,15 +184,19 @@ static enum status send_pending(const struct sending *s, const struct place *pla
     return status;
 }
 
-/* The batch is halved, so that only the first record that gets a 503 and those after it wait. */
+/* The batch is halved, so that only the first record that gets a 503 and those after it wait.
+ * It is named only once it is alone, since an operator may reject it. */
 static void hold_records(const struct sending *s, struct progress *p, struct error *error)
 {
+    p->most = (p->receipt.tried + 1) / 2;
+    if (p->receipt.tried > 1) {
+        return;
+    }
     const struct parcel parcel = progress_parcel(s, p);
     struct parcel_reader reader = parcel_reader_of(&parcel);
     struct event_record first;
     parcel_event_record(&parcel, &reader, &first);
     attempt_explain_hold(s->transfer->lane->delivery, first.id, "shard", error);
-    p->most = (p->receipt.tried + 1) / 2;
 }
 
 /* A redrive does not have a mapping's limits: its records are past them. */
