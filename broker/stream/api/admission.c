@@ -43,12 +43,20 @@ static bool lacks_room(struct shard *shard, const struct session_call *call)
            shard_log_admit(shard->log, call->attachment.size + BATCH_SEAL_BYTES) == STATUS_BUSY;
 }
 
-/* A repetition needs no room, and its sender must learn that the batch is stored. */
-static bool is_stored(const struct shard *shard, const struct session_call *call)
+/* A repetition needs no room, and its sender must learn that the batch is stored. Nor does a put
+ * whose token is being looked up: it gets BUSY. A named producer's put keeps its place instead. */
+static bool needs_no_room(const struct shard *shard, const struct session_call *call)
 {
     struct batch_header header;
-    return batch_header_decode(call->attachment, &header) == STATUS_OK &&
-           shard_has(shard, &header) > 0;
+    if (batch_header_decode(call->attachment, &header) != STATUS_OK) {
+        return false;
+    }
+    if (header.producer_id != 0) {
+        return shard_has(shard, &header) > 0;
+    }
+    struct token_batch original;
+    enum status status = shard_find_original(shard, &header, &original);
+    return status == STATUS_EXISTS || status == STATUS_BUSY;
 }
 
 static void reject(struct api *api, struct session_call *call, uint64_t shard)
@@ -160,7 +168,7 @@ void api_admit(struct api *api, struct session_call *call, const struct put_requ
     struct shard *shard = led_shard(api, request->shard);
     bool is_first = list_empty(&admission->queue);
     admission->received_bytes += call->attachment.size;
-    if (shard == NULL || (is_first && !lacks_room(shard, call)) || is_stored(shard, call)) {
+    if (shard == NULL || (is_first && !lacks_room(shard, call)) || needs_no_room(shard, call)) {
         api_append(api, call, request);
         return;
     }

@@ -21,6 +21,7 @@ enum {
     RESULT_HOLD_MS = 1000,  /* longer than a broker's pause before it sends a put again */
     RESULT_AGE_MAX = 8,     /* a result is kept until so many chunks have come or gone */
     SPILL_RETRY_MS = 10000, /* of log time, after a failed write */
+    WARNING_PAUSE_MS = 60000,
 };
 static_assert((int)CHUNKS_MAX < (int)TOKEN_FILTER_SLOTS, "a slot is free for the next chunk");
 
@@ -44,7 +45,8 @@ struct spill {
     struct list jobs; /* oldest first: those under way, and results */
     uint32_t pending;
     uint64_t retry_ms;
-    bool is_writing, has_warned;
+    uint64_t next_warning_ms;
+    bool is_writing;
 };
 
 enum spill_job_type { SPILL_WRITE, SPILL_SEARCH, SPILL_SNAPSHOT, SPILL_ENCODE };
@@ -57,7 +59,7 @@ struct spill_job {
     enum status status;
     bool is_done, is_cancelled;
     uint32_t age;
-    uint64_t held_until_ms;              /* SEARCH: its call has not come back for the result */
+    uint64_t held_until_ms;              /* SEARCH: it failed, or its call has not come back */
     uint64_t base, end;                  /* a truncation below `end` cancels the job */
     struct buf bytes;                    /* the chunk to write, or a snapshot */
     uint64_t kept;                       /* WRITE: the slots that stay in the filter */
@@ -219,8 +221,8 @@ static void spill_job_done(struct task *task)
         spill_job_drop(job);
         return;
     }
-    if (job->status != STATUS_OK && !spill->has_warned) {
-        spill->has_warned = true;
+    if (job->status != STATUS_OK && spill_now_ms(spill) >= spill->next_warning_ms) {
+        spill->next_warning_ms = spill_now_ms(spill) + WARNING_PAUSE_MS;
         trace(TRACE_WARNING, "shards", "shard %s: cannot %s its temporary file of call tokens: %s",
               SHARD_NAME(spill->shard->id), job->type == SPILL_WRITE ? "write" : "read",
               status_text(job->status));
@@ -232,8 +234,7 @@ static void spill_job_done(struct task *task)
     }
     job->is_done = true;
     job->held_until_ms = spill_now_ms(spill) + RESULT_HOLD_MS;
-    bool has_result =
-        job->type == SPILL_ENCODE || (job->type == SPILL_SEARCH && job->status == STATUS_OK);
+    bool has_result = job->type == SPILL_ENCODE || job->type == SPILL_SEARCH;
     if (!has_result) {
         spill_job_drop(job);
         spill_advance(spill->shard);
@@ -446,6 +447,13 @@ NODISCARD static enum status recall(const struct shard *shard, const uint8_t *to
     LIST_FOR_EACH (node, &spill->jobs) {
         struct spill_job *job = CONTAINER_OF(node, struct spill_job, node);
         if (job->type == SPILL_SEARCH && job->end == end && call_token_is_alike(job->call, token)) {
+            if (job->is_done && job->status != STATUS_OK) {
+                if (spill_now_ms(spill) < job->held_until_ms) {
+                    return STATUS_BUSY;
+                }
+                spill_job_drop(job);
+                break;
+            }
             job->held_until_ms = 0;
             *out = job->is_done ? &job->tokens : NULL;
             return job->is_done ? STATUS_OK : STATUS_BUSY;

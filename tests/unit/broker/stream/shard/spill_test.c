@@ -236,6 +236,9 @@ TEST(a_faulty_file_makes_no_retry_look_new)
     assert_int_equal(original_of(shard, call_at(90000, 1, 90000)), -1);
     world_await_spill(shard);
     is_disk_faulty = false;
+    assert_int_equal(original_of(shard, call_at(0, 2, 0)), -2); /* the failure is held */
+    assert_true(spill_is_idle(shard));
+    w.now_ms += 1000;
     assert_int_equal(original_of(shard, call_at(0, 2, 0)), 0);
 
     const struct batch_header unread = call_at(1, 2, 1);
