@@ -51,8 +51,9 @@ static bool renew_all(struct server *server)
 }
 
 /* Whether an old version may still have to run, recover or drain. No newest body names its tables. */
-static bool has_unfinished_update(struct server *server)
+static bool has_unfinished_update(void *context, uint64_t id)
 {
+    struct server *server = context;
     const struct schedule *schedule = &server->log.schedule;
     bool has_update = false;
     (void)pthread_mutex_lock(&server->lock);
@@ -60,7 +61,7 @@ static bool has_unfinished_update(struct server *server)
         const struct scheduled_app *app = &schedule->apps[i];
         const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
         uint32_t sum = app_checkpoint(app).text_sum;
-        has_update |= wanted && sum != 0 &&
+        has_update |= app->id == id && wanted && sum != 0 &&
                       (wanted->version != app->layout.version || sum != app->profile.text_sum ||
                        app->profile.division == DIVISION_UNKNOWN);
     }
@@ -75,9 +76,7 @@ void tables_renew_if_due(void *context)
         server->renew_at_ms = clock_steady_ms() + FIRST_MS;
     } else if (clock_steady_ms() >= server->renew_at_ms && server_is_coordinator(server)) {
         server->renew_at_ms = clock_steady_ms() + (renew_all(server) ? EVERY_MS : AFTER_FAILURE_MS);
-        if (!has_unfinished_update(server)) {
-            tables_delete_abandoned(server->client, worker_confirmed_time_ms(server->process),
-                                    CALL_MS);
-        }
+        tables_delete_abandoned(server->client, worker_confirmed_time_ms(server->process), CALL_MS,
+                                (struct table_updates){has_unfinished_update, server});
     }
 }

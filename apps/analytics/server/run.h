@@ -160,10 +160,11 @@ bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a
 /* At the position of the checkpoint: adds a snapshot to it, if one is due. */
 void run_snapshot(struct run *run);
 
-/* Whether no output stream is known to be missing. False: run.error. */
+/* False: an output stream is missing, or a lookup failed for now, with run.error. */
 bool targets_exist(struct run *run);
-/* For live_options.skipped_outputs: the missing streams that an update removes from this old version. */
-uint32_t targets_to_skip(const struct run *run);
+/* For live_options.skipped_outputs: the missing streams that an update removes from this old version.
+ * False: a lookup failed for now, with run.error. */
+bool targets_to_skip(struct run *run, uint32_t *out);
 
 /* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
  * where the run starts. False: run.error, or the old version must recover or drain first. */

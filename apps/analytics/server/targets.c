@@ -4,8 +4,15 @@
 
 #include "apps/analytics/server/run.h"
 
-/* Other errors are left to the producer that opens it. */
-static bool is_missing(const struct run *run, struct bytes target, struct weir_error *error)
+/* A lasting error is left to the producer that opens the stream. */
+static bool is_transient(enum weir_status status)
+{
+    return status != WEIR_OK && status != WEIR_NOT_FOUND && status != WEIR_INVALID &&
+           status != WEIR_DENIED && status != WEIR_TOO_LARGE;
+}
+
+static enum weir_status look_up_target(const struct run *run, struct bytes target,
+                                       struct weir_error *error)
 {
     char name[WEIR_STREAM_NAME_BYTES];
     struct weir_stream *stream = NULL;
@@ -13,7 +20,7 @@ static bool is_missing(const struct run *run, struct bytes target, struct weir_e
     enum weir_status status =
         weir_stream_describe(run->runner->client, name, false, RUN_CALL_MS, &stream, error);
     weir_stream_free(stream);
-    return status == WEIR_NOT_FOUND;
+    return status;
 }
 
 /* Bits of the plan's outputs whose streams `other` does not write. */
@@ -34,7 +41,8 @@ bool targets_exist(struct run *run)
 {
     for (size_t i = 0; i < run->text.plan->output_count; i++) {
         struct weir_error error = {0};
-        if (is_missing(run, run->text.plan->outputs[i].target, &error)) {
+        enum weir_status status = look_up_target(run, run->text.plan->outputs[i].target, &error);
+        if (status == WEIR_NOT_FOUND || is_transient(status)) {
             run->error = error;
             return false;
         }
@@ -42,30 +50,36 @@ bool targets_exist(struct run *run)
     return true;
 }
 
-uint32_t targets_to_skip(const struct run *run)
+bool targets_to_skip(struct run *run, uint32_t *out)
 {
     const struct runner *runner = run->runner;
     const struct plan *plan = run->text.plan;
     bool is_recovery = run->migration.is_recovery;
+    *out = 0;
     if (!is_recovery && !runner->view.is_settling) {
-        return 0;
+        return true;
     }
     struct app_text next = {0};
     struct weir_error error = {0};
     uint32_t version = is_recovery ? runner->view.app.layout.version : 0; /* 0: the newest */
-    uint32_t dropped = 0, skipped = 0;
+    uint32_t dropped = 0;
     bool advances = !is_recovery || run->migration.time_ms > runner->news.status.checkpoint.time_ms;
+    enum weir_status status =
+        text_fetch(&next, runner->client, runner->task->name, runner->task->app, version, &error);
     /* An added stream may replace the missing one, and then needs all rows from the checkpoint on. */
-    if (text_fetch(&next, runner->client, runner->task->name, runner->task->app, version, &error) ==
-            WEIR_OK &&
-        (!advances || outputs_only_in(next.plan, plan) == 0)) {
+    if (status == WEIR_OK && (!advances || outputs_only_in(next.plan, plan) == 0)) {
         dropped = outputs_only_in(plan, next.plan);
     }
     text_release(&next);
-    for (size_t i = 0; i < plan->output_count; i++) {
-        if ((dropped >> i & 1) && is_missing(run, plan->outputs[i].target, &error)) {
-            skipped |= 1U << i;
+    for (size_t i = 0; i < plan->output_count && !is_transient(status); i++) {
+        if (dropped >> i & 1) {
+            status = look_up_target(run, plan->outputs[i].target, &error);
+            *out |= status == WEIR_NOT_FOUND ? 1U << i : 0;
         }
     }
-    return skipped;
+    if (is_transient(status)) {
+        run->error = error;
+        return false;
+    }
+    return true;
 }

@@ -435,13 +435,12 @@ static void process(struct run *run)
         .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
         .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
-        .skipped_outputs = targets_to_skip(run),
         .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
     run->text.plan->flow.host = &run->tenancy.host;
     write_identity(run, identity);
-    if (!set_position(run, &options)) {
+    if (!targets_to_skip(run, &options.skipped_outputs) || !set_position(run, &options)) {
         return;
     }
     trace(TRACE_INFO, "sql", "%s: %s", runner->label, options.resume_ms ? "resuming" : "starting");

@@ -3,20 +3,33 @@
 
 enum { YOUNG_MS = 86400000 };
 
-bool tables_fetch_body(struct weir_client *client, const char *application, uint32_t timeout_ms,
-                       struct arena *arena, struct definition_body *out)
+/* Version 0 is the newest. */
+static enum weir_status fetch_version(struct weir_client *client, const char *application,
+                                      uint32_t version, uint32_t timeout_ms, struct arena *arena,
+                                      struct definition_body *out)
 {
     const struct weir_define_options options = {
-        .what = WEIR_DEFINE_GET, .definition = {.kind = DEFINITION_KIND, .name = application}};
+        .what = WEIR_DEFINE_GET,
+        .definition = {.kind = DEFINITION_KIND, .name = application, .version = version}};
     struct weir_definitions *list = NULL;
     struct weir_error error;
     struct bytes body = {0};
-    if (weir_define(client, &options, timeout_ms, &list, &error) == WEIR_OK && list->count == 1) {
+    enum weir_status status = weir_define(client, &options, timeout_ms, &list, &error);
+    if (status == WEIR_OK && list->count == 1) {
         body =
             arena_copy(arena, bytes_of(list->definitions[0].body, list->definitions[0].body_size));
     }
     weir_definitions_free(list);
-    return body.data && definition_read(body, arena, out) == STATUS_OK;
+    if (status != WEIR_OK) {
+        return status;
+    }
+    return body.data && definition_read(body, arena, out) == STATUS_OK ? WEIR_OK : WEIR_INVALID;
+}
+
+bool tables_fetch_body(struct weir_client *client, const char *application, uint32_t timeout_ms,
+                       struct arena *arena, struct definition_body *out)
+{
+    return fetch_version(client, application, 0, timeout_ms, arena, out) == WEIR_OK;
 }
 
 static void cross_out(struct weir_stream_list *streams, const char *name)
@@ -28,9 +41,24 @@ static void cross_out(struct weir_stream_list *streams, const char *name)
     }
 }
 
+static enum weir_status cross_out_version(struct weir_client *client, const char *application,
+                                          uint32_t version, uint32_t timeout_ms,
+                                          struct weir_stream_list *streams)
+{
+    struct arena arena = {0};
+    struct definition_body body;
+    enum weir_status status =
+        fetch_version(client, application, version, timeout_ms, &arena, &body);
+    for (size_t i = 0; status == WEIR_OK && i < body.table_count; i++) {
+        cross_out(streams, body.stored[i].stream);
+    }
+    arena_release(&arena);
+    return status;
+}
+
 /* False: not all definitions are known. */
 static bool cross_out_used(struct weir_client *client, uint32_t timeout_ms,
-                           struct weir_stream_list *streams)
+                           struct table_updates updates, struct weir_stream_list *streams)
 {
     const struct weir_define_options options = {.what = WEIR_DEFINE_LIST,
                                                 .definition = {.kind = DEFINITION_KIND}};
@@ -38,19 +66,22 @@ static bool cross_out_used(struct weir_client *client, uint32_t timeout_ms,
     struct weir_error error;
     bool is_known = weir_define(client, &options, timeout_ms, &all, &error) == WEIR_OK;
     for (size_t i = 0; is_known && i < all->count; i++) {
-        struct arena arena = {0};
-        struct definition_body body;
-        is_known = tables_fetch_body(client, all->definitions[i].name, timeout_ms, &arena, &body);
-        for (size_t k = 0; is_known && k < body.table_count; k++) {
-            cross_out(streams, body.stored[k].stream);
+        const struct weir_definition *app = &all->definitions[i];
+        is_known = cross_out_version(client, app->name, 0, timeout_ms, streams) == WEIR_OK;
+        if (is_known && updates.is_unfinished(updates.context, app->id)) {
+            enum weir_status status = WEIR_OK;
+            for (uint32_t version = app->version; version > 0 && status == WEIR_OK; version--) {
+                status = cross_out_version(client, app->name, version, timeout_ms, streams);
+            }
+            is_known = status == WEIR_OK || status == WEIR_NOT_FOUND; /* older ones are gone */
         }
-        arena_release(&arena);
     }
     weir_definitions_free(all);
     return is_known;
 }
 
-void tables_delete_abandoned(struct weir_client *client, uint64_t now_ms, uint32_t timeout_ms)
+void tables_delete_abandoned(struct weir_client *client, uint64_t now_ms, uint32_t timeout_ms,
+                             struct table_updates updates)
 {
     struct weir_stream_list *streams = NULL;
     struct weir_error error;
@@ -66,7 +97,7 @@ void tables_delete_abandoned(struct weir_client *client, uint64_t now_ms, uint32
         }
         has_old |= stream->name[0] != '\0';
     }
-    bool goes_on = has_old && cross_out_used(client, timeout_ms, streams);
+    bool goes_on = has_old && cross_out_used(client, timeout_ms, updates, streams);
     for (size_t i = 0; goes_on && i < streams->count; i++) {
         const char *name = streams->streams[i].name;
         goes_on = name[0] == '\0' ||

@@ -43,8 +43,15 @@ enum weir_status table_stream_renew(struct weir_client *client, const struct sto
 bool tables_fetch_body(struct weir_client *client, const char *application, uint32_t timeout_ms,
                        struct arena *arena, struct definition_body *out);
 
+/* Asked for each application. True: the tables of its earlier versions are needed too. */
+struct table_updates {
+    bool (*is_unfinished)(void *context, uint64_t application);
+    void *context;
+};
+
 /* Deletes the streams that no application names: those of commands that failed or were killed on
  * their way. One that is younger than a day at `now_ms` (Unix) may be of a command at work, and
  * stays. In any doubt nothing is deleted, so there is no error. Only for workers: a user may
  * not see all applications. */
-void tables_delete_abandoned(struct weir_client *client, uint64_t now_ms, uint32_t timeout_ms);
+void tables_delete_abandoned(struct weir_client *client, uint64_t now_ms, uint32_t timeout_ms,
+                             struct table_updates updates);

@@ -66,14 +66,17 @@ enum weir_status weir_stream_delete(struct weir_client *client, const char *name
     return WEIR_OK;
 }
 
+static struct json old_body; /* of version 1, while an update is unfinished */
+
 enum weir_status weir_define(struct weir_client *client, const struct weir_define_options *options,
                              uint32_t timeout_ms, struct weir_definitions **out,
                              struct weir_error *error)
 {
-    (void)client, (void)options, (void)timeout_ms, (void)error;
+    (void)client, (void)timeout_ms, (void)error;
+    const struct json *body = options->definition.version == 1 ? &old_body : &cluster.body;
     static struct weir_definitions list = {.definitions = &cluster.definition, .count = 1};
     cluster.definition = (struct weir_definition){
-        .name = "app", .body = cluster.body.out.data, .body_size = cluster.body.out.size};
+        .name = "app", .version = 2, .body = body->out.data, .body_size = body->out.size};
     *out = &list;
     return WEIR_OK;
 }
@@ -234,12 +237,19 @@ TEST(a_renewal_that_failed_is_completed_by_the_next)
     assert_int_equal(get(&table), WEIR_OK);
 }
 
+static bool is_updating(void *context, uint64_t application)
+{
+    (void)context, (void)application;
+    return old_body.out.size > 0;
+}
+
 static bool is_deleted_after(const struct definition_body *body, uint64_t days)
 {
     json_release(&cluster.body);
     cluster.body = (struct json){.compact = true};
     definition_write(body, &cluster.body);
-    tables_delete_abandoned(NULL, cluster.now_ms + days * DAY_MS, TIMEOUT_MS);
+    tables_delete_abandoned(NULL, cluster.now_ms + days * DAY_MS, TIMEOUT_MS,
+                            (struct table_updates){is_updating, NULL});
     return cluster.is_deleted;
 }
 
@@ -252,5 +262,14 @@ TEST(only_an_old_stream_that_surely_nobody_names_is_deleted)
     assert_false(is_deleted_after(&with, 2));
     assert_false(is_deleted_after(&unreadable, 2));
     assert_false(is_deleted_after(&without, 0));
+    definition_write(&with, &old_body);
+    assert_false(is_deleted_after(&without, 2));
+    json_release(&old_body);
+    old_body = (struct json){0};
+    definition_write(&without, &old_body); /* an update spares only its own tables */
+    assert_true(is_deleted_after(&without, 2));
+    json_release(&old_body);
+    old_body = (struct json){0};
+    cluster.is_deleted = false;
     assert_true(is_deleted_after(&without, 2));
 }
