@@ -110,17 +110,38 @@ static enum weir_status store_order(const struct program *program, const char *n
     return status;
 }
 
+/* The stored order, or an empty one. */
+static enum weir_status read_order(const struct program *program, const char *name,
+                                   struct release_order *out, struct weir_error *error)
+{
+    const struct weir_define_options get = {
+        .what = WEIR_DEFINE_GET, .definition = {.kind = SPEC_RELEASE_KIND, .name = name}};
+    struct weir_definitions *list = NULL;
+    enum weir_status status = weir_define(program->client, &get, program->timeout_ms, &list, error);
+    if (status != WEIR_OK ||
+        release_order_parse(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
+                            out) != STATUS_OK) {
+        *out = (struct release_order){0};
+    }
+    weir_definitions_free(list);
+    return status == WEIR_NOT_FOUND ? WEIR_OK : status;
+}
+
 int run_delivery_release(struct program *program, const char *const *words)
 {
     const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
                                             .definition = {.kind = SPEC_KIND, .name = words[0]}};
     struct weir_definitions *list = NULL;
     struct weir_error error;
-    if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+    struct release_order order;
+    if (read_order(program, words[0], &order, &error) != WEIR_OK ||
+        weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    const struct release_order order = {.delivery = list->definitions[0].id,
-                                        .version = list->definitions[0].version};
+    if (order.delivery != list->definitions[0].id) {
+        order = (struct release_order){.delivery = list->definitions[0].id};
+    }
+    order.version = list->definitions[0].version;
     weir_definitions_free(list);
     if (order.version == 1) {
         return program_fail(
@@ -137,23 +158,6 @@ int run_delivery_release(struct program *program, const char *const *words)
     }
     const struct program_total totals[] = {{"version", order.version}, {NULL, 0}};
     return program_print_totals(program, totals);
-}
-
-/* The stored order, or an empty one. */
-static enum weir_status read_order(const struct program *program, const char *name,
-                                   struct release_order *out, struct weir_error *error)
-{
-    const struct weir_define_options get = {
-        .what = WEIR_DEFINE_GET, .definition = {.kind = SPEC_RELEASE_KIND, .name = name}};
-    struct weir_definitions *list = NULL;
-    enum weir_status status = weir_define(program->client, &get, program->timeout_ms, &list, error);
-    if (status != WEIR_OK ||
-        release_order_parse(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
-                            out) != STATUS_OK) {
-        *out = (struct release_order){0};
-    }
-    weir_definitions_free(list);
-    return status == WEIR_NOT_FOUND ? WEIR_OK : status;
 }
 
 int run_delivery_reject(struct program *program, const char *const *words)

@@ -68,6 +68,19 @@ static uint32_t checksum_of_positions(const struct item *items, size_t count)
     return crc;
 }
 
+/* Whether the window's start and `first` already say which records these are. */
+static bool has_consecutive_records(const struct parcel *parcel, size_t count)
+{
+    for (size_t i = parcel->first; i < parcel->first + count; i++) {
+        const struct item *item = &parcel->group->items[i];
+        uint64_t offset = item->index & ((UINT64_C(1) << GENERATION_SHIFT) - 1);
+        if (offset != parcel->origin.offset + i || item->sub_sequence != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYTES])
 {
     char text[256];
@@ -79,9 +92,10 @@ void parcel_id(const struct parcel *parcel, size_t count, char out[PARCEL_ID_BYT
     if (origin->part > 0) {
         length += snprintf(text + length, sizeof(text) - (size_t)length, " %u", origin->part);
     }
-    /* In a repetition the function may accept other records, which must not pass for duplicates. */
+    /* In a repetition the function may accept other records, which must not pass for duplicates.
+     * Consecutive records keep the ID that release 1.0 gave them. */
     if (parcel->spec != NULL && parcel->spec->function[0] != '\0' &&
-        parcel->group->error_type == NULL) {
+        parcel->group->error_type == NULL && !has_consecutive_records(parcel, count)) {
         (void)snprintf(text + length, sizeof(text) - (size_t)length, " of %u",
                        checksum_of_positions(&parcel->group->items[parcel->first], count));
     }

@@ -50,9 +50,12 @@ static const struct field later_redrive_fields[] = {
 static const struct field release_fields[] = {
     {"delivery", FIELD_NUMBER, offsetof(struct release_order, delivery), 0, NULL},
     {"version", FIELD_NUMBER, offsetof(struct release_order, version), 0, NULL},
-    {"record", FIELD_TEXT, offsetof(struct release_order, record), REPORT_RECORD_BYTES, NULL},
 };
 enum { RELEASE_FIELDS = sizeof(release_fields) / sizeof(release_fields[0]) };
+
+static const struct field later_release_fields[] = {
+    {"record", FIELD_TEXT, offsetof(struct release_order, record), REPORT_RECORD_BYTES, NULL},
+};
 
 static void write_all(const struct field *of, size_t count, const void *from, struct json *json)
 {
@@ -146,10 +149,12 @@ enum status redrive_report_parse(struct bytes body, struct redrive_report *out)
 void release_order_write(const struct release_order *order, struct json *json)
 {
     write_all(release_fields, RELEASE_FIELDS, order, json);
+    write_later(later_release_fields, 1, order, json);
 }
 
 enum status release_order_parse(struct bytes body, struct release_order *out)
 {
     *out = (struct release_order){0};
+    read_later(later_release_fields, 1, body, out);
     return read_all(release_fields, RELEASE_FIELDS, body, out);
 }

@@ -82,3 +82,19 @@ TEST(a_request_with_other_records_of_a_function_has_another_id)
     parcel_id(&request, 2, again);
     assert_string_not_equal(first, again);
 }
+
+TEST(a_function_that_leaves_nothing_out_changes_no_id)
+{
+    static const struct spec transforming = {.function = "f"};
+    struct item accepted[] = {{.index = 5}, {.index = 6}};
+    const struct group passed = {.items = accepted, .records = 2};
+    struct parcel request = {.group = &passed, .origin = {.offset = 5}};
+    char plain[PARCEL_ID_BYTES], id[PARCEL_ID_BYTES];
+    parcel_id(&request, 2, plain);
+    request.spec = &transforming;
+    parcel_id(&request, 2, id);
+    assert_string_equal(plain, id);
+    accepted[1].index = 7;
+    parcel_id(&request, 2, id);
+    assert_string_not_equal(plain, id);
+}

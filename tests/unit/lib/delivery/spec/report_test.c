@@ -33,3 +33,17 @@ TEST(the_count_of_new_errors_is_behind_what_older_releases_read)
     assert_int_equal(report.failed, 0);
     json_release(&json);
 }
+
+TEST(a_rejected_record_is_behind_what_older_releases_read)
+{
+    static const char old[] = "{\"delivery\":1,\"version\":3}";
+    struct json json = {.compact = true};
+    struct release_order order = {.delivery = 1, .version = 3, .record = "a-b"};
+    release_order_write(&order, &json);
+    assert_memory_equal(json.out.data, old, sizeof(old) - 1);
+    assert_int_equal(release_order_parse(buf_bytes(&json.out), &order), STATUS_OK);
+    assert_string_equal(order.record, "a-b");
+    assert_int_equal(release_order_parse(bytes_of_string(old), &order), STATUS_OK);
+    assert_string_equal(order.record, "");
+    json_release(&json);
+}
