@@ -35,6 +35,7 @@
  *             SQL rules 3 and 4                8a46307
  *             Iceberg mark 1                   5267469
  *             ledger 2                         05f5fac
+ *             SQL state 3                      7373712
  *
  * Fillers, snapshots of producers, window notes, SQL's rules and Iceberg's marks have no macro here.
  * docs/internals/formats.md says what other releases do with them.
