@@ -27,16 +27,24 @@ struct change {
     bool adds_late_rows;
 };
 
+/* Records may move to a branch of a union that emits them earlier or later. */
+static bool changes_branches(const struct shape *a, const struct shape *b)
+{
+    return a->windows > 0 && a->branches != b->branches && a->holder_states != b->holder_states;
+}
+
 /* Windows change beside or behind others, so no single time divides closed results from open ones. */
 static bool regroups(const struct shape *a, const struct shape *b)
 {
-    return a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1);
+    return changes_branches(a, b) ||
+           (a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1));
 }
 
 static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping,
                                bool rekeys)
 {
-    bool clocks = a->clocks != b->clocks, holders = a->holders != b->holders;
+    bool clocks = a->clocks != b->clocks,
+         holders = a->holders != b->holders || changes_branches(a, b);
     bool has_new_rows = a->front != b->front || (has_new_mapping && b->clock_count > 0);
     bool front = has_new_rows && a->clock_rows != b->clock_rows;
     bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping || rekeys);
@@ -48,7 +56,8 @@ static struct change change_of(const struct shape *a, const struct shape *b, boo
     bool is_longer = b->window_ms > a->window_ms;
     /* Then the open window of the old text lies within that of the new one. */
     bool is_multiple = a->windows == 1 && b->windows == 1 && !overtakes && is_longer &&
-                       a->window_ms > 0 && b->window_ms % a->window_ms == 0;
+                       a->window_ms > 0 && b->window_ms % a->window_ms == 0 &&
+                       (b->first_end_ms - a->first_end_ms) % a->window_ms == 0;
     struct change change = {.has_new_front = front && !clocks,
                             .adds_late_rows =
                                 clocks || front || withins || b->within_ms < a->within_ms};
@@ -287,7 +296,8 @@ static bool is_exact(const struct comparison *c, const struct output_pair *p)
     if (b->opener && c->may_skip) {
         return c->update->has_snapshots;
     }
-    if (!c->update->has_snapshots || p->timeline == TIMELINE_OTHER || a->has_stagger) {
+    if (!c->update->has_snapshots || p->timeline == TIMELINE_OTHER || a->has_stagger ||
+        changes_branches(a, b)) {
         return false;
     }
     for (size_t i = 0; i < a->keyed_count; i++) {

@@ -10,6 +10,7 @@ enum {
     FEEDS_CLOCK = 2,
     FEEDS_GATE = 4,  /* its rows reach a window of is_gate() */
     STEERS_GATE = 8, /* and their values, not only their times, may decide when that closes */
+    FEEDS_UNION = 16,
 };
 
 struct search {
@@ -68,6 +69,7 @@ static uint8_t input_flags(const struct op *op, uint8_t flags)
         return 0;
     }
     flags |= is_clock(op) ? FEEDS_CLOCK : 0;
+    flags |= op->is_union ? FEEDS_UNION : 0;
     flags |= is_gate(op) ? FEEDS_GATE : 0;
     bool reads_values =
         op->filter.text != 0 || (is_gate(op) && (op->is_open_ended || !is_aligned(op)));
@@ -93,6 +95,13 @@ static void find_feeders(struct plan *plan, const struct op *output, uint8_t *fl
             operator_each_reader(plan->operators[i], take_flags, &search);
             has_news |= search.found != flags[i];
             flags[i] = search.found;
+        }
+        for (size_t i = 0; i < plan->stream_count; i++) {
+            uint8_t *own = &flags[plan->streams[i].op->number];
+            if (plan->streams[i].writers > 1 && *own != 0 && !(*own & FEEDS_UNION)) {
+                *own |= FEEDS_UNION;
+                has_news = true;
+            }
         }
     }
 }
@@ -201,9 +210,15 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
         shape->within_ms += reach;
         shape->has_window_starts |= op->gives_window_starts;
     } else if (holds) {
+        int64_t first_end_ms = is_kind(op, "window") ? group_first_end(op) : 0;
+        sum = crc32c(sum, &first_end_ms, sizeof(first_end_ms));
+        shape->first_end_ms += first_end_ms;
         shape->holders += sum;
         shape->holder_order = lineage_mix(shape->holder_order, sum);
         shape->holder_states += side->lineages[op->number].state;
+        if (flags & FEEDS_UNION) {
+            shape->branches += lineage_mix(side->lineages[op->number].in[0].hash, sum);
+        }
         add_holder(shape, op);
         add_feeder(shape, flags, sum);
         shape->windows++;

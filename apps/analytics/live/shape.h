@@ -24,7 +24,9 @@ struct shape {
     struct op *keyed[SHAPE_KEYED_MAX];
     size_t keyed_count;                   /* may exceed the array */
     uint64_t holder_order, holder_states; /* of `holders`: in the plan's order, and by lineage */
+    uint64_t branches; /* of each of `holders` before a union, with its rows; 0: there is none */
     int64_t within_ms, window_ms;
+    int64_t first_end_ms; /* the sum of group_first_end(), which shows a window's offset */
     size_t clock_count;
     size_t windows;  /* of `holders` */
     int64_t held_ms; /* how long rows are held by arrival time */

@@ -147,6 +147,12 @@ static int64_t end_after(struct edge *edge, int64_t time)
     return end;
 }
 
+int64_t edge_first_end(struct edge *edge)
+{
+    int64_t end = edge->is_timed ? end_after(edge, 0) : TIME_NEVER;
+    return end == TIME_NEVER ? 0 : end;
+}
+
 void edge_open(struct edge *edge, const struct column *const *terms, int64_t time, size_t row)
 {
     arena_release(&edge->texts);

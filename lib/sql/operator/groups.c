@@ -185,6 +185,11 @@ static int64_t tumble_reach(struct op *op, int64_t time)
     return edge_reach(&CONTAINER_OF(op, struct tumble, op)->edge, time);
 }
 
+int64_t group_first_end(struct op *op)
+{
+    return edge_first_end(&CONTAINER_OF(op, struct tumble, op)->edge);
+}
+
 static int64_t tumble_since(struct op *op, struct progress *progress)
 {
     (void)operator_holds_back(op, progress);

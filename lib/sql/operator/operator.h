@@ -333,6 +333,8 @@ struct terms {
 /* GROUP BY. Gives [time, key, terms…, aggregates…]; the time is the end of the window. */
 struct op *group_new(struct arena *arena, const struct terms *terms,
                      const struct aggregate *aggregates, size_t count);
+/* The end of its window that contains time 0, in ms; 0: time does not end its windows. */
+int64_t group_first_end(struct op *op);
 /* WINDOWED BY STAGGER: a window for each key, from its first row on. The same columns. */
 struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,
                        const struct aggregate *aggregates, size_t count);

@@ -334,17 +334,6 @@ static const struct world *update_with_state(struct text before, struct text aft
     return &w;
 }
 
-#define DELAY(n) "WATERMARK FOR ts AS ts - " SECONDS(n)
-#define MOST     "MOD(id, 3) > 0"
-#define LISTED(where, window)                                                  \
-    "SELECT LISTAGG(CAST(id AS STRING) || ' ', '') AS ids FROM e WHERE " where \
-    " GROUP BY k, " window
-#define SESSION(where, n) LISTED(where, "SESSION(ts, " SECONDS(n) ")")
-#define TUMBLE(where, n)  LISTED(where, "TUMBLE(ts, " SECONDS(n) ")")
-#define OUTER(n)                                                                                               \
-    "SELECT a.id FROM e a LEFT JOIN e b ON b.id = a.id AND b.k = 1 AND b.ts BETWEEN a.ts AND a.ts + " SECONDS( \
-        n)
-
 /* Returns whether the update drains. */
 static bool expect_once(struct text a, struct text b, uint64_t seed)
 {
@@ -405,13 +394,6 @@ TEST(windows_that_rows_open_stay_closed)
     }
 }
 
-#define OTHER_TIME(n) "WATERMARK FOR us AS us - " SECONDS(n)
-#define HALF(n)       "MOD(id, 2) = " #n
-#define CHAINED(n, m)                                                                             \
-    "SELECT LISTAGG(ids, '') AS ids FROM (SELECT LISTAGG(CAST(id AS STRING) || ' ', '') AS ids, " \
-    "TUMBLE_ROWTIME(ts, " SECONDS(n) ") AS at FROM e GROUP BY k, TUMBLE(ts, " SECONDS(            \
-        n) ")) GROUP BY TUMBLE(at, " SECONDS(m) ")"
-
 TEST(each_record_is_in_one_result_of_either_version)
 {
     static const struct text texts[] = {
@@ -421,6 +403,11 @@ TEST(each_record_is_in_one_result_of_either_version)
         {DELAY(9), TUMBLE("TRUE", 10)},
         {DELAY(30), TUMBLE("TRUE", 10) ", MOD(id, 2)"},
         {DELAY(9), TUMBLE(HALF(0), 10) " UNION ALL " TUMBLE(HALF(1), 7)},
+        {DELAY(9), TUMBLE(HALF(1), 10) " UNION ALL " TUMBLE(HALF(0), 7)},
+        {DELAY(9),
+         TUMBLE(HALF(0), 10) " UNION ALL SELECT CAST(id AS STRING) || ' ' FROM e WHERE " HALF(1)},
+        {DELAY(9), SESSION(HALF(0), 2) " UNION ALL " SESSION(HALF(1), 9)},
+        {DELAY(9), SESSION(HALF(1), 2) " UNION ALL " SESSION(HALF(0), 9)},
         {DELAY(9), TUMBLE(HALF(0), 10) " UNION ALL " SESSION(HALF(1), 3)},
         {DELAY(9), CHAINED(5, 20)},
         {DELAY(9), CHAINED(5, 30)},
@@ -441,6 +428,18 @@ TEST(each_record_is_in_one_result_of_either_version)
         (void)expect_once(texts[n / TEXTS % TEXTS], texts[n % TEXTS],
                           n % 3 > 0 ? n : WITHOUT_STARTS + n);
         (void)expect_once(texts[n / TEXTS], texts[n % TEXTS], AFTER_DRAIN + n);
+    }
+}
+
+TEST(another_offset_loses_no_record)
+{
+    static const char *const selects[] = {TUMBLE("TRUE", 20), SHIFTED(20, 7), SHIFTED(40, 3)};
+    for (size_t n = 0; n < 9 * 6; n++) {
+        const struct world *w = update_with_state((struct text){DELAY(9), selects[n % 3]},
+                                                  (struct text){DELAY(9), selects[n / 3 % 3]}, n);
+        for (size_t id = 0; id < RECORDS; id++) {
+            assert_true(w->rows[id] + w->errors[id] > 0);
+        }
     }
 }
 

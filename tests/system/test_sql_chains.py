@@ -1,0 +1,112 @@
+"""Random chains of SQL updates count every record once. WEIR_TEST_SEED chooses the texts and the records."""
+import os
+import random
+import re
+from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+from test_sql_closed import lines, rows_of, stamp
+
+from harness import Failed, wait_for
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
+Text = namedtuple("Text", "kind first second split keys delay has_starts")
+CHOICES = Text(kind=["rows", "window", "chain", "union", "half"], first=[1, 2, 3, 6], second=[1, 2, 5], split=["w < 1", "w < 2", "w > 0"],
+               keys=["k", "w", "k, w"], delay=[5, 20, 100], has_starts=[False, True])
+
+
+def sql_of(text, name):
+    """Each row has a count of records and the sum of their IDs. The records that end the input have n = 0."""
+    def rows(where):
+        return f"SELECT n, id FROM e WHERE {where}"
+
+    def window(length, source="e", where="TRUE"):
+        sums, interval = "SUM(n) AS n, SUM(id) AS id", f"INTERVAL '{length}' MINUTE"
+        if not text.has_starts:
+            return f"SELECT {sums} FROM {source} WHERE {where} GROUP BY {text.keys}, TUMBLE(ts, {interval})"
+        step = f"STEP(s.ROWTIME BY {interval})"
+        return f"SELECT {step} AS ROWTIME, {sums} FROM {source} s WHERE {where} GROUP BY {text.keys}, {step}"
+
+    bounds = f"(ts, INTERVAL '{text.first}' MINUTE)"
+    inner = f"(SELECT k, w, SUM(n) AS n, SUM(id) AS id, TUMBLE_ROWTIME{bounds} AS ts FROM e GROUP BY k, w, TUMBLE{bounds})"
+    query = {"rows": rows("TRUE"), "window": window(text.first), "chain": window(text.second, inner),
+             "union": f"{window(text.first, where=text.split)} UNION ALL {window(text.second, where=f'NOT ({text.split})')}",
+             "half": f"{window(text.first, where=text.split)} UNION ALL {rows(f'NOT ({text.split})')}"}[text.kind]
+    return f"""CREATE TABLE e (id BIGINT, n BIGINT, k INT, w INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '{text.delay}' SECOND);
+        CREATE STREAM o WITH ('stream' = '{name}') AS {query};"""
+
+
+def refills(old, new):
+    """Whether a new window is meant to include records that were already written: see "Updates" in sql-time.md."""
+    return (old.kind == "rows" and new.kind != "rows") or (old.kind == new.kind == "window" and old.first % new.first != 0)
+
+
+def random_chain(rng):
+    chain, length = [Text(*map(rng.choice, CHOICES))._replace(kind=rng.choice(CHOICES.kind[1:]))], rng.choice([3, 4])
+    while len(chain) < length:
+        old = chain[-1]
+        new = old._replace(**{field: rng.choice(getattr(CHOICES, field)) for field in rng.sample(Text._fields, rng.choice([1, 2, 7]))})
+        if sql_of(new, "") != sql_of(old, "") and not refills(old, new):
+            chain.append(new)
+    return chain
+
+
+def run_chains(c, rng, chains):
+    apps = {f"a{i}": (chain, rng.choice(["1", "1+2"])) for i, chain in enumerate(chains)}
+    count = 0
+
+    def totals(name):
+        rows = rows_of(c, name)
+        return sum(row[-2] for row in rows), sum(row[-1] for row in rows)
+
+    def put(records):
+        nonlocal count
+        c.run("weir", "put", "e", stdin=lines(records))
+        count += len(records)
+        for name in apps:
+            wait_for(f"{name} to read {count} records", 90, lambda name=name: c.json("weirctl", "sql", "describe", name)["counts"]["read"] >= count)
+
+    def deploy(name, step):
+        def starts():
+            return len(re.findall(f" {name}[:,].* resuming", c.log("analyst-1")))
+
+        chain, tasks = apps[name]
+        if step == 0:
+            c.create(name, 1)
+            c.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql_of(chain[0], name))
+        elif step < len(chain):
+            before = starts()
+            c.run("weirctl", "sql", "update", name, "-", stdin=sql_of(chain[step], name))
+            wait_for(f"version {step + 1} of {name}", 90, lambda: starts() > before)
+
+    print(f"WEIR_TEST_SEED={SEED}", *apps.items(), sep="\n")
+    c.create("e", 1)
+    for step in range(max(map(len, chains))):
+        with ThreadPoolExecutor(len(apps)) as pool:
+            list(pool.map(deploy, apps, [step] * len(apps)))
+        size = rng.randrange(10, rng.choice([60, 900])) if step else rng.randrange(490, 530)
+        put([{"id": i, "n": 1, "k": rng.randrange(8), "w": rng.randrange(3), "ts": stamp(i + rng.randrange(4))} for i in range(count, count + size)])
+        print(f"version {step + 1} ends after {count} records")
+    expected = count, sum(range(count))
+    put([{"id": 0, "n": 0, "k": k, "w": w, "ts": stamp(9000 * i)} for i in range(1, 5) for k in range(8) for w in range(3)])
+    with suppress(Failed):  # the assertion names the outputs that lack records
+        wait_for("the last rows", 20, lambda: all(totals(name) >= expected and any(row[-2] == 0 for row in rows_of(c, name)) for name in apps))
+    wrong = [f"{name}: {found} instead of {expected}: {apps[name]}" for name in apps if (found := totals(name)) != expected]
+    assert not wrong, "\n".join(wrong)
+
+
+def test_random_chains(own_cluster):
+    rng = random.Random(SEED)
+    run_chains(own_cluster, rng, [random_chain(rng) for _ in range(12)])
+
+
+def test_records_move_to_other_windows(own_cluster):
+    union = Text("union", 6, 1, "w < 2", "k", 5, False)
+    half, chain = union._replace(kind="half"), union._replace(kind="chain", first=1)
+    shifted = chain._replace(has_starts=True)  # ROWTIME is 1 ms later than TUMBLE_ROWTIME
+    run_chains(own_cluster, random.Random(1), [[union, union._replace(split="w < 1")], [half, half._replace(split="w < 1")],
+                                               [half._replace(kind="window"), half], [half, half._replace(kind="window")], [shifted, chain], [chain, shifted]])
