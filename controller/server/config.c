@@ -170,6 +170,22 @@ bool server_config_has_restore_file(void)
     return has_restore_file;
 }
 
+static enum status check_restore(const struct server_config *c, struct error *error)
+{
+    if (c->join && c->restore_file[0] != '\0') {
+        return error_set(
+            error, STATUS_INVALID,
+            "restore-file: a controller that joins gets its state from the others. To restore, "
+            "remove join, and list all controllers in the key controllers of each one");
+    }
+    if (c->restore_from_archive && c->restore_file[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "restore-from-archive: needs restore-file, a state from weir-archivist "
+                         "fetch-state");
+    }
+    return STATUS_OK;
+}
+
 static enum status check(const void *config, struct error *error)
 {
     const struct server_config *c = config;
@@ -202,6 +218,7 @@ static enum status check(const void *config, struct error *error)
     }
     enum status named = check_names(c, error);
     named = named == STATUS_OK ? check_topics(c, error) : named;
+    named = named == STATUS_OK ? check_restore(c, error) : named;
     if (named != STATUS_OK) {
         return named;
     }
@@ -222,17 +239,6 @@ static enum status check(const void *config, struct error *error)
     }
     if (c->moves_at_once == 0 || c->moves_at_once > 1000) {
         return error_set(error, STATUS_INVALID, "moves-at-once: must be between 1 and 1000");
-    }
-    if (c->join && c->restore_file[0] != '\0') {
-        return error_set(
-            error, STATUS_INVALID,
-            "restore-file: a controller that joins gets its state from the others. To restore, "
-            "remove join, and list all controllers in the key controllers of each one");
-    }
-    if (c->restore_from_archive && c->restore_file[0] == '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "restore-from-archive: needs restore-file, a state from weir-archivist "
-                         "fetch-state");
     }
     if (c->history_divisor == 0 || c->history_divisor > 1000) {
         return error_set(error, STATUS_INVALID, "test-history-divisor: must be between 1 and 1000");

@@ -155,6 +155,14 @@ static void describe_restore_file(const struct server *server, struct controller
     }
 }
 
+static struct scaling_config scaling_of(const struct server_config *config)
+{
+    return (struct scaling_config){.window_ms = config->scaling_window_ms,
+                                   .idle_ms = config->scaling_idle_ms,
+                                   .cooldown_ms = config->scaling_cooldown_ms,
+                                   .shards_max = config->scaling_shards_max};
+}
+
 static enum status open_controller(struct server *server, struct error *error)
 {
     const struct server_config *config = &server->config;
@@ -193,10 +201,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .trailing_entries = config->trailing_entries,
         .compare_entries = config->compare_entries,
         .history_divisor = config->history_divisor,
-        .scaling = {.window_ms = config->scaling_window_ms,
-                    .idle_ms = config->scaling_idle_ms,
-                    .cooldown_ms = config->scaling_cooldown_ms,
-                    .shards_max = config->scaling_shards_max},
+        .scaling = scaling_of(config),
         .tables = {.bytes = config->tables_bytes,
                    .items = config->table_items_max,
                    .writes = config->tables_writes,
