@@ -531,11 +531,19 @@ TEST(format_1_keeps_its_bytes)
     post(1, (struct entry){.type = ENTRY_LEASE, .app = 9, .number = 1});
     post(1, (struct entry){ENTRY_PROFILE, 0, 9, 1, .profile = {4, 5, 6, {7, 2}, 8, 9, {10}, {11}}});
     post(1, (struct entry){ENTRY_OUTPUT_END, 0, 9, 1, .end = {12, 13}});
-    post(1,
-         (struct entry){
-             ENTRY_STATUS, 0, 9, 1,
-             .status = {
-                 {1, 2, 3, 4, 5, {6}}, 7, 8, 9, 10, 11, 12, 13, 14, true, false, .trouble = "x"}});
+    post(1, (struct entry){ENTRY_STATUS, 0, 9, 1,
+                           .status = {{1, 2, 3, 4, 5, .snapshot = {6}},
+                                      7,
+                                      8,
+                                      9,
+                                      10,
+                                      11,
+                                      12,
+                                      13,
+                                      14,
+                                      true,
+                                      false,
+                                      .trouble = "x"}});
     schedule_save(&s.schedule, &saved);
     assert_int_equal(crc32c(0, saved.buf.data, saved.buf.size), 0x1d2e9204);
     buf_release(&saved.buf);
