@@ -242,6 +242,25 @@ static void token_at(const struct token_table *table, uint32_t index, uint8_t ou
     restore_token(hashes_at(table, index), &cursor, out);
 }
 
+/* The newest entry of the token's call, from `index` back. Beyond the table: none. */
+static inline uint32_t alike_from(const struct token_table *table, uint32_t index,
+                                  const uint8_t *token)
+{
+    while (index < table->count &&
+           ((table->index != NULL && link_at(table, index)->tag != tag_of(token)) ||
+            !call_token_is_alike(hashes_at(table, index)->call, token))) {
+        index = index_before(table, index);
+    }
+    return index;
+}
+
+static inline uint32_t newest_alike(const struct token_table *table, const uint8_t *token)
+{
+    return alike_from(
+        table, table->index == NULL ? table->count - 1 : *bucket_of(table, token) - table->first,
+        token);
+}
+
 struct token_match {
     uint32_t alike; /* entries of the same call so far */
     uint32_t index; /* of the last of them, in `table` */
@@ -254,12 +273,9 @@ static bool find_alike(const struct token_table *table, const uint8_t *token,
 {
     const uint8_t *signature = call_token_attempt(token).signature;
     uint8_t stored[CALL_TOKEN_BYTES];
-    uint32_t i = table->index == NULL ? table->count - 1 : *bucket_of(table, token) - table->first;
-    for (; i < table->count && match->alike < TOKENS_ALIKE_MAX; i = index_before(table, i)) {
-        if ((table->index != NULL && link_at(table, i)->tag != tag_of(token)) ||
-            !call_token_is_alike(hashes_at(table, i)->call, token)) {
-            continue;
-        }
+    for (uint32_t i = newest_alike(table, token);
+         i < table->count && match->alike < TOKENS_ALIKE_MAX;
+         i = alike_from(table, index_before(table, i), token)) {
         *match = (struct token_match){match->alike + 1, i, table};
         if (memcmp(hashes_at(table, i)->signature, signature, CALL_SIGNATURE_BYTES) == 0) {
             token_at(table, i, stored);
@@ -276,6 +292,9 @@ struct token_batch token_table_find_with(const struct token_table *table,
                                          const struct batch_header *h)
 {
     const struct token_batch none = {0};
+    if (older == NULL && newest_alike(table, h->dedup_token) >= table->count) {
+        return none; /* nearly every call is new */
+    }
     struct token_match match = {0};
     bool is_same = find_alike(table, h->dedup_token, &match) ||
                    (older != NULL && find_alike(older, h->dedup_token, &match));
