@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 from . import crashes
-from .base import LOCAL, CommandFailed, expect, patient, wait_until
+from .base import LOCAL, PATIENCE, CommandFailed, expect, patient, wait_until
 from .retries import attempt
 
 
@@ -100,6 +100,8 @@ class Cluster:
         return result.stdout
 
     def run(self, *command, check=True, timeout=120, stdin=None, env=None):
+        if PATIENCE > 1 and command[:2] == ("weirctl", "health") and "--timeout" not in command:
+            command += "--timeout", f"{patient(2700):.0f}ms"  # scales its short default
         result = subprocess.run(command, capture_output=True, text=True, timeout=timeout and patient(timeout), env=env or self.env,
                                 input=stdin)
         if check and result.returncode != 0:
