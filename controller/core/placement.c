@@ -127,7 +127,23 @@ static enum status check_space(const struct placement_broker *brokers, uint32_t 
     return STATUS_OK;
 }
 
-static struct placement_choice choose_shard(struct placement_broker *brokers, uint32_t count)
+/* How many of the new shards it leads beyond an even share of them. */
+static uint32_t excess_of(const struct placement_broker *broker, uint32_t share)
+{
+    return broker->may_lead_all || broker->newly_preferred < share
+               ? 0
+               : broker->newly_preferred - share;
+}
+
+static bool is_better_leader(const struct placement_broker *a, const struct placement_broker *b,
+                             uint32_t share)
+{
+    uint32_t excess_a = excess_of(a, share), excess_b = excess_of(b, share);
+    return excess_a != excess_b ? excess_a < excess_b : a->preferred < b->preferred;
+}
+
+static struct placement_choice choose_shard(struct placement_broker *brokers, uint32_t count,
+                                            uint32_t share)
 {
     uint32_t chosen[REPLICAS_PER_SHARD];
     uint32_t leader = 0;
@@ -135,11 +151,12 @@ static struct placement_choice choose_shard(struct placement_broker *brokers, ui
         chosen[r] = choose_one(brokers, count, chosen, r);
         CHECK(chosen[r] != UINT32_MAX);
         brokers[chosen[r]].replicas++;
-        if (brokers[chosen[r]].preferred < brokers[chosen[leader]].preferred) {
+        if (is_better_leader(&brokers[chosen[r]], &brokers[chosen[leader]], share)) {
             leader = r;
         }
     }
     brokers[chosen[leader]].preferred++;
+    brokers[chosen[leader]].newly_preferred++;
     struct placement_choice choice;
     for (uint32_t r = 0; r < REPLICAS_PER_SHARD; r++) {
         choice.broker[r] = brokers[chosen[(leader + r) % REPLICAS_PER_SHARD]].id;
@@ -158,8 +175,13 @@ enum status placement_choose(struct placement_broker *brokers, uint32_t broker_c
     if (status != STATUS_OK) {
         return status;
     }
+    CHECK(broker_count > 0);
+    uint32_t share = (shard_count + broker_count - 1) / broker_count;
+    for (uint32_t i = 0; i < broker_count; i++) {
+        brokers[i].newly_preferred = 0;
+    }
     for (uint32_t s = 0; s < shard_count; s++) {
-        out_choices[s] = choose_shard(brokers, broker_count);
+        out_choices[s] = choose_shard(brokers, broker_count, share);
     }
     return STATUS_OK;
 }

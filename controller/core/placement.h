@@ -2,7 +2,9 @@
  *
  * Every shard gets REPLICAS_PER_SHARD different brokers in as many different failure domains,
  * chosen so that all brokers carry the same number of replicas and prefer to lead the same number
- * of shards, as far as the domains and their free space allow.
+ * of shards, as far as the domains and their free space allow. Shards that are placed together also
+ * get different leaders, whatever the counts are: the broker that leads the fewest shards is often
+ * the busiest, because the balancer has taken its other shards away.
  *
  * Pure: no I/O, no clock, no threads; the same input gives the same answer on every controller. */
 #pragma once
@@ -33,6 +35,8 @@ struct placement_broker {
     uint32_t replicas;          /* that it carries; placement_choose() adds to it */
     uint32_t preferred;         /* shards that prefer it as leader; ditto */
     enum placement_space space; /* of its best disk */
+    bool may_lead_all;          /* of the new shards, as in 1.0 */
+    uint32_t newly_preferred;   /* private to placement_choose() */
 };
 
 struct placement_choice {

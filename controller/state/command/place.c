@@ -86,6 +86,7 @@ static void load_brokers(struct db *db, struct place *place)
             .zone = place->row[i].zone,
             .replicas = place->row[i].replicas,
             .preferred = place->row[i].preferred,
+            .may_lead_all = settings->command_version < COMMAND_VERSION_6,
         };
         placement_disks_of(&place->row[i], &place->disks[i]);
         load_space(settings, &place->broker[i], &place->disks[i]);

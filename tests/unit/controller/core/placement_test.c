@@ -84,6 +84,21 @@ TEST(the_first_of_a_choice_is_the_one_that_leads_least)
     assert_int_equal(choices[2].broker[0], 3);
 }
 
+TEST(the_broker_that_leads_least_gets_all_new_shards_only_as_in_1_0)
+{
+    for (int as_in_1_0 = 0; as_in_1_0 < 2; as_in_1_0++) {
+        struct placement_broker brokers[BROKERS_MAX];
+        uint32_t count = make_brokers("abc", brokers);
+        brokers[0].preferred = brokers[1].preferred = 100;
+        for (uint32_t i = 0; i < count; i++) {
+            brokers[i].may_lead_all = as_in_1_0 == 1;
+        }
+        struct placement_choice choices[48];
+        assert_int_equal(placement_choose(brokers, count, 48, false, choices, NULL), STATUS_OK);
+        assert_int_equal(brokers[2].preferred, as_in_1_0 == 1 ? 48 : 17);
+    }
+}
+
 TEST(a_new_broker_is_filled_before_the_others)
 {
     struct placement_broker brokers[BROKERS_MAX];
