@@ -46,15 +46,18 @@ def patient(seconds):
 
 def wait_until(what, seconds, sentence, every=0.1):
     """Calls what() every so many seconds until it returns something true, and returns that. Fails with `sentence`, a string or a
-    function that returns one, if a call that began after patient(seconds) still returns nothing."""
-    end = time.monotonic() + patient(seconds)
+    function that returns one, if a call that began after patient(seconds) still returns nothing. A long wait calls up to ten times less
+    often, since most calls start a program."""
+    start = time.monotonic()
+    end = start + patient(seconds)
     while True:
         last = time.monotonic() >= end
         if found := what():
             return found
         if last:
             raise Failed(sentence() if callable(sentence) else sentence)
-        time.sleep(every)
+        now = time.monotonic()
+        time.sleep(max(every, min((now - start) / 8, 10 * every, 1, end - now)))
 
 
 def wait_for(what, seconds, condition):
