@@ -191,7 +191,8 @@ def targets():
                  given=("staged_delivery", "weirctl delivery target delete {redshift}"))
     yield change("weir_CreateTarget invoked SOURCE=queue", "weirctl delivery target create {invoked} --function {url}",
                  given=("queue_delivery", "weirctl delivery target delete {invoked}"))
-    yield look("weir_DescribeTarget target", "weirctl delivery target list", "GET /targets", shows="{target}")
+    yield look("weir_DescribeTarget target", "weirctl delivery target list", shows="{target}")
+    yield look("weir_DescribeTarget target", "GET /targets", shows='"name": ?"{target}"')  # a catalog names it as its store
     yield change("weir_DeleteTarget target", "weirctl delivery target delete {target}", "DELETE /targets/{target}")
     yield change("weir_CreateSchema new_schema", "weirctl delivery schema create {new_schema} --columns 'a int'")
     yield change("weir_UpdateSchema schema", "weirctl delivery schema update {schema} --columns 'b int'")
