@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import threading
 import time
 
 import pytest
@@ -459,3 +460,32 @@ def test_a_restore_keeps_to_the_rate_limit_of_the_store(start, part):
     assert any(one.status == 429 for one in archive.way.answered)
     records.check()
     assert not archive.status()["problems"]
+
+
+@pytest.mark.s3
+def test_a_shard_uploads_during_its_repair(start):
+    """The repair reads the directories of all packs, which are slow until a new piece is committed."""
+    def delay(method, path, _):
+        if method == "GET" and os.path.basename(path) in packs:
+            read_packs.add(os.path.basename(path))
+            is_uploaded.wait(3)
+    archive, is_uploaded, read_packs = start(), threading.Event(), set()
+    records = archive.create("s", local="24h")
+    for _ in range(10):
+        records.put(10)
+        wait_safe(archive)
+    ctl(archive, "stream archive s --local 5s")
+    records.wait_dropped()
+    packs = {os.path.basename(name) for name in archive.store.sizes(PREFIX) if "/packs/" in name}
+    pieces = records.status()["pieces"]
+    archive.way.rejects = delay
+    archive.store.delete(*holders(records, 0, ".piece"))
+    read(records, "2s")
+    archive.wait("the repair begins", lambda: read_packs)
+    records.put(100)
+    archive.wait("a piece is committed", lambda: records.status()["pieces"] > pieces)
+    assert read_packs < packs
+    is_uploaded.set()
+    wait_reported(records, set())
+    records.wait_dropped()
+    records.check()

@@ -60,7 +60,8 @@ static enum status note_object(void *context, const char *name, uint64_t bytes)
     object.bytes = min_u64(bytes, ARCHIVE_OBJECT_BYTES);
     const struct copy copy = {.kind = kind == ARCHIVE_PAGE ? COPY_PAGE : COPY_PIECE,
                               .object = object};
-    return kind == ARCHIVE_HEAD ? STATUS_OK : add(copies, copy);
+    enum status status = kind == ARCHIVE_HEAD ? STATUS_OK : add(copies, copy);
+    return status == STATUS_OK ? upload_during_repair(copies->job) : status;
 }
 
 /* Pieces and pages sort by their first offsets, and heads after them. */

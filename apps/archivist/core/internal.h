@@ -112,6 +112,9 @@ NODISCARD enum status tree_commit(struct tree *tree, const struct archive_tip *t
 
 /* Makes a piece of a chain that continues the row, and commits it. Needs the lease. */
 NODISCARD enum status upload_piece(struct archive_job *job, struct chain *chain);
+/* Lets job->uploads, if there is one, commit the pieces that are due. The job keeps its own row.
+ * FENCED: the repair has to begin again. */
+NODISCARD enum status upload_during_repair(struct archive_job *job);
 
 /* ---- pack.c ---- */
 

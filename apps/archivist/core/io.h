@@ -31,6 +31,8 @@ struct archive_log {
 /* Anything but OK ends the listing, which returns it. It may use the io. */
 typedef enum status archive_visit(void *context, const char *name, uint64_t bytes);
 
+struct archive_job;
+
 struct archive_io {
     void *context;
 
@@ -64,6 +66,10 @@ struct archive_io {
 
     /* An alarm is about to be raised; `why` names the object. May be NULL. */
     void (*on_damage)(void *context, const struct error *why);
+
+    /* Asked often during a repair: whether `uploads` is to look at its shard's log now. It then brings
+     * the times of that job's view up to date. Returns at once. May be NULL. */
+    bool (*look_is_due)(void *context, struct archive_job *uploads);
 
     /* ---- brokers ---- */
 

@@ -53,6 +53,7 @@ struct archive_job {
     struct archive_view view;
     struct archive_row row;        /* follows the job's changes */
     struct archive_tenure *tenure; /* NULL for jobs that need no lease */
+    struct archive_job *uploads;   /* during a repair: it goes on above the tip, with this tenure */
     struct error error;            /* why it has failed */
 };
 

@@ -233,9 +233,13 @@ static enum status load_pack(void *context, const char *name, uint64_t bytes)
     const struct loading *loading = context;
     struct archive_packs *all = loading->out;
     AUTO(buf_release) struct buf directory = {0};
-    enum status status = archive_name_time(name) == 0 || strlen(name) >= ARCHIVE_NAME_BYTES
-                             ? STATUS_NOT_FOUND
-                             : pack_get_directory(loading->job, name, &directory);
+    enum status status = upload_during_repair(loading->job);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    status = archive_name_time(name) == 0 || strlen(name) >= ARCHIVE_NAME_BYTES
+                 ? STATUS_NOT_FOUND
+                 : pack_get_directory(loading->job, name, &directory);
     if (status == STATUS_DENIED && job_knows_line(loading->job, archive_name_line(name)) &&
         archive_name_time(name) > archive_name_time(all->withheld.text)) {
         memcpy(all->withheld.text, name, strlen(name) + 1);

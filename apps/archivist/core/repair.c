@@ -5,7 +5,7 @@
 #include "apps/archivist/core/salvage.h"
 #include "base/array.h"
 
-enum { VERIFIED_BYTES_MAX = 256 * 1024 * 1024 }; /* in one job, for which uploads wait */
+enum { VERIFIED_BYTES_MAX = 256 * 1024 * 1024 }; /* in one job */
 
 struct repair {
     struct archive_job *job;
@@ -14,6 +14,7 @@ struct repair {
     bool is_headless; /* `tree` is the marked one, or empty */
     bool has_changed;
     uint64_t verified_bytes;
+    uint64_t appended_ms;        /* of the last piece that `tree` has got */
     struct archive_range *holes; /* in order */
     size_t hole_count, hole_capacity;
 };
@@ -31,6 +32,7 @@ static enum status repair_open(struct repair *r, uint64_t from)
     enum status status = tree_open(job, &job->row.head, false, &r->tree);
     r->has_changed = r->is_headless = job_is_damage(status);
     if (r->is_headless) {
+        job->uploads = NULL; /* there is no head to append to */
         tree_free(&r->tree);
         status = tree_open(job, &job->row.mark.head, false, &r->tree);
     }
@@ -84,12 +86,49 @@ static enum status report_holes(struct repair *r, uint64_t last_ms)
     return status;
 }
 
-static enum status clear_between_holes(struct repair *r)
+static enum status clear_between_holes(struct repair *r, uint64_t end)
 {
     enum status status = STATUS_OK;
     for (size_t i = 0; i <= r->hole_count && status == STATUS_OK; i++) {
         status = ranges_clear(r->job, i == 0 ? 0 : r->holes[i - 1].end,
-                              i < r->hole_count ? r->holes[i].begin : r->job->row.tip.end);
+                              i < r->hole_count ? r->holes[i].begin : end);
+    }
+    return status;
+}
+
+static enum status append_piece(struct repair *r, struct archive_entry piece,
+                                struct archive_tip *tip)
+{
+    piece.last_ms = r->appended_ms = max_u64(r->appended_ms, piece.last_ms);
+    piece.bytes_before = tip->bytes;
+    piece.pieces_before = tip->pieces++;
+    tip->bytes += piece.batch_bytes;
+    return tree_add(r->tree, &piece);
+}
+
+/* Takes over the pieces that were committed during the repair, with their producers and their row. */
+static enum status append_uploads(struct repair *r, struct archive_tip *tip)
+{
+    struct archive_job *job = r->job;
+    const struct archive_tip repaired = *tip;
+    AUTO(tree_free) struct tree *newest = NULL;
+    job->row = job->uploads->row;
+    *tip = job->row.tip;
+    tip->bytes = repaired.bytes;
+    tip->pieces = repaired.pieces;
+    enum status status = tree_open(job, &job->row.head, false, &newest);
+    for (uint64_t offset = repaired.end; status == STATUS_OK && offset < tip->end;) {
+        const struct archive_entry *piece = NULL;
+        status = tree_find(newest, offset, 0, &piece);
+        if (status == STATUS_OK) {
+            offset = piece->object.end;
+            status = append_piece(r, *piece, tip);
+        }
+    }
+    if (status == STATUS_OK) {
+        buf_release(&r->tree->head.producers);
+        r->tree->head.producers = newest->head.producers;
+        newest->head.producers = (struct buf){0};
     }
     return status;
 }
@@ -98,16 +137,14 @@ static enum status clear_between_holes(struct repair *r)
 static enum status commit(struct repair *r, struct archive_tip tip, struct archive_range lineage)
 {
     enum status status = STATUS_OK;
-    uint64_t last_ms = 0;
     for (size_t i = 0; i < r->salvage.count && status == STATUS_OK; i++) {
-        struct archive_entry piece = r->salvage.pieces[i];
-        piece.last_ms = last_ms = max_u64(last_ms, piece.last_ms);
-        piece.bytes_before = tip.bytes;
-        piece.pieces_before = tip.pieces++;
-        tip.bytes += piece.batch_bytes;
-        status = tree_add(r->tree, &piece);
+        status = append_piece(r, r->salvage.pieces[i], &tip);
+        status = status == STATUS_OK ? upload_during_repair(r->job) : status;
     }
-    tip.last_ms = max_u64(tip.last_ms, last_ms);
+    if (status == STATUS_OK && r->job->uploads != NULL && r->job->uploads->row.tip.end > tip.end) {
+        status = append_uploads(r, &tip);
+    }
+    tip.last_ms = max_u64(tip.last_ms, r->appended_ms);
     r->tree->head.has_holes |= r->hole_count > 0;
     return status == STATUS_OK ? tree_commit(r->tree, &tip, lineage) : status;
 }
@@ -198,6 +235,7 @@ static void add_logs(struct salvage *s)
 enum status repair_tree(struct archive_job *job, const struct archive_packs *packs)
 {
     const struct archive_row *row = &job->row;
+    const uint64_t end = row->tip.end;
     bool has_brokers = row->state != ARCHIVE_RESTORING;
     AUTO(repair_release) struct repair r = {.job = job};
     enum status status = repair_open(&r, row->first.offset);
@@ -207,8 +245,9 @@ enum status repair_tree(struct archive_job *job, const struct archive_packs *pac
     if (status == STATUS_OK && has_brokers) {
         add_logs(&r.salvage);
     }
-    for (uint64_t offset = row->first.offset; status == STATUS_OK && offset < row->tip.end;) {
+    for (uint64_t offset = row->first.offset; status == STATUS_OK && offset < end;) {
         status = repair_next(&r, &offset);
+        status = status == STATUS_OK ? upload_during_repair(job) : status;
     }
     if (status == STATUS_OK && r.has_changed) {
         struct archive_tip tip = row->tip;
@@ -219,7 +258,7 @@ enum status repair_tree(struct archive_job *job, const struct archive_packs *pac
         status = commit(&r, tip, (struct archive_range){0});
     }
     status = status == STATUS_OK ? report_holes(&r, 0) : status;
-    status = status == STATUS_OK ? clear_between_holes(&r) : status;
+    status = status == STATUS_OK ? clear_between_holes(&r, end) : status;
     /* A new tree may have pieces unread from a page, and in a lost range no reader reports them. */
     job->tenure->is_repair_whole =
         status == STATUS_OK && has_brokers && !r.salvage.has_log_failed && !r.has_changed;

@@ -298,6 +298,7 @@ enum status salvage_fill(struct salvage *s, uint64_t begin, uint64_t end)
         uint64_t at = useful_at(s, copy);
         if (at == s->at) {
             status = take_copy(s, copy);
+            status = status == STATUS_OK ? upload_during_repair(s->job) : status;
         } else if (s->copies.packs == NULL) {
             status = add_packs(s);
         } else {

@@ -6,7 +6,7 @@
 #include "base/idmap.h"
 
 enum { PIECE_MS_MAX = 6 * 3600 * 1000, REPAIR_MS_MAX = 3600 * 1000, MARK_AHEAD_MS = 60000 };
-enum { LONG_REPAIR_PIECES = 10000, TURN_RESERVED_MS = 30000 };
+enum { LONG_REPAIR_PIECES = 10000, TURN_RESERVED_MS = 30000, PIECES_PER_LOOK = 16 };
 
 static const struct bytes none = {0};
 
@@ -159,7 +159,8 @@ static enum status meet_log(struct archive_job *job, const struct archive_log *l
     return status == STATUS_OK ? STATUS_MORE : status;
 }
 
-static enum status follow_log(struct archive_job *job)
+/* A repair can take over new pieces, but no other change of the row. */
+static enum status look_at_log(struct archive_job *job, bool only_appends)
 {
     const struct archive_row *row = &job->row;
     struct archive_log log;
@@ -173,7 +174,7 @@ static enum status follow_log(struct archive_job *job)
         return STATUS_OK;
     }
     if (row->chain_ms == 0 || row->tip.end < log.start.end) {
-        return meet_log(job, &log);
+        return only_appends ? STATUS_OK : meet_log(job, &log);
     }
     if (log.commit < row->tip.end) {
         return error_set(&job->error, STATUS_UNAVAILABLE,
@@ -187,6 +188,30 @@ static enum status follow_log(struct archive_job *job)
         return status;
     }
     return job_has_lease(job) ? upload(job, &log) : job_take(job);
+}
+
+static enum status follow_log(struct archive_job *job)
+{
+    return look_at_log(job, false);
+}
+
+/* Failed uploads do not hold the repair up; follow_log() reports them after it. */
+enum status upload_during_repair(struct archive_job *job)
+{
+    struct archive_job *uploads = job->uploads;
+    const struct archive_io *io = job->io;
+    if (uploads == NULL || io->look_is_due == NULL || !io->look_is_due(io->context, uploads)) {
+        return STATUS_OK;
+    }
+    enum status status = STATUS_MORE;
+    for (int i = 0; i < PIECES_PER_LOOK && status == STATUS_MORE && job_has_lease(job); i++) {
+        status = look_at_log(uploads, true);
+    }
+    job->tenure->attempt++; /* both may write a page or a head of the same offsets */
+    return job_has_lease(job) && uploads->row.first.offset == job->row.first.offset
+               ? STATUS_OK
+               : error_set(&job->error, STATUS_FENCED,
+                           "the shard's row has changed during its repair");
 }
 
 /* ---- retention ---- */
@@ -309,9 +334,15 @@ static enum status repair(struct archive_job *job)
     if (hash_losses(&job->row) != tenure->ranges_hash || job->view.now_ms < tenure->damage_ms) {
         tenure->damage_ms = job->view.now_ms;
     }
+    struct archive_job uploads = *job;
+    job->uploads = &uploads;
     enum status status = repair_tree(job, NULL);
+    job->uploads = NULL;
     tenure->repair_ms = job->view.now_ms;
     tenure->ranges_hash = hash_losses(&job->row);
+    if (uploads.row.tip.end > job->row.tip.end) {
+        job->row = uploads.row; /* the repair has committed nothing */
+    }
     return status;
 }
 

@@ -181,6 +181,33 @@ static void log_result(struct slot *slot, enum status status, const struct archi
     slot->failure = status;
 }
 
+static uint64_t look_interval_ms(const struct archive_view *view)
+{
+    return min_u64(view->lag_ms / 4, LOOK_MS_MAX);
+}
+
+/* The interval begins after the uploads, so that slow ones cannot starve the repair. */
+static bool look_is_due(void *context, struct archive_job *uploads)
+{
+    struct lane *lane = context;
+    struct worker *worker = lane->worker;
+    uint64_t now_ms = clock_steady_ms();
+    if (now_ms < lane->look_due_ms) {
+        return false;
+    }
+    bool is_due = lane->look_due_ms != 0;
+    lane->look_due_ms = is_due ? 0 : now_ms + look_interval_ms(&uploads->view);
+    worker_lock(worker);
+    uploads->view.now_ms = worker->view.now_ms;
+    uploads->view.flush_ms = worker->view.flush_ms;
+    struct slot *slot = slot_find(worker, uploads->row.shard);
+    if (slot != NULL) {
+        slot->tenure.pending_bytes = uploads->tenure->pending_bytes; /* packs skip a busy shard */
+    }
+    worker_unlock(worker);
+    return is_due;
+}
+
 /* With the lock, which it gives up while the job runs. */
 static void advance(struct lane *lane, struct slot *slot, struct archive_job job)
 {
@@ -199,6 +226,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
     job.view.defers_repair = is_long && !has_turn;
     worker_unlock(worker);
     lane->was_denied = false;
+    lane->look_due_ms = 0;
     objects_wait_if_throttled(lane->objects, restores || has_turn);
     enum status status = restores ? restore(worker, &job) : archive_advance(&job);
     worker_lock(worker);
@@ -221,7 +249,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
         store_note_stuck(worker, &job.error);
         worker->is_withheld = lane->was_denied;
     }
-    uint64_t look_ms = min_u64(job.view.lag_ms / 4, LOOK_MS_MAX);
+    uint64_t look_ms = look_interval_ms(&job.view);
     bool is_awaited =
         slot->row.state == ARCHIVE_ACTIVE && slot_safe_ms(worker, slot) < worker->view.flush_ms;
     schedule(worker, slot,
@@ -233,6 +261,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
 void shards_upload(struct lane *lane)
 {
     struct worker *worker = lane->worker;
+    lane->io.look_is_due = look_is_due;
     worker_lock(worker);
     while (!worker_is_stopping(worker)) {
         uint64_t now_ms = clock_steady_ms(), next_ms = heap_next(&worker->due);

@@ -165,7 +165,8 @@ struct lane {
     struct objects *objects;
     struct location location;
     uint64_t location_version, line;
-    bool was_denied; /* by a broker, during the current upload */
+    bool was_denied;      /* by a broker, during the current upload */
+    uint64_t look_due_ms; /* steady: when its repair next lets the shard upload; 0: not set yet */
     uint64_t old_lines[OLD_LINES_MAX];
 };
 

@@ -256,23 +256,24 @@ static bool print_situations(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option known[] = {{"from", required_argument, NULL, 'f'},
-                                          {"count", required_argument, NULL, 'c'},
-                                          {"mutant", required_argument, NULL, 'm'},
-                                          {"trace", no_argument, NULL, 't'},
-                                          {NULL, 0, NULL, 0}};
+    static const struct option known[] = {
+        {"from", required_argument, NULL, 'f'},   {"count", required_argument, NULL, 'c'},
+        {"mutant", required_argument, NULL, 'm'}, {"long-repairs", no_argument, NULL, 'l'},
+        {"trace", no_argument, NULL, 't'},        {NULL, 0, NULL, 0}};
     uint64_t values[128] = {['f'] = 1, ['c'] = 1};
     for (int c; (c = getopt_long(argc, argv, "", known, NULL)) != -1;) {
         values[c] = optarg == NULL ? 1 : strtoull(optarg, NULL, 10);
     }
     if (values['?'] != 0) {
-        (void)fprintf(stderr,
-                      "usage: weir-archive-sim [--from SEED] [--count N] [--mutant N] [--trace]\n");
+        (void)fprintf(
+            stderr,
+            "usage: weir-archive-sim [--from SEED] [--count N] [--mutant N] [--long-repairs] [--trace]\n");
         return 2;
     }
     weir_mutant = (int)values['m'];
     for (uint64_t seed = values['f']; seed < values['f'] + values['c']; seed++) {
         world.seed = seed;
+        world.has_long_repairs = values['l'] != 0;
         world.has_trace = values['t'] != 0;
         rng_init(&world.rng, seed);
         run_seed();

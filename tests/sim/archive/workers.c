@@ -1,9 +1,19 @@
 /* Unlike real workers these all work on every shard, so that they take leases from each other. */
 #include "tests/sim/archive/world.h"
 
+static bool look_is_due(void *context, struct archive_job *uploads)
+{
+    const struct task *task = context;
+    if (!world.has_long_repairs || task == NULL || !once_in(6)) {
+        return false;
+    }
+    uploads->view.now_ms = max_u64(uploads->view.now_ms, task->worker->known_ms);
+    return true;
+}
+
 void io_connect(struct archive_io *io, struct task *task)
 {
-    *io = (struct archive_io){.context = task};
+    *io = (struct archive_io){.context = task, .look_is_due = look_is_due};
     store_connect(io);
     brokers_connect(io);
     controllers_connect(io);

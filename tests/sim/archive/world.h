@@ -102,7 +102,8 @@ struct world {
     bool keeps_all;  /* workers are told that nothing expires, so no new garbage is made */
     bool has_losses; /* losses.c checks the reads */
     bool denies_deletes;
-    uint32_t fault_odds; /* one request in so many goes wrong */
+    bool has_long_repairs; /* shards upload during them */
+    uint32_t fault_odds;   /* one request in so many goes wrong */
 
     struct idmap objects, batches;
     struct late_request {
