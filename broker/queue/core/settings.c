@@ -33,7 +33,9 @@ static void inherit_expiry(struct part *part, const Weir__QueueRow *row)
 /* Some expired messages cannot be removed at once, so the description says which they are. */
 static void note_raise(struct part *part, const Weir__QueueRow *row)
 {
-    if (row->raised_ms - row->expired_ms == part->retention_s * UINT64_C(1000)) {
+    /* The log may have missed a raise. What a longer retention had expired, its own has too. */
+    if (part->retention_s != 0 &&
+        row->raised_ms - row->expired_ms >= part->retention_s * UINT64_C(1000)) {
         inherit_expiry(part, row);
     }
     if (part->messages > 0 && !is_over_stream(part) &&

@@ -12,10 +12,11 @@ bool control_note_retention(struct db *db, const struct db_stream *stream,
     if (attributes->archive_local_s != 0) { /* there, raising it undoes a shortening */
         return archive_note_retention(db, stream, attributes, hours);
     }
-    uint64_t kept_ms = (uint64_t)stream->retention_hours * 3600 * 1000,
-             now_ms = db_meta(db)->time_ms;
+    uint64_t kept_ms = (uint64_t)stream->retention_hours * 3600 * 1000, now_ms = db_command_ms(db);
+    /* A clock that was ahead may have dated the stream too. */
+    uint64_t created_ms = now_ms < db_meta(db)->time_ms ? 0 : stream->created_ms;
     if (hours <= stream->retention_hours ||
-        now_ms <= max_u64(stream->created_ms, attributes->expired_ms) + kept_ms ||
+        now_ms <= max_u64(created_ms, attributes->expired_ms) + kept_ms ||
         !command_has_reached(db, COMMAND_VERSION_6)) {
         return false;
     }

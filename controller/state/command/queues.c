@@ -269,11 +269,15 @@ void queue_keep_key_name(struct queue_change *c, char **key_name, const char *fo
     }
 }
 
+/* A part may not have seen the previous raise yet, so that one stays if it had expired more. */
 static void note_expiry(const struct queue_change *c, Weir__QueueRow *row, uint32_t former_s)
 {
-    if (row->settings->retention_s > former_s) {
-        row->raised_ms = c->command->notes_expiry ? c->now_ms : 0;
-        row->expired_ms = row->raised_ms - min_u64(row->raised_ms, former_s * UINT64_C(1000));
+    uint64_t now_ms = c->command->notes_expiry ? db_command_ms(c->db) : 0;
+    uint64_t expired_ms = now_ms - min_u64(now_ms, former_s * UINT64_C(1000));
+    if (row->settings->retention_s > former_s &&
+        (expired_ms >= row->expired_ms || now_ms < row->raised_ms)) {
+        row->raised_ms = now_ms;
+        row->expired_ms = expired_ms;
     }
 }
 

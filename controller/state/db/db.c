@@ -222,6 +222,12 @@ void db_time_advance(struct db *db, uint64_t time_ms)
     if (time_ms > db->meta.time_ms && time_ms <= INT64_MAX) {
         db->meta.time_ms = time_ms;
     }
+    db->command_ms = time_ms < db->meta.time_ms ? time_ms : db->meta.time_ms;
+}
+
+uint64_t db_command_ms(const struct db *db)
+{
+    return db->command_ms;
 }
 
 void db_cluster_set(struct db *db, const uint8_t cluster[CLUSTER_ID_BYTES])

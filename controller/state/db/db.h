@@ -126,6 +126,8 @@ uint64_t db_history_bound(const struct db *db, uint64_t usual);
 void db_history_divide(struct db *db, uint32_t divisor);
 
 void db_time_advance(struct db *db, uint64_t time_ms);
+/* The time of the command that is applied. It is below the state's after a clock was ahead. */
+uint64_t db_command_ms(const struct db *db);
 void db_cluster_set(struct db *db, const uint8_t cluster[CLUSTER_ID_BYTES]);
 uint32_t db_stream_id_take(struct db *db);
 uint64_t db_producers_take(struct db *db, uint64_t count); /* the first of them */

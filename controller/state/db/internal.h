@@ -57,6 +57,7 @@ struct db {
     char *path;
     sqlite3_stmt *statement[DB_STATEMENT_COUNT];
     struct db_meta meta;
+    uint64_t command_ms;
     struct db_changes changes;
     struct db_counts counts;
     struct db_queue_totals queues;

@@ -289,7 +289,7 @@ RIG_TEST(a_raised_retention_brings_nothing_back_while_removals_take_several_turn
     raise_retention_after_expiry(false);
 }
 
-RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
+static void raise_during_failover(uint64_t former_ms)
 {
     rig_queue(JOBS)->settings.retention_s = 60;
     SEND(JOBS, "a");
@@ -299,10 +299,20 @@ RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
     SEND(JOBS, "c d");
     rig_pass(50 * SECOND);
     rig_queue(JOBS)->row.raised_ms = rig.now_ms;
-    rig_queue(JOBS)->row.expired_ms = rig.now_ms - MINUTE;
+    rig_queue(JOBS)->row.expired_ms = rig.now_ms - former_ms;
     rig_queue(JOBS)->settings.retention_s = 24 * 3600;
     rig_fail_over(rig.end);
     assert_receives("c d", JOBS);
+}
+
+RIG_TEST(a_retention_that_is_raised_during_a_failover_brings_nothing_back)
+{
+    raise_during_failover(MINUTE);
+}
+
+RIG_TEST(a_retention_that_is_raised_twice_during_a_failover_brings_nothing_back)
+{
+    raise_during_failover(65 * SECOND);
 }
 
 RIG_TEST(a_raise_by_a_clock_that_was_ahead_expires_nothing)

@@ -326,6 +326,12 @@ TEST_IN(script_set_up, script_tear_down, raising_the_retention_notes_what_has_ex
     assert_false(control_note_retention(script->db, &stream, &a, 48));
     assert_int_equal(a.expired_ms, 91000000 - 12 * 3600000);
     assert_int_equal(a.expired_hours, 12);
+    db_begin(script->db);
+    db_time_advance(script->db, 900000000); /* by a clock that is ahead */
+    db_time_advance(script->db, 200000000);
+    assert_int_equal(db_commit(script->db, 101, 0, NULL), STATUS_OK);
+    assert_true(control_note_retention(script->db, &stream, &a, 48));
+    assert_int_equal(a.expired_ms, 200000000 - 24 * 3600000);
 }
 
 #define K  "00000000-0000-0000-0000-00000000000a"

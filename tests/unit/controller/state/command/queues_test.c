@@ -101,6 +101,26 @@ static uint64_t expired_ms_after(uint32_t retention_s, bool notes_expiry)
     return row("a")->expired_ms;
 }
 
+TEST_IN(set_up, tear_down, a_second_raise_keeps_what_the_first_had_expired)
+{
+    EXPECT(OK, CREATE, "a");
+    rows.clock_ms += DAY_MS;
+    (void)expired_ms_after(60, true);
+    uint64_t expired_ms = expired_ms_after(3600, true);
+    assert_int_equal(expired_ms_after(7200, true), expired_ms);
+}
+
+TEST_IN(set_up, tear_down, a_raise_is_not_dated_by_a_clock_that_was_ahead_before)
+{
+    EXPECT(OK, CREATE, "a");
+    rows.clock_ms += 2 * DAY_MS;
+    (void)expired_ms_after(60, true);
+    (void)expired_ms_after(120, true);
+    rows.clock_ms -= DAY_MS;
+    uint64_t expired_ms = expired_ms_after(3600, true);
+    assert_int_equal(expired_ms, rows.clock_ms - 120000);
+}
+
 TEST_IN(set_up, tear_down, a_raised_retention_notes_what_has_expired)
 {
     EXPECT(OK, CREATE, "a");
@@ -109,6 +129,7 @@ TEST_IN(set_up, tear_down, a_raised_retention_notes_what_has_expired)
     assert_int_equal(expired_ms_after(120, false), 0);
     uint64_t expired_ms = expired_ms_after(3600, true);
     assert_int_equal(expired_ms, rows.clock_ms - 120000);
+    rows.clock_ms += DAY_MS;
     expired_ms = expired_ms_after(7200, true);
     assert_int_equal(expired_ms, rows.clock_ms - 3600000);
     assert_int_equal(expired_ms_after(9000, false), 0);
