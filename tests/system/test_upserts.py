@@ -4,6 +4,8 @@ import contextlib
 import itertools
 import json
 import random
+import shutil
+import time
 
 import pytest
 
@@ -215,29 +217,91 @@ def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired)
         table.becomes([], [odd])
 
 
-def test_a_repaired_function_repeats_no_row(table, subscribers):
-    """The commit waits at a gate until the worker is dead."""
+ODD, EVEN, BAD = {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}, {"id": 4, "v": "bad"}
+
+
+def picky_function(table, subscribers):
+    """Creates a target of the table's name, which fails the records in the list that is returned."""
     def respond(request):
-        return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
+        return 200, {"records": [record | {"result": "ProcessingFailed" if json.loads(base64.b64decode(record["data"])) in failing else "Ok"}
                                  for record in request.json()["records"]]}
-    is_picky = True
-    table.sql("""CREATE TABLE $t (id int, v text); CREATE TABLE $t_gate (id int);
+    failing = [ODD]
+    table.rig.ctl("target", "create", table.name, "--function", subscribers(respond).url)
+    return failing
+
+
+def kill_during_commit(table, subscribers, records):
+    """Then repairs the function. The commit waits for a row in $t_gate."""
+    failing = picky_function(table, subscribers)
+    table.sql("""CREATE TABLE $t (id int, v text CHECK (v <> 'bad')); CREATE TABLE $t_gate (id int);
         CREATE FUNCTION $t_defer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL DEFERRED; RETURN new; END $$;
         CREATE FUNCTION $t_wait() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
             WHILE NOT EXISTS (TABLE $t_gate) LOOP PERFORM pg_sleep(0.2); END LOOP; RETURN new; END $$;
         CREATE TRIGGER t BEFORE INSERT ON $t FOR EACH ROW EXECUTE FUNCTION $t_defer();
         CREATE CONSTRAINT TRIGGER u AFTER INSERT ON $t DEFERRABLE FOR EACH ROW EXECUTE FUNCTION $t_wait()""")
-    table.rig.ctl("target", "create", "repeated", "--function", subscribers(respond).url)
-    table.deliver("id int, v string", [odd := {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], keys=None,
-                  options=("--through", "repeated", "--backup", "lake"))
+    table.deliver("id int, v string", records, keys=None, options=("--through", table.name, "--backup", "lake"))
     wait_for("a commit waits", 30, lambda: table.sql("SELECT query FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "COMMIT")
     table.rig.cluster.local("kill", "delivery-1")
-    is_picky = False
+    failing.clear()
+
+
+def test_a_repaired_function_repeats_no_row(table, subscribers):
+    kill_during_commit(table, subscribers, [ODD, EVEN, BAD])
+    table.rig.cluster.local("start", "delivery-1")
+    wait_for("the repetition waits too", 60,
+             lambda: table.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event IN ('PgSleep', 'transactionid')") == "2")
+    table.sql("INSERT INTO $t_gate VALUES (1)")
+    table.put({"id": 3, "v": "later"})
+    assert (table.counted(4), table.rows()) == ((2, 2), [(2, "even"), (3, "later")])
+    table.becomes([(2, "even"), (3, "later")], [ODD, BAD])
+
+
+def test_a_repaired_function_loses_no_row_of_release_1_0(table, subscribers):
+    """That release writes no mark with the number 9, and stores errors after the commit."""
+    kill_during_commit(table, subscribers, [ODD, EVEN])
     table.sql("INSERT INTO $t_gate VALUES (1)")
     wait_for("the commit ends", 30, table.rows)
+    table.sql("DELETE FROM weir_delivery WHERE id LIKE '%/9' AND xmin::text::bigint = (SELECT max(xmin::text::bigint) FROM weir_delivery)")
+    shutil.rmtree(table.rig.lake / f"{table.name}-errors")
     table.rig.cluster.local("start", "delivery-1")
+    assert table.counted(2) == (0, 2)
     table.put({"id": 3, "v": "later"})
-    table.becomes([(2, "even"), (3, "later")], [odd])
+    table.becomes([(2, "even"), (3, "later")], [ODD, EVEN])
+
+
+def test_a_repaired_function_repeats_no_object(table, subscribers):
+    failing, rig, name = picky_function(table, subscribers), table.rig, table.name
+    (rig.lake / f"{name}-errors").touch()  # the errors wait, after the data
+    rig.cluster.create(name, shards=1)
+    table.put(ODD)
+    time.sleep(1.1)  # names have seconds
+    table.put(EVEN)
+    table.ctl("create", "--stream", name, "--target", "lake", "--through", name, "--interval", "3s", "--prefix", f"{name}/!{{timestamp:yyyy}}/",
+              "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
+    rig.waits(name, f"{name}-errors")
+    failing.clear()
+    rig.kill_worker()
+    assert (table.counted(2), rig.lines(name)) == ((2, 0), [json.dumps(ODD), json.dumps(EVEN)])
+
+
+def test_a_repaired_function_with_partition_keys_waits_at_a_table(table, subscribers):
+    """Only a target that changes its kind brings partition keys to a table."""
+    failing, rig, name = picky_function(table, subscribers), table.rig, table.name
+    table.target = f"{name}-changing"
+    table.sql("CREATE TABLE $t (id int, v text)")
+    rig.ctl("target", "create", table.target, "--folder", str(rig.lake))
+    table.deliver("id int, v string", [], keys=None, options=("--through", name, "--partition", "v=.v", "--prefix", "!{partitionKeyFromQuery:v}/"))
+    rig.ctl("target", "update", table.target, "--postgres", table.database.url)
+    rig.kill_worker()  # it knows the new target
+    table.put(ODD, EVEN)
+    rig.waits(name, "backup")
+    failing.clear()
+    rig.kill_worker()
+    rig.waits(name, "partition keys")
+    table.ctl("update", "--partition", "", "--prefix", "")
+    rig.waits(name, "delivery release")
+    table.ctl("release")
+    table.becomes([(1, "odd"), (2, "even")])
 
 
 def test_faults_of_the_table_reject_nothing(table):
@@ -368,13 +432,16 @@ def test_health_reports_rows_that_the_database_has_lost(table, goes_on):
     table.becomes([(1,), (2,)] if goes_on else [(1,)])
 
 
-@pytest.mark.parametrize("change", ["worker", "shards"])
+@pytest.mark.parametrize("change", ["worker", "shards", "url"])
 def test_the_next_lease_notices_lost_rows(table, cluster, change):
     def has_gap():
         return f"{table.name} has a gap" in cluster.run("weirctl", "health", check=False).stdout
 
     def put_under_next_lease(n):
         if change == "worker":
+            table.rig.kill_worker()
+        elif change == "url":
+            table.rig.ctl("target", "update", "db", "--postgres", table.database.url + ("?sslmode=disable" if n == 2 else ""))
             table.rig.kill_worker()
         else:
             cluster.run("weirctl", "stream", "reshard", table.name, str(4 - n))

@@ -332,7 +332,7 @@ enum status iceberg_commit(const struct sending *s, const struct place *place, s
                                    .mark = committer_mark(t, &parcel),
                                    .is_leased = parcel.is_leased,
                                    .lease = parcel.lease};
-    window.mark.rejected = group_records_with_errors(p->group, buf_bytes(&p->receipt.failed));
+    window.mark.rejected = progress_rejected(s, p);
     committer_submit(s, &table.catalog, &window);
     p->may_be_committed |= window.is_uncertain;
     if (window.status == STATUS_OK || window.is_uncertain) {

@@ -12,7 +12,8 @@
 
 enum {
     LOOK_MS = 30000,    /* however quiet it is */
-    COMMIT_CHECKS = 20, /* one every LOOK_MS; then an idle database is left alone */
+    COMMIT_CHECKS = 20, /* one every LOOK_MS; then an idle database may sleep */
+    IDLE_CHECK_MS = 3600 * 1000,
     MEMORY_WAIT_MS = 20,
     PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
     MEMORY_SHARES = 4,      /* one window has at most so much of it */
@@ -121,7 +122,7 @@ static void report_lost_rows(const struct lane *lane, struct sink *sink)
         delivery_count_gap(lane->delivery);
         trace(
             TRACE_ERROR, "delivery",
-            "%s, %s: the database has lost committed rows, as in a failover or a restore; weirctl delivery rewind delivers them again",
+            "%s, %s: the database lacks committed rows, as after a failover, a restore or a move to another database; weirctl delivery rewind delivers them again",
             lane->delivery->name, weir_lease_shard(lane->lease));
     }
 }
@@ -134,8 +135,13 @@ static void check_last_commit(struct lane *lane, struct sink *sink)
     struct error ignored;
     struct place *place = place_find_bound(lane->delivery->worker, plan->spec.own_target,
                                            plan->spec.target, plan->spec.function_name, &ignored);
-    if (place == NULL || sink_check_commit(sink, &place->target)) {
-        lane->checks_left--;
+    bool is_due =
+        place != NULL && (lane->checks_left > 0 || place->changed_ms != lane->checked_target_ms ||
+                          clock_steady_ms() >= lane->checked_ms + IDLE_CHECK_MS);
+    if (is_due && sink_check_commit(sink, &place->target)) {
+        lane->checks_left -= lane->checks_left > 0;
+        lane->checked_ms = clock_steady_ms();
+        lane->checked_target_ms = place->changed_ms;
     }
     place_drop(place);
     plan_drop(plan);
@@ -164,7 +170,7 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
     }
     report_lost_rows(lane, sink);
     (void)pthread_mutex_lock(&lane->lock);
-    lane->checks_left = lane->newest->spec.table[0] != '\0' ? COMMIT_CHECKS : 0;
+    lane->checks_left = COMMIT_CHECKS;
     lane->check_due_ms = clock_steady_ms() + LOOK_MS;
     lane->waiting_ms = 0;
     return done;
@@ -182,7 +188,7 @@ static void *run(void *context)
         lane->check_due_ms = clock_steady_ms() + LOOK_MS;
     }
     while (!lane->quit) {
-        if (lane->checks_left > 0 && clock_steady_ms() >= lane->check_due_ms &&
+        if (lane->newest->spec.table[0] != '\0' && clock_steady_ms() >= lane->check_due_ms &&
             !atomic_load(&lane->stop)) {
             check_last_commit(lane, sink);
         }

@@ -7,6 +7,7 @@
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/sha256.h"
 #include "lib/delivery/name/name.h"
 
@@ -76,6 +77,11 @@ enum status object_name(const char *delivery, const struct plan *plan,
     }
     name_facts(plan, group, keys, &facts);
     return name_write(&options, &own, &facts, out);
+}
+
+size_t object_name_tail_bytes(const struct spec *spec, const struct group *group)
+{
+    return UUID_TEXT_BYTES - 1 + strlen(dress_of(spec, group).extension);
 }
 
 enum status object_refuse(const struct group *group, const char *code, const char *text,

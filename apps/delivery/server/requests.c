@@ -127,6 +127,23 @@ enum status progress_refuse(struct progress *p, size_t first, size_t count, cons
     return status;
 }
 
+/* A repetition may find other ones, so a table's mark counts them too. */
+static uint64_t function_errors(const struct sending *s)
+{
+    const struct spec *spec = &s->plan->spec;
+    const struct bundle *bundle = s->transfer->bundle;
+    uint64_t count = 0;
+    for (size_t i = 0; i < bundle->count && has_function_mark(spec); i++) {
+        count += group_is_in(&bundle->groups[i], WINDOW_ERRORS) ? bundle->groups[i].records : 0;
+    }
+    return count;
+}
+
+uint64_t progress_rejected(const struct sending *s, const struct progress *p)
+{
+    return group_records_with_errors(p->group, buf_bytes(&p->receipt.failed)) + function_errors(s);
+}
+
 static bool has_pending(struct progress *p)
 {
     while (p->first < p->group->records && p->receipt.states[p->first] != RECORD_PENDING) {
@@ -147,6 +164,23 @@ static void note_success(const struct sending *s, struct progress *p)
     }
 }
 
+/* Release 1.0 committed before it stored a function's errors. Skipping the group could lose rows, and
+ * storing it could repeat rows. The transaction stays open for its mark. */
+static enum status refuse_doubtful_rows(const struct sending *s, struct progress *p,
+                                        struct error *error)
+{
+    take_back(p, true);
+    if (progress_refuse(
+            p, 0, p->group->records,
+            "the table has this batch, but perhaps not all of it; compare them before a redrive") !=
+        STATUS_OK) {
+        sink_rollback(s->sink);
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    p->receipt.is_open = true;
+    return STATUS_OK;
+}
+
 static enum status send_pending(const struct sending *s, const struct place *place,
                                 struct progress *p, struct error *error)
 {
@@ -159,12 +193,15 @@ static enum status send_pending(const struct sending *s, const struct place *pla
     const struct parcel parcel = progress_parcel(s, p);
     p->type = target->type;
     p->receipt.settled = p->receipt.tried = 0;
-    p->receipt.is_absent = false;
+    p->receipt.is_absent = p->receipt.may_lack_rows = false;
     p->receipt.invocation = INVOCATION_NOT_STARTED;
     enum status status = target->type == TARGET_REDSHIFT ? redshift_send(s, target, p, error)
                          : target->type == TARGET_ICEBERG
                              ? iceberg_stage(s, place, p, error)
                              : sink_send(s->sink, target, &parcel, &p->receipt, error);
+    if (status == STATUS_OK && p->receipt.may_lack_rows) {
+        status = refuse_doubtful_rows(s, p, error);
+    }
     if (!is_database && t->lane != NULL) {
         trial_note_response(t->lane->delivery, s->sink, false);
     }
@@ -278,9 +315,9 @@ static enum status finish(const struct sending *s, const struct place *place, st
         return status;
     }
     const struct parcel parcel = progress_parcel(s, p);
-    uint64_t rejected = p->receipt.is_absent && s->transfer->lane != NULL
-                            ? group_records_with_errors(p->group, buf_bytes(&p->receipt.failed))
-                            : 0;
+    bool stores_count =
+        (p->receipt.is_absent || p->receipt.may_lack_rows) && s->transfer->lane != NULL;
+    uint64_t rejected = stores_count ? progress_rejected(s, p) : 0;
     status = p->type == TARGET_ICEBERG
                  ? iceberg_commit(s, place, p, error)
                  : sink_commit(s->sink, &place->target, &parcel, rejected, error);
@@ -353,10 +390,12 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     return true;
 }
 
-static void count_sent(struct transfer *t, const struct progress *p)
+static void count_sent(const struct sending *s, const struct progress *p)
 {
-    if (p->receipt.rejected_earlier > 0) {
-        transfer_count_undelivered(t, OUTCOME_REJECTED, p->receipt.rejected_earlier,
+    struct transfer *t = s->transfer;
+    if (p->receipt.rejected_earlier > function_errors(s)) {
+        transfer_count_undelivered(t, OUTCOME_REJECTED,
+                                   p->receipt.rejected_earlier - function_errors(s),
                                    "the table has rejected rows; the backup has the reasons");
         transfer_count_group(t, p->group, (struct bytes){0});
     } else {
@@ -384,7 +423,7 @@ enum sent send_records(const struct sending *s, size_t number)
         status = status == STATUS_OK ? finish(s, place, p, &error) : status;
         place_drop(place);
         if (status == STATUS_OK) {
-            count_sent(t, p);
+            count_sent(s, p);
             transfer_count_unmatched(t, &p->receipt.unmatched);
             if (t->lane != NULL) {
                 atomic_fetch_add(&t->lane->delivery->rounded, p->receipt.rounded);

@@ -104,15 +104,21 @@ static bool blames_key_values(const struct sending *s, const struct target *targ
 
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
 static enum sent put_until_done(const struct sending *s, enum place_role role,
-                                const struct made_object *made, bool is_own)
+                                const struct group *group, const struct made_object *made,
+                                bool is_own)
 {
     struct transfer *t = s->transfer;
-    const struct object object = object_of(s, role, made);
+    struct object object = object_of(s, role, made);
+    AUTO(buf_release) struct buf earlier = {0};
     struct retry retry = {0};
     struct error error = {0};
     do {
         struct place *place = place_of(s, role, &error);
         bool is_there = place != NULL, fits = is_there && target_has_objects(place->target.type);
+        if (fits && made->is_data && earlier.size == 0 &&
+            find_earlier_object(s, &place->target, group, &earlier)) {
+            object.key = buf_bytes(&earlier);
+        }
         enum status status =
             fits ? objects_put(sink_objects(s->sink), &place->target, &object, &error)
                  : STATUS_NOT_FOUND;
@@ -178,7 +184,7 @@ static bool put_errors(const struct sending *s, const struct group *like, const 
         .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
     enum sent sent = make_until_done(s, &failed, is_own, &made) ? SENT_ELSEWHERE : SENT_STOPPED;
     while (sent == SENT_ELSEWHERE) {
-        sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &made, is_own);
+        sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &failed, &made, is_own);
     }
     uint64_t count = 0;
     for (size_t i = 0; i < lines->size && sent == SENT; i++) {
@@ -229,7 +235,8 @@ static enum sent write_object(const struct sending *s, const struct group *group
         return put_errors(s, group, type, &made->failed, true) ? SENT : SENT_STOPPED;
     }
     /* Blank records give neither rows nor errors. */
-    enum sent sent = made->body.size == 0 && converts ? SENT : put_until_done(s, role, made, true);
+    enum sent sent =
+        made->body.size == 0 && converts ? SENT : put_until_done(s, role, group, made, true);
     if (sent == SENT_BAD_NAME) {
         made->failed.size = 0;
         enum status status = object_refuse(

@@ -2,6 +2,7 @@
  * contents of an error object that is redriven.
  *
  *     send.c      the parts in their order, and objects
+ *     earlier.c   the objects of an earlier attempt at a window
  *     requests.c  targets that take records
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
@@ -120,6 +121,13 @@ NODISCARD enum status send_function_errors(const struct sending *s, struct error
 struct object object_of(const struct sending *s, enum place_role role,
                         const struct made_object *made);
 
+/* ---- earlier.c ---- */
+
+/* Appends the name under which an earlier worker has stored this group of data, if a function's results
+ * can have changed it. False: there is none, or the target does not list it. Blocks. */
+bool find_earlier_object(const struct sending *s, const struct target *target,
+                         const struct group *group, struct buf *out);
+
 /* ---- counts.c; any thread of the transfer ---- */
 
 /* How many of its records have one of these lines of errors. */
@@ -159,6 +167,8 @@ struct parcel progress_parcel(const struct sending *s, const struct progress *pr
 /* Refuses `count` records from `first` on, as far as they are pending. NO_MEMORY. */
 NODISCARD enum status progress_refuse(struct progress *progress, size_t first, size_t count,
                                       const char *why);
+/* The count of rejected records that a table's mark stores. */
+uint64_t progress_rejected(const struct sending *s, const struct progress *progress);
 /* Keeps in transfer->carried what a target without transactions has taken. */
 void transfer_carry(struct transfer *transfer);
 

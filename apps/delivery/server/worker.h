@@ -255,6 +255,8 @@ NODISCARD enum status object_refuse(const struct group *group, const char *code,
 NODISCARD enum status object_name(const char *delivery, const struct plan *plan,
                                   const struct name_origin *origin, const struct group *group,
                                   struct buf *out);
+/* Of the UUID and the extension, which end that name. */
+size_t object_name_tail_bytes(const struct spec *spec, const struct group *group);
 /* As name_time(), for an error prefix that need not end with a slash. Pure. */
 const char *error_object_time(const char *delivery, const char *error_prefix, const char *key);
 void made_object_release(struct made_object *object);
@@ -335,8 +337,9 @@ struct lane {
     uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
     uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */
-    uint32_t checks_left;  /* its thread's: how often the last commit to a table is still checked */
-    uint64_t check_due_ms; /* steady */
+    uint32_t checks_left; /* its thread's: the frequent checks of the last commit to a table */
+    uint64_t check_due_ms, checked_ms; /* steady */
+    uint64_t checked_target_ms;        /* the target's changed_ms at the last check */
     struct plan *newest, *open_plan, *sent_plan;
     atomic_bool stop; /* ends requests under way */
     bool quit;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/sink/mark.h"
 #include "base/clock.h"
 
 void commits_note_mark(struct sql *sql, const struct target *target, const struct parcel *parcel,
@@ -15,7 +16,6 @@ void commits_note_mark(struct sql *sql, const struct target *target, const struc
                                      .lease = parcel->lease};
     if (target->type == TARGET_POSTGRES && parcel->is_leased != NULL) {
         memcpy(sql->written.id, id, strlen(id) + 1);
-        sql->written.identity = get_u16(sql->identity);
     }
 }
 
@@ -34,14 +34,13 @@ static enum status find_successor(struct sql *sql, const struct target *target, 
                                   struct error *error)
 {
     const struct sql_mark *mark = &sql->committed;
-    size_t tag = strcspn(mark->id, "/") + 1;
-    char text[4 * MARK_BYTES];
+    char pattern[MARK_BYTES], text[4 * MARK_BYTES];
+    mark_write_pattern(mark->id, pattern);
     PGresult *result = NULL;
     (void)snprintf(
         text, sizeof(text),
-        "SELECT 1 FROM weir_delivery WHERE id LIKE '%.*s__________%s' AND (next_offset, next_part) >= (%llu, %u)",
-        (int)tag, mark->id, mark->id + tag + strcspn(mark->id + tag, "/"),
-        (unsigned long long)mark->offset, mark->sub_sequence);
+        "SELECT 1 FROM weir_delivery WHERE id LIKE '%s' AND (next_offset, next_part) >= (%llu, %u)",
+        pattern, (unsigned long long)mark->offset, mark->sub_sequence);
     enum status status = sql_query(sql, target, text, &result, error);
     *out_is_lost = status == STATUS_OK && PQntuples(result) == 0 && mark->is_leased(mark->lease);
     PQclear(result);
@@ -65,8 +64,8 @@ enum status commits_check(struct sql *sql, const struct target *target, struct e
     bool is_lost = false;
     if (status == STATUS_OK && PQntuples(result) > 0) {
         is_lost = PQgetvalue(result, 0, 0)[0] == 't';
-    } else if (status == STATUS_OK && mark->identity == get_u16(sql->identity)) {
-        status = find_successor(sql, target, &is_lost, error); /* another database never had it */
+    } else if (status == STATUS_OK) {
+        status = find_successor(sql, target, &is_lost, error);
     }
     if (is_lost) {
         sql->has_lost_rows = true;
@@ -83,14 +82,14 @@ bool sql_take_loss(struct sql *sql)
     return has_lost_rows;
 }
 
-/* ---- the memo: "TIME RUN IDENTITY OFFSET SUB_SEQUENCE ID", which sorts by time ---- */
+/* ---- the memo: "TIME RUN OFFSET SUB_SEQUENCE ID", which sorts by time ---- */
 
 bool sql_write_memo(const struct sql *sql, uint32_t run, struct lease_memo *out)
 {
     const struct sql_mark *mark = &sql->committed;
-    (void)snprintf(out->text, sizeof(out->text), "%015llu %u %u %llu %u %s",
-                   (unsigned long long)mark->committed_ms, run, mark->identity,
-                   (unsigned long long)mark->offset, mark->sub_sequence, mark->id);
+    (void)snprintf(out->text, sizeof(out->text), "%015llu %u %llu %u %s",
+                   (unsigned long long)mark->committed_ms, run, (unsigned long long)mark->offset,
+                   mark->sub_sequence, mark->id);
     return mark->id[0] != '\0';
 }
 
@@ -101,7 +100,6 @@ bool sql_read_memo(struct sql *sql, uint32_t run, struct lease_memo memo,
     char *at = memo.text;
     mark.committed_ms = strtoull(at, &at, 10);
     bool is_same_run = strtoull(at, &at, 10) == run;
-    mark.identity = (uint32_t)strtoull(at, &at, 10);
     mark.offset = strtoull(at, &at, 10);
     mark.sub_sequence = (uint32_t)strtoull(at, &at, 10);
     at += strspn(at, " ");

@@ -13,8 +13,6 @@ struct sql_mark {
     char id[MARK_BYTES]; /* empty: there is none */
     uint64_t offset;
     uint32_t sub_sequence;
-    uint32_t
-        identity; /* the start of the connection's: all of it would confirm a guessed password */
     uint64_t committed_ms; /* Unix */
     bool (*is_leased)(const void *lease);
     const void *lease;

@@ -27,6 +27,11 @@ void receipt_settle(struct receipt *receipt, size_t first, size_t count, enum re
     }
 }
 
+bool has_function_mark(const struct spec *spec)
+{
+    return spec->function[0] != '\0' && (spec->key_count == 0 || spec->routes);
+}
+
 bool record_is_blank(struct bytes record)
 {
     size_t at = 0;
@@ -34,6 +39,13 @@ bool record_is_blank(struct bytes record)
         at++;
     }
     return at == record.size;
+}
+
+enum status parcel_check_lease(const struct parcel *parcel, struct error *error)
+{
+    return parcel->is_leased == NULL || parcel->is_leased(parcel->lease)
+               ? STATUS_OK
+               : error_set(error, STATUS_UNAVAILABLE, "the shard's lease was not renewed in time");
 }
 
 size_t parcel_count(const struct parcel *parcel, size_t records_max, size_t bytes_max)

@@ -61,7 +61,8 @@ struct receipt {
     struct buf failed; /* a line for each that was refused: apps/delivery/record/failure.h */
     bool is_open;      /* sink_commit() makes them visible */
     bool is_absent;    /* a database has shown that no earlier attempt has stored them */
-    uint64_t rejected_earlier;         /* else: records that the attempt which did has rejected */
+    uint64_t rejected_earlier; /* else: records that the attempt which did has rejected */
+    bool may_lack_rows;        /* else: that attempt may not have stored its function's errors */
     enum invocation_result invocation; /* of a function */
     struct unmatched unmatched;        /* members of the rows that have no column */
 };
@@ -69,9 +70,14 @@ void receipt_release(struct receipt *receipt);
 /* `count` records from `first` on, as far as they are pending, get this state. */
 void receipt_settle(struct receipt *receipt, size_t first, size_t count, enum record_state state);
 
+/* It has a function, and all rows of a window are one group, with one mark in a table. */
+bool has_function_mark(const struct spec *spec);
+
 /* Nothing but white space: there is no row, document or event in it. */
 bool record_is_blank(struct bytes record);
 
+/* UNAVAILABLE: another worker may have its shard by now. */
+NODISCARD enum status parcel_check_lease(const struct parcel *parcel, struct error *error);
 /* How many pending records in a row from `first` on a request has, by their sizes: one at least. */
 size_t parcel_count(const struct parcel *parcel, size_t records_max, size_t bytes_max);
 /* Of a request with so many: the same whenever it is repeated. */

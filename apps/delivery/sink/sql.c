@@ -7,6 +7,7 @@
 #include "apps/delivery/sink/commits.h"
 #include "apps/delivery/sink/connection.h"
 #include "apps/delivery/sink/copy.h"
+#include "apps/delivery/sink/mark.h"
 #include "apps/delivery/sink/table.h"
 #include "apps/delivery/sink/upsert.h"
 #include "base/array.h"
@@ -14,7 +15,6 @@
 #include "base/clock.h"
 
 enum {
-    MARK_FIELDS_BEFORE_GROUP = 3,
     UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
     BACKLOG_BYTES = UPSERT_BYTES / 4,
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
@@ -63,191 +63,6 @@ enum status sql_commit(struct sql *sql, const struct target *target, struct erro
     if (status != STATUS_OK) {
         sql_disconnect(sql);
     }
-    return status;
-}
-
-/* ---- the mark ---- */
-
-/* CREATE TABLE IF NOT EXISTS needs the right to make tables also when this one is there. */
-static enum status make_marks(struct sql *sql, const struct target *target, struct error *error)
-{
-    enum status status = sql->has_marks
-                             ? STATUS_OK
-                             : sql_run(sql, target, "SELECT 1 FROM weir_delivery LIMIT 0", error);
-    if (status == STATUS_NOT_FOUND) {
-        status = sql_run(sql, target,
-                         "CREATE TABLE IF NOT EXISTS weir_delivery (id varchar(160) PRIMARY KEY, "
-                         "next_offset bigint NOT NULL, next_part bigint NOT NULL)",
-                         error);
-    }
-    if (status != STATUS_OK && strcmp(sql->code, "23505") == 0) {
-        return error_set(error, STATUS_UNAVAILABLE,
-                         "another worker is creating the table weir_delivery");
-    }
-    sql->has_marks = status == STATUS_OK;
-    return status;
-}
-
-static void write_mark_id(const struct parcel *parcel, char id[MARK_BYTES])
-{
-    const struct name_origin *origin = &parcel->origin;
-    int length = snprintf(id, MARK_BYTES, "%llu/%u/%llu/%zu", (unsigned long long)origin->delivery,
-                          origin->run, (unsigned long long)origin->shard, parcel->number);
-    if (origin->part > 0) {
-        (void)snprintf(id + length, MARK_BYTES - (size_t)length, "/%u", origin->part);
-    }
-}
-
-/* A lease prepares its first window when all earlier ones are checkpointed, so their marks can go.
- * Only tags have ten digits. The marks of runs stay, for workers of 1.0. */
-static enum status delete_old_marks(struct sql *sql, const struct target *target, const char *id,
-                                    struct error *error)
-{
-    PGresult *result = NULL;
-    enum status status =
-        sql_query(sql, target, "SELECT 1 WHERE has_table_privilege('weir_delivery', 'DELETE')",
-                  &result, error);
-    bool may_delete = status == STATUS_OK && PQntuples(result) > 0;
-    PQclear(result);
-    if (!may_delete) {
-        return status;
-    }
-    size_t tag = strcspn(id, "/") + 1;
-    char text[4 * MARK_BYTES];
-    (void)snprintf(
-        text, sizeof(text),
-        "DELETE FROM weir_delivery WHERE replace(id, '/rejected', '') LIKE '%.*s__________%s' AND id <> '%s'",
-        (int)tag, id, id + tag + strcspn(id + tag, "/"), id);
-    return sql_run(sql, target, text, error);
-}
-
-static enum status check_lease(const struct parcel *parcel, struct error *error)
-{
-    return parcel->is_leased == NULL || parcel->is_leased(parcel->lease)
-               ? STATUS_OK
-               : error_set(error, STATUS_UNAVAILABLE, "the shard's lease was not renewed in time");
-}
-
-/* The mark was missing. Unless the lease still holds after these statements, a successor may have
- * delivered the window and deleted its mark, and the deleted marks may be the successor's. */
-static enum status replace_old_marks(struct sql *sql, const struct target *target,
-                                     const struct parcel *parcel, const char *id,
-                                     struct error *error)
-{
-    enum status status = parcel->is_repeated ? STATUS_OK : delete_old_marks(sql, target, id, error);
-    return status == STATUS_OK ? check_lease(parcel, error) : status;
-}
-
-/* A mark's ID has the number of the group of rows, which is higher if the function fails the first
- * record. So an earlier attempt at this window may have committed under another number. */
-static enum status check_other_marks(struct sql *sql, const struct target *target,
-                                     const struct parcel *parcel, const char *id, bool *out_is_due,
-                                     struct error *error)
-{
-    const struct name_origin *origin = &parcel->origin;
-    const char *number = id;
-    for (int i = 0; i < MARK_FIELDS_BEFORE_GROUP; i++) {
-        number += strcspn(number, "/") + 1;
-    }
-    char text[4 * MARK_BYTES];
-    PGresult *result = NULL;
-    unsigned long long from = origin->offset;
-    (void)snprintf(text, sizeof(text),
-                   "SELECT 1 FROM weir_delivery WHERE id LIKE '%.*s_%s' AND id <> '%s' "
-                   "AND (next_offset > %llu OR (next_offset = %llu AND next_part > %u))",
-                   (int)(number - id), id, number + strcspn(number, "/"), id, from, from,
-                   origin->sub_sequence);
-    enum status status = sql_query(sql, target, text, &result, error);
-    *out_is_due = status == STATUS_OK && PQntuples(result) == 0;
-    PQclear(result);
-    return status;
-}
-
-/* Whether the window is still to be written; then the mark says that it is, once it is committed. */
-static enum status set_mark(struct sql *sql, const struct target *target,
-                            const struct parcel *parcel, bool *out_is_due, struct error *error)
-{
-    const struct name_origin *origin = &parcel->origin;
-    char id[MARK_BYTES], text[4 * MARK_BYTES];
-    write_mark_id(parcel, id);
-    commits_note_mark(sql, target, parcel, id);
-    (void)snprintf(text, sizeof(text),
-                   "INSERT INTO weir_delivery SELECT '%s', -1, 0 WHERE NOT EXISTS "
-                   "(SELECT 1 FROM weir_delivery WHERE id = '%s')",
-                   id, id);
-    /* Redshift locks whole tables. Unless the lock comes before the transaction's snapshot and its
-     * first write, two loads deadlock or violate serializable isolation. */
-    enum status status = target->type == TARGET_REDSHIFT
-                             ? sql_run(sql, target, "LOCK weir_delivery", error)
-                             : STATUS_OK;
-    PGresult *inserted = NULL, *result = NULL;
-    status = status == STATUS_OK ? sql_query(sql, target, text, &inserted, error) : status;
-    bool is_new = status == STATUS_OK && strtoull(PQcmdTuples(inserted), NULL, 10) > 0;
-    PQclear(inserted);
-    if (is_new && target->type == TARGET_POSTGRES && parcel->is_leased != NULL) {
-        status = replace_old_marks(sql, target, parcel, id, error);
-    }
-    if (status != STATUS_OK) {
-        return status;
-    }
-    unsigned long long from = origin->offset;
-    (void)snprintf(text, sizeof(text),
-                   "UPDATE weir_delivery SET next_offset = %llu, next_part = %u WHERE id = '%s' "
-                   "AND (next_offset < %llu OR (next_offset = %llu AND next_part <= %u))",
-                   (unsigned long long)parcel->to_offset, parcel->to_sub_sequence, id, from, from,
-                   origin->sub_sequence);
-    status = sql_query(sql, target, text, &result, error);
-    *out_is_due = status == STATUS_OK && strtoull(PQcmdTuples(result), NULL, 10) > 0;
-    PQclear(result);
-    /* Without partition keys, all rows are in one group. */
-    if (*out_is_due && parcel->is_repeated && parcel->is_leased != NULL &&
-        parcel->spec->function[0] != '\0' && parcel->spec->key_count == 0) {
-        status = check_other_marks(sql, target, parcel, id, out_is_due, error);
-    }
-    return status;
-}
-
-/* A second row describes the mark's last window with rejections, since a user may not be allowed to add
- * a column. It has the window's start, and the count in the upper half of next_part. */
-enum status sql_store_rejected(struct sql *sql, const struct target *target,
-                               const struct parcel *parcel, uint64_t count, struct error *error)
-{
-    char id[MARK_BYTES], text[4 * MARK_BYTES];
-    write_mark_id(parcel, id);
-    (void)snprintf(text, sizeof(text),
-                   "INSERT INTO weir_delivery SELECT '%s/rejected', -1, 0 WHERE NOT EXISTS "
-                   "(SELECT 1 FROM weir_delivery WHERE id = '%s/rejected')",
-                   id, id);
-    enum status status = sql_run(sql, target, text, error);
-    (void)snprintf(text, sizeof(text),
-                   "UPDATE weir_delivery SET next_offset = %llu, next_part = %llu "
-                   "WHERE id = '%s/rejected'",
-                   (unsigned long long)parcel->origin.offset,
-                   (unsigned long long)(count << 32 | parcel->origin.sub_sequence), id);
-    status = status == STATUS_OK ? sql_run(sql, target, text, error) : status;
-    if (status != STATUS_OK) {
-        sql_disconnect(sql);
-    }
-    return status;
-}
-
-static enum status read_rejected(struct sql *sql, const struct target *target,
-                                 const struct parcel *parcel, uint64_t *out_count,
-                                 struct error *error)
-{
-    char id[MARK_BYTES], text[2 * MARK_BYTES];
-    PGresult *result = NULL;
-    write_mark_id(parcel, id);
-    (void)snprintf(
-        text, sizeof(text),
-        "SELECT next_part FROM weir_delivery WHERE id = '%s/rejected' AND next_offset = %llu", id,
-        (unsigned long long)parcel->origin.offset);
-    enum status status = sql_query(sql, target, text, &result, error);
-    uint64_t part = status == STATUS_OK && PQntuples(result) > 0
-                        ? strtoull(PQgetvalue(result, 0, 0), NULL, 10)
-                        : 0;
-    *out_count = (uint32_t)part == parcel->origin.sub_sequence ? part >> 32 : 0;
-    PQclear(result);
     return status;
 }
 
@@ -471,7 +286,7 @@ static enum status apply_changes(struct load *load, struct error *error)
         }
     }
     /* After a rewind, no mark keeps a frozen worker from overwriting newer rows. */
-    return status == STATUS_OK ? check_lease(load->parcel, error) : status;
+    return status == STATUS_OK ? parcel_check_lease(load->parcel, error) : status;
 }
 
 static enum status insert(struct sql *sql, const struct target *target, const struct parcel *parcel,
@@ -523,7 +338,7 @@ static enum status open_transaction(struct sql *sql, const struct target *target
         (void)snprintf(text, sizeof(text), "SET statement_timeout TO %d", redshift_wait_ms);
         status = sql_run(sql, target, text, error);
     }
-    status = status == STATUS_OK ? make_marks(sql, target, error) : status;
+    status = status == STATUS_OK ? mark_create_table(sql, target, error) : status;
     status = status == STATUS_OK ? begin(sql, target, error) : status;
     return status == STATUS_OK ? commits_check(sql, target, error) : status;
 }
@@ -543,17 +358,14 @@ bool sql_check_commit(struct sql *sql, const struct target *target)
 enum status sql_send(struct sql *sql, const struct target *target, const struct parcel *parcel,
                      struct receipt *receipt, struct error *error)
 {
-    bool is_due = parcel->is_trial;
     enum status status = open_transaction(sql, target, REDSHIFT_LOAD_WAIT_MS, error);
     if (status == STATUS_OK && !parcel->is_trial) {
-        status = set_mark(sql, target, parcel, &is_due, error);
-        receipt->is_absent = is_due;
+        status = mark_set(sql, target, parcel, receipt, error);
     }
-    if (status == STATUS_OK && !is_due) {
-        status = read_rejected(sql, target, parcel, &receipt->rejected_earlier, error);
-    } else if (status == STATUS_OK && target->type == TARGET_POSTGRES) {
+    bool is_due = status == STATUS_OK && (parcel->is_trial || receipt->is_absent);
+    if (is_due && target->type == TARGET_POSTGRES) {
         status = insert(sql, target, parcel, receipt, error);
-    } else if (status == STATUS_OK && parcel->manifest[0] != '\0') {
+    } else if (is_due && parcel->manifest[0] != '\0') {
         status = copy_files(sql, target, parcel, error);
     }
     struct error ignored;
@@ -572,9 +384,9 @@ enum status sql_try(struct sql *sql, const struct target *target, const struct s
 {
     const struct parcel parcel = {.spec = spec, .columns = columns};
     AUTO(load_release) struct load load = {.sql = sql, .target = target, .parcel = &parcel};
-    bool is_due = false;
     enum status status = open_transaction(sql, target, REDSHIFT_TRY_WAIT_MS, error);
-    status = status == STATUS_OK ? set_mark(sql, target, &parcel, &is_due, error) : status;
+    status =
+        status == STATUS_OK ? mark_set(sql, target, &parcel, &(struct receipt){0}, error) : status;
     if (status == STATUS_OK && target->type == TARGET_REDSHIFT) {
         status = check_redshift_table(sql, target, spec, error);
     } else if (status == STATUS_OK) {
