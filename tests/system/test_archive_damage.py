@@ -464,7 +464,7 @@ def test_a_restore_keeps_to_the_rate_limit_of_the_store(start, part):
 
 @pytest.mark.s3
 def test_a_shard_uploads_during_its_repair(start):
-    """The repair reads the directories of all packs, which are slow until a new piece is committed."""
+    """The repair reads the directories of all packs, which are slow until a new piece is uploaded."""
     def delay(method, path, _):
         if method == "GET" and os.path.basename(path) in packs:
             read_packs.add(os.path.basename(path))
@@ -477,13 +477,12 @@ def test_a_shard_uploads_during_its_repair(start):
     ctl(archive, "stream archive s --local 5s")
     records.wait_dropped()
     packs = {os.path.basename(name) for name in archive.store.sizes(PREFIX) if "/packs/" in name}
-    pieces = records.status()["pieces"]
     archive.way.rejects = delay
     archive.store.delete(*holders(records, 0, ".piece"))
     read(records, "2s")
     archive.wait("the repair begins", lambda: read_packs)
     records.put(100)
-    archive.wait("a piece is committed", lambda: records.status()["pieces"] > pieces)
+    archive.wait("a new piece is uploaded", lambda: holders(records, 100, ".piece"))
     assert read_packs < packs
     is_uploaded.set()
     wait_reported(records, set())
