@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from delivery_trouble import Rig
+from delivery_trouble import Rig, Store
 from harness import wait_for
 from harness.base import expect_throughout
 from harness.postgres import Postgres
@@ -271,17 +271,34 @@ def test_a_repaired_function_loses_no_row_of_release_1_0(table, subscribers):
 
 def test_a_repaired_function_repeats_no_object(table, subscribers):
     failing, rig, name = picky_function(table, subscribers), table.rig, table.name
-    (rig.lake / f"{name}-errors").touch()  # the errors wait, after the data
+    (rig.lake / f"{name}-1").touch()  # the second partition waits
     rig.cluster.create(name, shards=1)
     table.put(ODD)
     time.sleep(1.1)  # names have seconds
-    table.put(EVEN)
-    table.ctl("create", "--stream", name, "--target", "lake", "--through", name, "--interval", "3s", "--prefix", f"{name}/!{{timestamp:yyyy}}/",
-              "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
-    rig.waits(name, f"{name}-errors")
+    table.put(EVEN, BAD)
+    table.ctl("create", "--stream", name, "--target", "lake", "--through", name, "--interval", "3s", "--partition", "p=.id / 4 | floor",
+              "--prefix", f"{name}-!{{partitionKeyFromQuery:p}}/", "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
+    rig.waits(name, f"{name}-1")
     failing.clear()
     rig.kill_worker()
-    assert (table.counted(2), rig.lines(name)) == ((2, 0), [json.dumps(ODD), json.dumps(EVEN)])
+    (rig.lake / f"{name}-1").unlink()
+    assert (table.counted(3), rig.lines(f"{name}-0")) == ((3, 0), [json.dumps(ODD), json.dumps(EVEN)])
+
+
+def test_a_late_object_loses_no_record_of_a_repaired_function(table, subscribers):
+    failing, rig, name = picky_function(table, subscribers), table.rig, table.name
+    store = Store(rig, f"{name}-store")
+    store.code_of = lambda key: 500 if failing and key.startswith("raw/data/") else 200
+    rig.deliver(name, [EVEN, ODD], "--target", f"{name}-store", "--bucket", "raw", "--prefix", "data/", "--through", name)
+    wait_for("the first upload", 30, lambda: store.lines("raw/data/"))
+    rig.cluster.local("kill", "delivery-1")
+    late = dict(store.objects)
+    failing.clear()
+    rig.cluster.local("start", "delivery-1")
+    table.counted(2)
+    store.objects.update(late)
+    errors = [base64.b64decode(json.loads(line)["rawData"]) for line in store.lines(f"raw/{name}-errors/")]
+    assert list(map(json.loads, store.lines("raw/data/") + errors)) == [EVEN, ODD]
 
 
 def test_a_repaired_function_with_partition_keys_waits_at_a_table(table, subscribers):

@@ -35,7 +35,8 @@ struct group {
     struct item *items;
     size_t records, capacity;
     uint64_t first_ms;
-    struct buf partition_keys; /* for a function: each record's, behind its size as u32 */
+    bool has_function_failures; /* errors that another call of the function may not repeat */
+    struct buf partition_keys;  /* for a function: each record's, behind its size as u32 */
 };
 
 /* A zeroed struct is empty. */

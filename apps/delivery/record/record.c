@@ -39,6 +39,7 @@ enum status record_fail(struct bytes data, const struct item *item, const char *
                                     .function = function};
     enum status status = group == NULL ? STATUS_NO_MEMORY : failure_write(&failure, &line);
     if (status == STATUS_OK) {
+        group->has_function_failures |= strncmp(code, "Lambda.", strlen("Lambda.")) == 0;
         status = bundle_add(bundle, group, buf_bytes(&line), (struct bytes){0}, item);
     }
     buf_release(&line);

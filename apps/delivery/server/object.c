@@ -69,8 +69,9 @@ enum status object_name(const char *delivery, const struct plan *plan,
                                                    group->error_type == NULL};
     uint8_t digest[SHA256_BYTES];
     own.group = group->id;
-    /* A table keeps the first attempt's rows, so a repetition must not replace its errors by fewer. */
-    if (plan->spec.function[0] != '\0' && plan->spec.table[0] != '\0' &&
+    /* A target may keep the first attempt's data, so a repetition must not replace its errors. */
+    if (plan->spec.function[0] != '\0' &&
+        (plan->spec.table[0] != '\0' || group->has_function_failures) &&
         group->error_type != NULL && strcmp(group->error_type, FAILED_PROCESSING) == 0) {
         sha256_of(buf_bytes(&group->data), digest);
         own.group = bytes_of(digest, sizeof(digest));

@@ -180,8 +180,11 @@ static bool put_errors(const struct sending *s, const struct group *like, const 
                        const struct buf *lines, bool is_own)
 {
     AUTO(made_object_release) struct made_object made = {0};
-    const struct group failed = {
-        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
+    const struct group failed = {.id = like->id,
+                                 .error_type = type,
+                                 .data = *lines,
+                                 .first_ms = like->first_ms,
+                                 .has_function_failures = like->has_function_failures};
     enum sent sent = make_until_done(s, &failed, is_own, &made) ? SENT_ELSEWHERE : SENT_STOPPED;
     while (sent == SENT_ELSEWHERE) {
         sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &failed, &made, is_own);
@@ -292,7 +295,7 @@ enum status send_function_errors(const struct sending *s, struct error *error)
         if (!group_is_in(group, WINDOW_ERRORS) || t->is_sent[i]) {
             continue;
         }
-        if (s->plan->spec.backup[0] == '\0') {
+        if (s->plan->spec.backup[0] == '\0' && !keeps_objects(s)) {
             return error_set(error, STATUS_INVALID, NO_BACKUP_TEXT);
         }
         if (!send_errors(s, group, group->error_type, &group->data)) {
@@ -348,6 +351,24 @@ static size_t helpers_for_data(const struct transfer *t)
     return parallel > 0 ? parallel - 1 : min_u64(t->group_count / GROUPS_A_HELPER, HELPERS_MAX);
 }
 
+/* This worker's object may arrive late, and replace that of a successor for which the function has
+ * failed nothing. False: stopped. */
+static bool send_errors_before_objects(const struct sending *s)
+{
+    const struct transfer *t = s->transfer;
+    bool has_data = false, has_failures = false;
+    for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
+        has_data = has_data || group_is_in(&t->bundle->groups[i], WINDOW_DATA);
+        has_failures = has_failures || t->bundle->groups[i].has_function_failures;
+    }
+    struct error why;
+    struct place *place =
+        has_data && has_failures && t->lane != NULL ? place_of(s, PLACE_MAIN, &why) : NULL;
+    bool is_due = place != NULL && target_has_objects(place->target.type);
+    place_drop(place);
+    return !is_due || send_function_errors(s, &why) != STATUS_CANCELLED;
+}
+
 static bool send_part(struct transfer *t)
 {
     pthread_t helpers[HELPERS_MAX + SPEC_PARALLELIZATION_MAX];
@@ -356,6 +377,9 @@ static bool send_part(struct transfer *t)
     struct share share = {.sending = {.transfer = t, .sink = t->sink, .plan = t->plan},
                           .next = &next,
                           .is_stopped = &is_stopped};
+    if (t->part == WINDOW_DATA && !send_errors_before_objects(&share.sending)) {
+        return false;
+    }
     size_t count = 0, wanted = t->part == WINDOW_DATA ? helpers_for_data(t) : 0;
     while (count < wanted && pthread_create(&helpers[count], NULL, help, &share) == 0) {
         count++;

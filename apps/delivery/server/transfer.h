@@ -113,8 +113,8 @@ bool group_is_in(const struct group *group, enum window_part part);
 /* Writes lines of errors, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,
                  const struct buf *lines);
-/* Before a table commits. If the plan has a function, writes the part WINDOW_ERRORS early: in a
- * repetition the function may accept those records, and the table's mark would skip them.
+/* Before a commit or an object. If the plan has a function, writes the part WINDOW_ERRORS early: in a
+ * repetition the function may accept those records, while the target keeps this attempt's data.
  * INVALID: there is no backup. CANCELLED: stopped. */
 NODISCARD enum status send_function_errors(const struct sending *s, struct error *error);
 /* An object in the target of that role. It borrows from both. */
