@@ -110,36 +110,38 @@ static enum weir_status store_order(const struct program *program, const char *n
     return status;
 }
 
-/* The stored order, or an empty one. */
+/* The delivery's stored order, or an empty one. After OK the caller frees `out_delivery`. */
 static enum weir_status read_order(const struct program *program, const char *name,
-                                   struct release_order *out, struct weir_error *error)
+                                   struct release_order *out,
+                                   struct weir_definitions **out_delivery, struct weir_error *error)
 {
-    const struct weir_define_options get = {
-        .what = WEIR_DEFINE_GET, .definition = {.kind = SPEC_RELEASE_KIND, .name = name}};
+    struct weir_define_options get = {.what = WEIR_DEFINE_GET,
+                                      .definition = {.kind = SPEC_RELEASE_KIND, .name = name}};
     struct weir_definitions *list = NULL;
     enum weir_status status = weir_define(program->client, &get, program->timeout_ms, &list, error);
-    if (status != WEIR_OK ||
+    bool is_stored =
+        status == WEIR_OK &&
         release_order_parse(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
-                            out) != STATUS_OK) {
-        *out = (struct release_order){0};
-    }
+                            out) == STATUS_OK;
     weir_definitions_free(list);
-    return status == WEIR_NOT_FOUND ? WEIR_OK : status;
+    if (status != WEIR_OK && status != WEIR_NOT_FOUND) {
+        return status;
+    }
+    get.definition.kind = SPEC_KIND;
+    status = weir_define(program->client, &get, program->timeout_ms, out_delivery, error);
+    if (status == WEIR_OK && (!is_stored || out->delivery != (*out_delivery)->definitions[0].id)) {
+        *out = (struct release_order){.delivery = (*out_delivery)->definitions[0].id};
+    }
+    return status;
 }
 
 int run_delivery_release(struct program *program, const char *const *words)
 {
-    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
-                                            .definition = {.kind = SPEC_KIND, .name = words[0]}};
     struct weir_definitions *list = NULL;
     struct weir_error error;
     struct release_order order;
-    if (read_order(program, words[0], &order, &error) != WEIR_OK ||
-        weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+    if (read_order(program, words[0], &order, &list, &error) != WEIR_OK) {
         return program_error(program, &error);
-    }
-    if (order.delivery != list->definitions[0].id) {
-        order = (struct release_order){.delivery = list->definitions[0].id};
     }
     order.version = list->definitions[0].version;
     weir_definitions_free(list);
@@ -162,8 +164,6 @@ int run_delivery_release(struct program *program, const char *const *words)
 
 int run_delivery_reject(struct program *program, const char *const *words)
 {
-    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
-                                            .definition = {.kind = SPEC_KIND, .name = words[0]}};
     struct weir_definitions *list = NULL;
     struct weir_error error;
     struct release_order order;
@@ -173,16 +173,13 @@ int run_delivery_reject(struct program *program, const char *const *words)
             program, WEIR_INVALID,
             "ID must be a message ID or SHARD:SEQUENCE_NUMBER, as weirctl health prints it");
     }
-    if (read_order(program, words[0], &order, &error) != WEIR_OK ||
-        weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
+    if (read_order(program, words[0], &order, &list, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     const struct weir_definition *row = &list->definitions[0];
     bool invokes =
         spec_parse(bytes_of(row->body, row->body_size), &spec, &(struct error){0}) == STATUS_OK &&
         spec.invokes;
-    order.version = order.delivery == row->id ? order.version : 0;
-    order.delivery = row->id;
     weir_definitions_free(list);
     if (!invokes) {
         return program_fail(program, WEIR_INVALID, "%s does not invoke a function", words[0]);
