@@ -1,5 +1,5 @@
 /* The flows of topics, and the errors that workers report of subscribers (TOPIC_REPORT). A subscription
- * is a flow of its own only while it has a cursor or trouble, or is among the first with counts: the
+ * is a flow of its own only while it has a cursor or trouble, or has its counts in the metrics: the
  * others are as far as the fan-out of their stream. */
 #include <stdio.h>
 
@@ -125,13 +125,10 @@ static void add_subscriber_lane(struct flows *all, uint64_t topic_id, struct byt
     flow_track_lane(&all->tracker, track_subscriber(all, topic_id, id), &lane);
 }
 
-/* As db_flow_subscriptions(). */
-static void add_subscribers_counts(struct flows *all, uint64_t after_ms)
+static void add_subscribers_counts(struct flows *all, const struct db_flow_rows *rows)
 {
-    struct db_flow_rows rows;
-    db_flow_subscriptions(all->c->db, after_ms, &all->arena, &rows);
-    for (size_t i = 0; i < rows.count; i++) {
-        Weir__FlowCounts *totals = db_flow_add_bucket(all->c->db, rows.row[i]);
+    for (size_t i = 0; i < rows->count; i++) {
+        Weir__FlowCounts *totals = db_flow_add_bucket(all->c->db, rows->row[i]);
         struct bytes id = bytes_of(totals->subscription.data, totals->subscription.len);
         flows_add_counts(all, track_subscriber(all, totals->owner, id), totals);
     }
@@ -233,6 +230,10 @@ void flows_sample_topics(struct flows *all)
             add_subscriber_lane(all, error->topic, bytes_of(error->subscription, UUID_BYTES), lane);
         }
     }
-    add_subscribers_counts(all, all->clock_ms - FLOW_REMEMBERED_MS);
-    add_subscribers_counts(all, 0);
+    struct db_flow_rows rows;
+    db_flow_troubled_subscriptions(all->c->db, all->clock_ms - FLOW_REMEMBERED_MS, &all->arena,
+                                   &rows);
+    add_subscribers_counts(all, &rows);
+    db_flow_subscriptions(all->c->db, &all->arena, &rows);
+    add_subscribers_counts(all, &rows);
 }

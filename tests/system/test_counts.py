@@ -224,6 +224,13 @@ def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster,
     time.sleep(3)  # past two sweeps, and before these counts are taken
     crash(cluster, "delivery-1")
     wait_for("every count", 90, lambda: least() >= 2)
+
+    small = admin.sns.create_topic(Name=name + "-small")["TopicArn"]  # it keeps its metric beside the large one
+    arn = admin.sns.subscribe(TopicArn=small, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}",
+                              Attributes={"FilterPolicy": '{"n": [1]}'})["SubscriptionArn"]
+    admin.sns.publish(TopicArn=small, Message="m")
+    expect_counts(cluster, f"subscription/{name}-small/{arn.split(':')[-1]}", filtered=1)
+    assert cluster.run("weirctl", "metrics", "all").stdout.count(f'weir_flow_records_total{{flow="subscription/{name}/') > 900 * len(OUTCOMES)
     admin.sns.delete_topic(TopicArn=topic)
 
 

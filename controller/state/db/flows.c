@@ -138,12 +138,38 @@ void db_flow_counts_put(struct db *db, const Weir__FlowCounts *row, uint64_t tro
            trouble_ms, &row->base);
 }
 
-void db_flow_subscriptions(struct db *db, uint64_t after_ms, struct arena *arena,
-                           struct db_flow_rows *out)
+void db_flow_troubled_subscriptions(struct db *db, uint64_t after_ms, struct arena *arena,
+                                    struct db_flow_rows *out)
 {
-    sqlite3_stmt *rows = after_ms == 0 ? DB_USE(db, DB_FLOW_SUBSCRIPTIONS, DB_FLOW_ROWS_MAX)
-                                       : DB_USE(db, DB_FLOW_TROUBLED, after_ms, DB_FLOW_ROWS_MAX);
-    read_flow_rows(db, rows, &weir__flow_counts__descriptor, arena, out);
+    read_flow_rows(db, DB_USE(db, DB_FLOW_TROUBLED, after_ms, DB_FLOW_ROWS_MAX),
+                   &weir__flow_counts__descriptor, arena, out);
+}
+
+static void add_rows_of_topic(struct db *db, uint64_t topic, struct arena *arena,
+                              struct db_flow_rows *out)
+{
+    sqlite3_stmt *ids =
+        DB_USE(db, DB_FLOW_SUBSCRIPTIONS, topic, (uint64_t)(DB_FLOW_ROWS_MAX - out->count));
+    struct bytes id = {0};
+    while (DB_NEXT(db, ids, id)) {
+        uint8_t *copy = arena_take_bytes(arena, UUID_BYTES);
+        if (copy != NULL && id.size == UUID_BYTES) {
+            memcpy(copy, id.data, UUID_BYTES);
+            out->row[out->count] =
+                db_flow_counts(db, topic, (ProtobufCBinaryData){UUID_BYTES, copy}, arena);
+            out->count += out->row[out->count] != NULL;
+        }
+    }
+}
+
+void db_flow_subscriptions(struct db *db, struct arena *arena, struct db_flow_rows *out)
+{
+    enum { OWNERS_MAX = 10000 }; /* that are compared, which bounds the time */
+    sqlite3_stmt *topics = DB_USE(db, DB_FLOW_TOPICS, OWNERS_MAX, DB_FLOW_ROWS_MAX);
+    uint64_t topic = 0;
+    for (out->count = 0; DB_NEXT(db, topics, topic);) {
+        add_rows_of_topic(db, topic, arena, out);
+    }
 }
 
 bool db_flow_lane_advance(struct db *db, const Weir__FlowIncrement *increment)

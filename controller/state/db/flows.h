@@ -30,9 +30,11 @@ uint64_t db_flow_bucket_filtered(struct db *db, uint64_t topic, ProtobufCBinaryD
 Weir__FlowCounts *db_flow_add_bucket(struct db *db, Weir__FlowCounts *row);
 /* `trouble_ms`: when it last gave cause for a finding; 0: never. */
 void db_flow_counts_put(struct db *db, const Weir__FlowCounts *row, uint64_t trouble_ms);
-/* FlowCounts of subscriptions: those with trouble after that time, or with 0 the first of all. */
-void db_flow_subscriptions(struct db *db, uint64_t after_ms, struct arena *arena,
-                           struct db_flow_rows *out);
+/* FlowCounts of the subscriptions with trouble after that time. */
+void db_flow_troubled_subscriptions(struct db *db, uint64_t after_ms, struct arena *arena,
+                                    struct db_flow_rows *out);
+/* FlowCounts of the active subscriptions of topics that have counts, from the smallest topic on. */
+void db_flow_subscriptions(struct db *db, struct arena *arena, struct db_flow_rows *out);
 
 /* Moves the increment's lane to its position. False: the lane is that far already. */
 bool db_flow_lane_advance(struct db *db, const Weir__FlowIncrement *increment);
