@@ -40,7 +40,7 @@ struct sender_options {
     size_t piece_bytes;
     void (*on_piece)(void *context, uint32_t writer, struct bytes piece); /* borrowed */
     void *context;
-    struct moments *moments; /* in the order of time; flushes take them. May be NULL */
+    bool sends_counts; /* to several writers; a single one counts for itself */
 };
 
 struct sender;
@@ -57,7 +57,8 @@ bool sender_flush(struct sender *sender, int64_t until_ms);
 size_t sender_buffered(const struct sender *sender); /* bytes */
 /* Errors count here only if no writer sees them. */
 struct task_counts sender_counts(const struct sender *sender);
-void sender_observe(struct sender *sender, struct task_observer observer);
+/* The static name of the last error of format since the previous call, or NULL. */
+const char *sender_take_error(struct sender *sender);
 
 /* ---- a writer's side ---- */
 

@@ -16,7 +16,8 @@ struct outgoing {
     int64_t time_ms;     /* of the last ITEM_SOURCE */
     size_t input;
     uint32_t shard;
-    size_t earlier; /* bytes of the block before that millisecond */
+    size_t earlier;         /* bytes of the block before that millisecond */
+    struct moments moments; /* of the records that its writer counts */
 };
 
 /* Gets the rows of an input in place of the watermark. */
@@ -33,12 +34,13 @@ struct sender {
     struct batch *row;
     struct encoder piece;
     struct task_counts counts;
-    struct task_observer observer;
+    const char *last_error;
     struct flow flow;                      /* of the probes */
     struct probe *probes[PLAN_INPUTS_MAX]; /* NULL: no other writer needs its event times */
     const struct task_record *record;      /* the present one, and where it is from */
     size_t input;
     uint32_t shard;
+    struct outgoing *first_lane; /* that has got a row of it; NULL: none has */
     bool has_errors, failed;
     struct outgoing lanes[];
 };
@@ -107,6 +109,7 @@ void sender_free(struct sender *sender)
     for (uint32_t i = 0; i < sender->options.writers; i++) {
         buf_release(&sender->lanes[i].block.buf);
         buf_release(&sender->lanes[i].rows.buf);
+        free(sender->lanes[i].moments.list);
     }
     buf_release(&sender->piece.buf);
     arena_release(&sender->arena);
@@ -218,6 +221,7 @@ static void on_row(void *context)
         return;
     }
     encode_row(sender, stream, &sender->lanes[writer].rows);
+    sender->first_lane = sender->first_lane ? sender->first_lane : &sender->lanes[writer];
     if (sender->probes[sender->input]) {
         sender->row->width = stream->width;
         share_event_time(sender, sender->probes[sender->input], writer);
@@ -229,15 +233,26 @@ static void on_error(void *context, const struct record_error *error)
 {
     struct sender *sender = context;
     sender->has_errors = sender->options.writers == 1;
-    if (!sender->has_errors) {
-        sender->counts.errors++;
-        task_observer_tell_read(&sender->observer, sender->record, error->name);
+    sender->counts.errors += !sender->has_errors;
+    sender->last_error = sender->has_errors ? NULL : error->name;
+}
+
+/* The writer that computes a record counts it, so that its errors are in the same tally. */
+static void count_for_writer(struct sender *sender, uint64_t errors)
+{
+    struct moments *moments = &(sender->first_lane ? sender->first_lane : sender->lanes)->moments;
+    if (sender->options.sends_counts && sender->options.writers > 1 &&
+        sender->record->counted_ms == 0) {
+        moments_add(moments, (struct moment_counts){sender->record->time_ms, 1, errors});
+        sender->failed |= moments->failed;
     }
 }
 
-void sender_observe(struct sender *sender, struct task_observer observer)
+const char *sender_take_error(struct sender *sender)
 {
-    sender->observer = observer;
+    const char *name = sender->last_error;
+    sender->last_error = NULL;
+    return name;
 }
 
 void sender_put(struct sender *sender, size_t input, uint32_t shard,
@@ -255,8 +270,10 @@ void sender_put(struct sender *sender, size_t input, uint32_t shard,
     sender->shard = shard;
     sender->has_errors = false;
     sender->counts.records++;
-    task_observer_tell_read(&sender->observer, record, NULL);
+    sender->first_lane = NULL;
+    uint64_t errors_before = sender->counts.errors;
     record_read(sender->options.plan->inputs[input].reader, record->data, &sink);
+    count_for_writer(sender, sender->counts.errors - errors_before);
     for (uint32_t i = 0; i < sender->options.writers; i++) {
         /* The marks of a single writer count records without rows too. */
         if (sender->lanes[i].rows.buf.size > 0 || sender->options.writers == 1) {
@@ -294,8 +311,9 @@ static void send_block(struct sender *sender, uint32_t writer, int64_t until_ms)
     lane->earlier = 0;
 }
 
-static void send_moments(struct sender *sender, struct moments *moments, int64_t until_ms)
+static void send_moments(struct sender *sender, uint32_t writer, int64_t until_ms)
 {
+    struct moments *moments = &sender->lanes[writer].moments;
     struct encoder list = {0};
     size_t count = 0;
     while (count < moments->count && moments->list[count].time_ms < until_ms) {
@@ -316,7 +334,7 @@ static void send_moments(struct sender *sender, struct moments *moments, int64_t
         raw_encode(piece, encoded(&list));
         sender->failed |= piece->failed || list.failed;
         if (!sender->failed) {
-            sender->options.on_piece(sender->options.context, 0, encoded(piece));
+            sender->options.on_piece(sender->options.context, writer, encoded(piece));
         }
     }
     (void)moments_take(moments, until_ms);
@@ -326,10 +344,8 @@ static void send_moments(struct sender *sender, struct moments *moments, int64_t
 bool sender_flush(struct sender *sender, int64_t until_ms)
 {
     if (until_ms > sender->options.from_ms) {
-        if (sender->options.moments) {
-            send_moments(sender, sender->options.moments, until_ms);
-        }
         for (uint32_t i = 0; i < sender->options.writers; i++) {
+            send_moments(sender, i, until_ms);
             send_block(sender, i, until_ms);
         }
         sender->options.from_ms = until_ms;

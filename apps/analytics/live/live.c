@@ -281,8 +281,7 @@ static bool init_course(struct live *live)
                                           .from_ms = options->resume_ms,
                                           .piece_bytes = EXCHANGE_PIECE_BYTES,
                                           .on_piece = on_piece,
-                                          .moments =
-                                              options->tally ? &options->tally->moments : NULL,
+                                          .sends_counts = options->tally != NULL,
                                           .context = live};
     live->sender = live->stage == STAGE_READ ? sender_new(&sender) : NULL;
     const struct course_options course = {.plan = options->plan,

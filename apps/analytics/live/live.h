@@ -27,7 +27,7 @@ struct live_part {
 
 /* For counting each record once. Zeroed, it is empty. */
 struct live_tally {
-    struct moments moments; /* a reader sends them, and a writer's lanes add to them */
+    struct moments moments; /* of a writer, whose lanes add to them */
     struct counted_shards {
         int64_t *until_ms; /* up to which former layouts have counted each shard */
         uint32_t count;

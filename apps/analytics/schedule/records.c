@@ -345,7 +345,6 @@ static void code_counts(struct codec *c, struct app_counts *counts)
     CODE(c, counts->since_ms);
     CODE(c, counts->records);
     CODE(c, counts->errors);
-    CODE(c, counts->read_ms);
     counts->formers =
         code_array(c, counts->formers, &counts->former_count, sizeof(*counts->formers));
     counts->former_capacity = c->out ? counts->former_capacity : counts->former_count;

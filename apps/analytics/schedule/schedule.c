@@ -280,7 +280,6 @@ static void start_over(struct schedule *schedule, struct scheduled_app *app, uin
 {
     app->profile.begin = begin;
     app->counts.former_count = 0;
-    app->counts.read_ms = 0;
     app->epoch = ++schedule->last_number;
     app->limit_ms = app->epoch_ms = app->crashed_ms = 0;
     app->fallback = (struct fallback){0};

@@ -111,7 +111,6 @@ struct former_layout {
 struct app_counts {
     int64_t since_ms; /* of the first tally; 0: there was none */
     uint64_t records, errors;
-    int64_t read_ms; /* up to which replaced layouts by key have counted for their readers */
     struct former_layout *formers;
     size_t former_count, former_capacity;
     uint64_t reported; /* records + errors that this worker has sent; not replicated */

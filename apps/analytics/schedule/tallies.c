@@ -64,9 +64,6 @@ bool tallies_hand_over(struct scheduled_app *app, bool inherits, struct schedule
             tally->until_ms = counted_by_all_ms(app);
         }
     }
-    if (layout_is_by_key(now) && app->tasks[0].status.tally.until_ms > counts->read_ms) {
-        counts->read_ms = app->tasks[0].status.tally.until_ms;
-    }
     if (!moves_shards || counts->since_ms == 0) {
         return true;
     }

@@ -114,15 +114,13 @@ bool tally_begin(struct run *run)
     int64_t from_ms = status->tally.until_ms > status->checkpoint.time_ms
                           ? status->tally.until_ms
                           : status->checkpoint.time_ms;
-    struct task_observer observer = {from_ms, count_event, run, runner->view.app.counts.read_ms};
+    struct task_observer observer = {from_ms, count_event, run};
     bool is_by_key = layout_is_by_key(&runner->view.app.layout);
     run->tally.moments.from_ms = from_ms;
     if (!run->course->options.sender) {
         status->tally.until_ms = from_ms;
         observer.on_event = is_by_key ? count_only_error : count_event;
         task_observe(run->course->task, observer);
-    } else if (is_by_key) {
-        sender_observe(run->course->options.sender, observer);
     }
     return true;
 }
@@ -177,6 +175,9 @@ void tally_store(struct run *run, int64_t position_ms)
         memcpy(tally->turns, run->tally.turns, sizeof(tally->turns));
     }
     add_drain_errors(run);
+    if (run->course->options.sender) {
+        run->last_error = sender_take_error(run->course->options.sender);
+    }
     if (run->last_error) {
         Weir__FlowIncrement only_reason = increment_of(run->runner->task->app);
         char reason[FLOW_REASON_BYTES];

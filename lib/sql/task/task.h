@@ -44,7 +44,6 @@ struct task_observer {
     int64_t from_ms;
     void (*on_event)(void *context, int64_t time_ms, const char *error);
     void *context;
-    int64_t read_ms; /* before this time it is told only the errors of computing */
 };
 
 static inline void task_observer_tell(const struct task_observer *observer, int64_t time_ms,
@@ -59,7 +58,7 @@ static inline void task_observer_tell(const struct task_observer *observer, int6
 static inline void task_observer_tell_read(const struct task_observer *observer,
                                            const struct task_record *record, const char *error)
 {
-    if (record->counted_ms == 0 && record->time_ms >= observer->read_ms) {
+    if (record->counted_ms == 0) {
         task_observer_tell(observer, record->time_ms, error);
     }
 }

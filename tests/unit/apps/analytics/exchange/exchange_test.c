@@ -90,7 +90,7 @@ static struct plan *send_all(uint64_t keys, struct buf pieces[WRITERS])
 {
     struct plan *plan = plan_of("", "k, n FROM s", "");
     struct sender *sender = sender_new(&(struct sender_options){
-        plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, on_piece, pieces, NULL});
+        plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, on_piece, pieces, false});
     for (int i = 0; i < RECORDS; i++) {
         char text[64];
         (void)snprintf(text, sizeof(text), "{\"k\": \"k%d\", \"n\": %d}", i, i);
@@ -143,37 +143,54 @@ TEST(a_lane_reports_gaps_and_foreign_bytes)
     plan_free(plan);
 }
 
-static void add_to_first_lane(void *lane, uint32_t writer, struct bytes piece)
+struct counting_writer {
+    struct lane lane;
+    struct moments moments;
+    uint64_t records; /* whose rows it has got */
+};
+
+static void add_to_writer(void *writers, uint32_t number, struct bytes piece)
 {
-    if (writer == 0) {
-        assert_int_equal(lane_add(lane, piece), STATUS_OK);
+    struct counting_writer *writer = (struct counting_writer *)writers + number;
+    assert_int_equal(lane_add(&writer->lane, piece), STATUS_OK);
+    for (; writer->lane.has_record; writer->records++) {
+        assert_int_equal(lane_advance(&writer->lane), STATUS_OK);
     }
 }
 
-TEST(the_first_writer_gets_the_counts_of_a_restarted_reader_once)
+TEST(each_writer_counts_the_records_that_it_computes_once_although_the_reader_restarts)
 {
     const uint64_t keys = 1;
-    struct moments received = {.from_ms = 1000};
-    struct lane lane = {.time_ms = 10, .moments = &received};
-    for (int64_t until_ms = 5000; until_ms <= 10000; until_ms += 5000) {
-        struct moments read = {0};
-        struct plan *plan = plan_of("", "k, n FROM s", "");
+    struct plan *plan = plan_of("", "k, n FROM s", "");
+    struct counting_writer writers[WRITERS] = {0};
+    for (size_t i = 0; i < WRITERS; i++) {
+        writers[i].lane =
+            (struct lane){.plan = plan, .time_ms = 10, .moments = &writers[i].moments};
+    }
+    for (int until_ms = 5010; until_ms <= 10010; until_ms += 5000) {
         struct sender *sender = sender_new(&(struct sender_options){
-            plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, add_to_first_lane, &lane, &read});
-        lane.plan = plan;
-        for (int64_t time_ms = 10; time_ms <= until_ms; time_ms++) {
-            moments_add(&read, (struct moment_counts){time_ms, 2, 1});
+            plan, WRITERS, &keys, 10, EXCHANGE_PIECE_BYTES, add_to_writer, writers, true});
+        for (int time_ms = 10; time_ms <= until_ms; time_ms++) {
+            char text[64];
+            (void)snprintf(text, sizeof(text), "{\"k\": \"k%d\"}", time_ms);
+            sender_put(sender, 0, 7,
+                       &(struct task_record){.time_ms = time_ms, .data = bytes_of_string(text)});
+            sender_put(sender, 0, 7,
+                       &(struct task_record){.time_ms = time_ms, .data = bytes_of_string("{")});
         }
         assert_true(sender_flush(sender, until_ms));
-        assert_int_equal(read.count, 1);
-        assert_int_equal(lane.time_ms, until_ms);
+        assert_non_null(sender_take_error(sender));
         sender_free(sender);
-        plan_free(plan);
-        free(read.list);
     }
-    const struct moment_counts sum = moments_take(&received, INT64_MAX);
-    assert_int_equal(sum.records, 18000);
-    assert_int_equal(sum.errors, 9000);
-    free(received.list);
-    lane_release(&lane);
+    uint64_t records = 0;
+    for (size_t i = 0; i < WRITERS; i++) {
+        const struct moment_counts sum = moments_take(&writers[i].moments, INT64_MAX);
+        assert_int_equal(sum.errors, i == 0 ? 10000 : 0);
+        assert_int_equal(sum.records, writers[i].records + sum.errors);
+        records += sum.records;
+        free(writers[i].moments.list);
+        lane_release(&writers[i].lane);
+    }
+    assert_int_equal(records, 20000);
+    plan_free(plan);
 }

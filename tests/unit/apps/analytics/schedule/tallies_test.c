@@ -72,14 +72,13 @@ TEST(late_reports_and_those_without_a_lease_add_nothing)
     assert_int_equal(schedule.apps->counts.errors, 3);
 }
 
-TEST(moved_keys_count_records_from_the_first_writer_and_errors_from_the_slowest)
+TEST(moved_keys_count_from_the_slowest_writer)
 {
     begin(2, 2);
     count(0, 200, 20);
     count(1, 100, 0);
     resize(1, 0);
     assert_int_equal(schedule.apps->tasks->status.tally.until_ms, 100);
-    assert_int_equal(schedule.apps->counts.read_ms, 200);
     count(0, 300, 10);
     assert_int_equal(schedule.apps->counts.records, 30);
 }
