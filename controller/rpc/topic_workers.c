@@ -294,7 +294,7 @@ void handle_topic_cursors(struct controller *c, struct session_call *call, Weir_
     } else if (in->n_writes > 0) {
         bool is_counting = command_version_is_known(c, COMMAND_VERSION_6);
         for (size_t i = 0; !is_counting && i < in->n_writes; i++) {
-            in->writes[i]->has_undecided = false;
+            in->writes[i]->undecided = 0;
         }
         command_for_call(c, call, &command, 4 * (uint32_t)in->n_writes, on_cursors_written);
     } else if (command_topic_lease_holds(c->db,

@@ -17,7 +17,6 @@ enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 };  /* up to here, it is also taken for e
 enum { LARGE_TOPIC_SUBSCRIPTIONS = 1000 }; /* above this, it counts by bucket */
 enum { AWAITED_PAUSE_MS = 5000 };          /* the longest, since checkpoints wait for it */
 enum { STORED_POLL_MS = 10 };
-enum { UNDECIDED_SPANS_MAX = 1024 };
 
 struct filtering {
     struct list node; /* topics.filterings */
@@ -73,6 +72,28 @@ static struct filtering *filtering_of(struct topic *topic)
     return topic->filtering;
 }
 
+/* Leaves the message to the sources that count for themselves. Returns how many were not offered it. */
+static size_t leave_to_undecided(const struct pass *pass)
+{
+    const struct message *message = pass->message;
+    size_t count = 0;
+    LIST_FOR_EACH_SAFE (node, &message->topic->undecided) {
+        struct source *source = CONTAINER_OF(node, struct source, undecided.node);
+        if (source->log != &pass->own || counts_settle_undecided(source) == FANOUT_NONE ||
+            source->core.until > message->node.key) {
+            continue;
+        }
+        const struct version *version =
+            subscription_at(source->subscription, message->record->revision);
+        if (version != NULL && !version->is_pending) {
+            source->undecided.unread++;
+            source->subscription->matched++;
+            count++;
+        }
+    }
+    return count;
+}
+
 void counts_add_filtered(const struct pass *pass)
 {
     const Weir__TopicRecord *record = pass->message->record;
@@ -101,6 +122,8 @@ void counts_add_filtered(const struct pass *pass)
     for (size_t i = 0; i < pass->match_count; i++) {
         pass->matches[i].subscription->matched++;
     }
+    size_t others = pass->match_count + leave_to_undecided(pass);
+    TALLY(pass->message, FILTERED, max_u64(topic->receivers, others) - others);
 }
 
 /* Once each run includes the messages of those before it. */
@@ -259,33 +282,38 @@ bool counts_are_stored(struct pass *pass, uint64_t ticket)
 
 /* ---- slow filters, which the pass leaves to the catch-up ---- */
 
-void counts_defer(struct source *source, uint64_t from, uint64_t to)
+static void count_mismatches(struct source *source, uint64_t count)
 {
-    struct spans *spans = &source->undecided;
-    if (from < source->core.next || from >= to) {
-        return;
-    }
-    if (spans->count > 0 && spans->items[spans->count - 1].to == from) {
-        spans->items[spans->count - 1].to = to;
-    } else {
-        spans_add(spans, (struct span){.from = from, .to = to});
-    }
-    if (spans->count > UNDECIDED_SPANS_MAX) {
-        spans_coarsen(spans, UNDECIDED_SPANS_MAX / 2); /* those between them count again */
-    }
-    source->core.has_progressed |= !source->cursor_has_undecided; /* it is to be written again */
+    count_for(source->subscription, OUTCOME_FILTERED, count, NULL);
+    tally_add_to(source->subscription->topic, WEIR__MESSAGE_METRIC__TOPIC_FILTERED, count);
 }
 
-uint64_t counts_first_undecided(struct source *source)
+void counts_defer(struct source *source, uint64_t from)
 {
-    (void)spans_remove(&source->undecided, 0, source->core.next);
-    return source->undecided.count > 0 ? source->undecided.items[0].from : FANOUT_NONE;
+    if (list_empty(&source->undecided.node)) {
+        list_push(&source->subscription->topic->undecided, &source->undecided.node);
+        source->undecided.from = from;
+        source->core.has_progressed = true; /* its cursor is to be written again */
+    }
+}
+
+uint64_t counts_settle_undecided(struct source *source)
+{
+    if (list_empty(&source->undecided.node)) {
+        return FANOUT_NONE;
+    }
+    if (source->core.next < source->core.until) {
+        return max_u64(source->undecided.from, source->core.next);
+    }
+    count_mismatches(source, source->undecided.unread);
+    source->undecided.unread = 0;
+    list_remove(&source->undecided.node);
+    return FANOUT_NONE;
 }
 
 void counts_add_mismatch(struct source *source, const struct message *message)
 {
-    if (counts_first_undecided(source) == message->node.key) {
-        count_for(source->subscription, OUTCOME_FILTERED, 1, NULL);
-        TALLY(message, FILTERED, 1);
+    if (counts_settle_undecided(source) == message->node.key) {
+        count_mismatches(source, 1);
     }
 }

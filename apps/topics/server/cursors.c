@@ -4,6 +4,7 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
 #include "proto/schema/cursor_state.h"
@@ -77,7 +78,7 @@ static void on_written(struct cursor_call *call)
     bool has_more = is_full(call);
     for (size_t i = 0; i < call->request.n_writes; i++) {
         fanout_cursor_written(&call->writes[i].source->core, net_now_ms(topics->loop));
-        call->writes[i].source->cursor_has_undecided = call->writes[i].row.has_undecided;
+        call->writes[i].source->undecided.is_stored = call->writes[i].row.undecided != 0;
         source_discharge(call->writes[i].source);
     }
     topics->stats.cursor_writes++;
@@ -149,9 +150,9 @@ static bool restore(struct pass *pass, const Weir__TopicCursor *row)
     if (log == &pass->own) {
         rollback_note_cursor(source, state.detail);
     }
-    if (row->has_undecided) { /* it does not say which, so the others count again */
-        source->cursor_has_undecided = true;
-        counts_defer(source, source->core.next, source->core.until);
+    if (row->undecided != 0) { /* the pass repeats what follows its checkpoint */
+        counts_defer(source, min_u64(row->undecided - 1, source->core.until));
+        source->undecided.is_stored = row->undecided - 1 <= source->core.until;
     }
     return true;
 }
@@ -214,8 +215,9 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     row->subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, write->subscription};
     row->replay = source->replay;
     row->gone = change == FANOUT_DELETE;
-    row->has_undecided = !row->gone && counts_first_undecided(source) != FANOUT_NONE;
-    source->cursor_has_undecided = source->cursor_has_undecided && row->has_undecided;
+    uint64_t undecided = counts_settle_undecided(source);
+    row->undecided = undecided == FANOUT_NONE ? 0 : undecided + 1;
+    source->undecided.is_stored &= row->undecided != 0;
     if (change == FANOUT_PUT) {
         row->open = &call->open[call->open_count];
         const struct fanout_parked *parked = &source->core.parked;

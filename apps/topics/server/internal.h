@@ -129,6 +129,7 @@ struct topic {
     bool is_loaded, is_fifo, is_deleted, signs_for_queues;
     struct topic_load *load;
     struct filtering *filtering; /* counts.c; may be NULL */
+    struct list undecided;       /* source.undecided.node */
     uint64_t buckets_ticket;     /* counts.c: of its last increment for a bucket */
     struct filter_index *index;
     struct idmap subscriptions;
@@ -263,9 +264,14 @@ struct source {
     uint64_t dead_letters_ms; /* its dead-letter queue counts as blocked until then */
     struct http_link *http;
     struct stream_link *link;
-    struct spans undecided;    /* offsets that the pass has not tested, and so not counted */
-    bool cursor_has_undecided; /* its stored cursor is known to say that there are some */
-    struct {                   /* its last message with a slow filter */
+    struct {              /* counts.c: its catch-up counts what it filters, in place of the pass */
+        struct list node; /* topic.undecided, while that is so */
+        uint64_t from;
+        uint64_t
+            unread;     /* filtered messages beyond core.until, which the catch-up may never read */
+        bool is_stored; /* its stored cursor is known to have this `from`, or an earlier one */
+    } undecided;
+    struct { /* its last message with a slow filter */
         struct list node;
         uint64_t offset;
         enum { SLOW_NONE, SLOW_UNDECIDED, SLOW_MATCHES, SLOW_DIFFERS } state;
@@ -434,9 +440,10 @@ void counts_add_gap(struct subscription *subscription, const char *reason); /* a
 void counts_add_filtered(const struct pass *pass);
 void counts_flush(struct topic *topic); /* before it is freed */
 void counts_tick(struct topics *topics);
-/* The catch-up is to count the messages in [from, to) that the source's filter does not match. */
-void counts_defer(struct source *source, uint64_t from, uint64_t to);
-uint64_t counts_first_undecided(struct source *source); /* FANOUT_NONE: there is none */
+/* Until the source has caught up, its catch-up counts the filtered messages from this offset on. */
+void counts_defer(struct source *source, uint64_t from);
+/* Ends that if it has caught up. Returns the first offset that is not counted yet, or FANOUT_NONE. */
+uint64_t counts_settle_undecided(struct source *source);
 void counts_add_mismatch(struct source *source,
                          const struct message *message); /* before the skip */
 /* The time from which a ticket covers all that the pass has filtered out until now. The ticket of a
@@ -478,4 +485,5 @@ void to_stream_close(struct source *source);
 #define TALLY(message, what, count) \
     tally_add((message), WEIR__MESSAGE_METRIC__TOPIC_##what, (count))
 void tally_add(const struct message *message, Weir__MessageMetric metric, uint64_t count);
+void tally_add_to(const struct topic *topic, Weir__MessageMetric metric, uint64_t count);
 void tally_tick(struct topics *topics);

@@ -109,8 +109,6 @@ static bool match(struct pass *pass)
     enum status status = filter_index_match(message->topic->index, &fields, on_match, on_undecided,
                                             pass, &stats->candidates);
     stats->messages++;
-    TALLY(message, FILTERED,
-          max_u64(message->topic->receivers, pass->match_count) - pass->match_count);
     return status == STATUS_OK && !pass->lacks_memory;
 }
 
@@ -183,9 +181,12 @@ static bool offer(struct pass *pass, struct match found)
     if (fanout_oldest(&source->core) == FANOUT_NONE) {
         source->oldest_ms = pass->message->arrival_ms;
     }
+    if (counts_settle_undecided(source) != FANOUT_NONE) {
+        source->undecided.unread = 0; /* it will read them on its way to this message */
+    }
     if (found.is_undecided) {
         fanout_defer(&source->core, source->used_ms, pass->message->node.key);
-        counts_defer(source, pass->message->node.key, pass->message->node.key + 1);
+        counts_defer(source, pass->message->node.key);
     } else if (fanout_offer(&source->core, source->used_ms, message_for_core(pass->message))) {
         pass->message->references++;
     }
@@ -242,8 +243,8 @@ static void choose_checkpoint(struct pass *pass)
     uint64_t offset = fanout_checkpoint(&pass->own.core);
     LIST_FOR_EACH (node, &pass->own.core.sources) {
         struct source *source = CONTAINER_OF(node, struct source, core.node);
-        if (!source->cursor_has_undecided) {
-            offset = min_u64(offset, counts_first_undecided(source));
+        if (!source->undecided.is_stored) {
+            offset = min_u64(offset, counts_settle_undecided(source));
         }
     }
     bool is_end = pass->has_ended && offset == pass->own.core.next && pass->call == NULL;

@@ -335,6 +335,7 @@ struct source *source_new(struct subscription *subscription, struct shard_log *l
     list_init(&source->waiting);
     list_init(&source->sends);
     list_init(&source->slow.node);
+    list_init(&source->undecided.node);
     subscription->sources = source;
     subscription->topic->users++;
     topics_of(source)->sources++;
@@ -388,6 +389,8 @@ void source_free(struct source *source)
     to_http_close(source);
     to_stream_close(source);
     matcher_forget(source);
+    (void)counts_settle_undecided(source);
+    list_remove(&source->undecided.node);
     source_discharge(source);
     struct source **link = &source->subscription->sources;
     while (*link != source) {
@@ -403,6 +406,5 @@ void source_free(struct source *source)
     net_turn_cancel(&source->turn);
     net_timer_stop(topics->loop, &source->timer);
     fanout_source_release(&source->core);
-    free(source->undecided.items);
     free(source);
 }

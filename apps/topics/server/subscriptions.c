@@ -419,6 +419,7 @@ static struct topic *add_topic(struct slice *slice, uint64_t id)
         return NULL;
     }
     *topic = (struct topic){.node.key = id, .slice = slice, .index = filter_index_new()};
+    list_init(&topic->undecided);
     for (int i = 0; i < 2; i++) {
         list_init(&topic->lines[i][0].waiting);
         list_init(&topic->lines[i][1].waiting);

@@ -18,17 +18,24 @@ struct tally {
 
 void tally_add(const struct message *message, Weir__MessageMetric metric, uint64_t count)
 {
-    if (count == 0 || message->record->kind != WEIR__TOPIC_RECORD__KIND__MESSAGE) {
+    if (message->record->kind == WEIR__TOPIC_RECORD__KIND__MESSAGE) {
+        tally_add_to(message->topic, metric, count);
+    }
+}
+
+void tally_add_to(const struct topic *topic, Weir__MessageMetric metric, uint64_t count)
+{
+    if (count == 0) {
         return;
     }
-    struct idmap *all = &message->topic->slice->topics->tally.topics;
-    struct tally *tally = (struct tally *)idmap_find(all, message->topic->node.key);
+    struct idmap *all = &topic->slice->topics->tally.topics;
+    struct tally *tally = (struct tally *)idmap_find(all, topic->node.key);
     if (tally == NULL) {
         tally = calloc(1, sizeof(*tally));
         if (tally == NULL) {
             return;
         }
-        tally->node.key = message->topic->node.key;
+        tally->node.key = topic->node.key;
         idmap_insert(all, &tally->node);
     }
     tally->counts[(int)metric - FIRST] += count;

@@ -86,7 +86,7 @@ static const struct since {
     {&weir__table_request__descriptor, 6 /* token */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_SKIP_DAMAGE, 6},
     {&weir__cmd_queue__descriptor, 119 /* notes_expiry */, 6},
-    {&weir__topic_cursor__descriptor, 134 /* has_undecided */, 6},
+    {&weir__topic_cursor__descriptor, 134 /* undecided */, 6},
     {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
 };
 
