@@ -133,7 +133,7 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
                          enum count_priority priority)
 {
     struct count_outbox *box = &runtime_of(process)->counts;
-    if (flow_increment_is_empty(increment) && increment->run != FLOW_RUN_LAST_RECEIVES) {
+    if (flow_increment_is_empty(increment)) {
         return 0;
     }
     (void)pthread_mutex_lock(&box->lock);

@@ -99,6 +99,7 @@ enum weir_status queue_hide_on_behalf(struct weir_client *client,
         call->request.settle.held_ms = hiding.held_ms;
         call->request.settle.elapsed_ms = hiding.elapsed_ms;
         call->request.settle.untried = hiding.is_untried;
+        call->request.settle.confirms = hiding.confirms;
     }
     return queue_results_wait(call, timeout_ms, NULL, error);
 }

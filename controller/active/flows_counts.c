@@ -48,14 +48,6 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
     command_for_call(c, call, &COMMAND(FLOWS, flows, &command), 1 + 2 * (uint32_t)rows, on_counted);
 }
 
-void handle_flow_position(struct controller *c, struct session_call *call,
-                          Weir__GetFlowPosition *in)
-{
-    Weir__FlowPosition reply = WEIR__FLOW_POSITION__INIT;
-    reply.offset = db_flow_receives(c->db, in->owner, in->run, INT64_MAX);
-    reply_message(call, &reply.base);
-}
-
 /* ---- rounds ---- */
 
 static bool is_counting(const struct controller *c)

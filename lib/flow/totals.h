@@ -10,11 +10,6 @@ enum {
     FLOW_REMEMBERED_MS = 24 * 3600 * 1000, /* for how long a loss or rejections are a finding */
 };
 
-/* The run of increments about a queue's messages in their last receive. With a lane, `sub_sequence` is
- * how many a poller has now. Without one, the messages of lanes that have had no increment for
- * FLOW_ABANDONED_MS become rejected. FLOW_POSITION of this run is the sum over all lanes. */
-enum { FLOW_RUN_LAST_RECEIVES = INT32_MAX, FLOW_ABANDONED_MS = 30 * 1000 };
-
 /* The run of increments whose `delivered` and `errors` are totals since the time in `offset`. Only what
  * exceeds earlier reports is added, so they may be repeated or late. With offset 0 it has only a reason. */
 enum { FLOW_RUN_TOTALS = INT32_MAX - 1 };

@@ -13,8 +13,6 @@ enum {
     SETTLE_CALL_MS = 10000,
     RENEW_CALL_MS = 2000,
     STORED_WAIT_MS = 1000,
-    LIMIT_KEPT_MS = 10000,
-    LIMIT_FRESH_MS = 100, /* a function that fails fast must not flood the controller */
     OUTAGE_MIN_MS = 1000,
     OUTAGE_MAX_MS = 30000,
     OUTAGE_AGE_PARTS = 2,
@@ -145,6 +143,9 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     bool failed[WEIR_QUEUE_BATCH_MAX] = {false};
     for (; next < batch->received->count && count < batch->event_max; next++) {
         const struct weir_queue_message *message = &batch->received->messages[next];
+        if (batch->fates[next] == FATE_SPENT) {
+            continue;
+        }
         if (!plan_wants_message(batch->plan, message)) {
             batch->fates[next] = FATE_FILTERED;
         } else if (follows_failure(batch, next)) {
@@ -175,74 +176,45 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
     return next;
 }
 
-static enum weir_status get_queue(const struct message_batch *batch, const char *name,
-                                  struct weir_queues **out)
+static void remember_failure(const struct message_batch *batch)
 {
-    const struct weir_queue_request request = {.action = WEIR_QUEUE_GET, .name = name};
-    return weir_queue_admin(batch->delivery->worker->client, &request, RENEW_CALL_MS, out, NULL);
+    (void)pthread_mutex_lock(&batch->suspects->lock);
+    flow_reason_copy(batch->suspects->last_failure,
+                     batch->error.text[0] != '\0'
+                         ? batch->error.text
+                         : "the function has listed it in batchItemFailures");
+    (void)pthread_mutex_unlock(&batch->suspects->lock);
 }
 
-/* A queue whose dead-letter queue is deleted has no limit. If the read fails, the old one stays. */
-static void read_limit(const struct message_batch *batch)
+/* Returns the ticket. */
+static uint64_t send_outcomes(const struct message_batch *batch)
 {
-    struct weir_queues *source = NULL, *dead = NULL;
-    if (get_queue(batch, batch->plan->spec.source, &source) != WEIR_OK) {
-        return;
+    Weir__FlowIncrement increment = increment_of(batch->delivery->id);
+    for (size_t i = 0; i < batch->received->count; i++) {
+        increment.delivered += batch->fates[i] == FATE_PROCESSED;
+        increment.filtered += batch->fates[i] == FATE_FILTERED;
     }
-    uint32_t limit = source->queues[0].settings.max_receives;
-    if (limit > 0 &&
-        get_queue(batch, source->queues[0].settings.dead_letter_queue, &dead) == WEIR_NOT_FOUND) {
-        limit = 0;
-    }
-    batch->limit->max_receives = limit;
-    batch->limit->stale_at_ms = clock_steady_ms() + LIMIT_KEPT_MS;
-    weir_queues_free(dead);
-    weir_queues_free(source);
+    char reason[FLOW_REASON_BYTES];
+    (void)pthread_mutex_lock(&batch->suspects->lock);
+    memcpy(reason, batch->suspects->last_failure, sizeof(reason));
+    (void)pthread_mutex_unlock(&batch->suspects->lock);
+    increment_add(&increment, OUTCOME_REJECTED, batch->spent_count,
+                  reason[0] != '\0' ? reason : "the message was not deleted in its last receive");
+    return worker_count_as(batch->delivery->worker->process, &increment, COUNT_URGENT);
 }
 
-void messages_begin(struct message_batch *batch)
-{
-    if (clock_steady_ms() >= batch->limit->stale_at_ms) {
-        read_limit(batch);
-    }
-    uint32_t last = batch->limit->max_receives;
-    for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        batch->is_last[i] = batch->received->messages[i].receive_count >= last;
-        batch->last_count += batch->is_last[i];
-    }
-    if (batch->last_count == 0) {
-        return;
-    }
-    if (last_receives_begin(batch->last_receives, batch->last_count)) {
-        (void)messages_renew(batch); /* confirms the receives, as any later renewal does */
-    } else {
-        batch->is_outage = batch->is_cut_off = true;
-        (void)error_set(&batch->error, STATUS_UNAVAILABLE, "no controller stores its counts");
-    }
-}
-
-/* A message is deleted only when its count is stored. Otherwise it is released, because
+/* A message leaves its queue only when its count is stored. Otherwise it is released, because
  * another worker may have taken over, and a FIFO group waits for it. */
 void messages_count(struct message_batch *batch, const atomic_bool *is_aborted)
 {
     struct worker_process *process = batch->delivery->worker->process;
-    Weir__FlowIncrement increment = increment_of(batch->delivery->id);
-    uint32_t ended = 0;
-    for (size_t i = 0; i < batch->received->count; i++) {
-        increment.delivered += batch->fates[i] == FATE_PROCESSED;
-        increment.filtered += batch->fates[i] == FATE_FILTERED;
-        batch->is_cleared[i] =
-            batch->fates[i] == FATE_PROCESSED || batch->fates[i] == FATE_FILTERED;
-        ended += batch->is_cleared[i] && batch->is_last[i];
-    }
-    batch->last_count -= ended;
-    uint64_t ticket = last_receives_end(batch->last_receives, ended, &increment);
+    uint64_t ticket = send_outcomes(batch);
     uint64_t until_ms = clock_steady_ms() + MESSAGES_HELD_MS;
     bool is_stored;
     do {
         is_stored = worker_count_wait(process, ticket, STORED_WAIT_MS);
     } while (!is_stored && !*is_aborted && clock_steady_ms() < until_ms);
-    batch->is_cut_off |= !is_stored;
+    batch->is_cut_off = !is_stored;
     if (!is_stored && !*is_aborted) {
         (void)error_set(&batch->error, STATUS_UNAVAILABLE, "no controller stores its counts");
     }
@@ -255,9 +227,18 @@ void messages_count(struct message_batch *batch, const atomic_bool *is_aborted)
 
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted)
 {
+    for (size_t i = 0; i < batch->received->count; i++) {
+        if (batch->received->messages[i].receive_count == 0) {
+            batch->fates[i] = FATE_SPENT;
+            batch->spent_count++;
+        }
+    }
     batch->event_max = batch->plan->spec.batch;
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {
         next = invoke_from(batch, sink, next, is_aborted);
+    }
+    if (batch->failure_count > 0) {
+        remember_failure(batch);
     }
 }
 
@@ -274,7 +255,9 @@ static struct queue_hiding hiding_for(const struct message_batch *batch, enum me
 {
     const struct spec *spec = &batch->plan->spec;
     struct queue_hiding hiding = {.held_ms = MESSAGES_HELD_MS, .is_untried = fate == FATE_UNTRIED};
-    if (fate == FATE_FAILED) {
+    if (fate == FATE_SPENT) {
+        hiding.is_untried = hiding.confirms = true;
+    } else if (fate == FATE_FAILED) {
         hiding.visibility_ms = (uint32_t)spec->retry_delay_ms;
         hiding.elapsed_ms =
             spec->has_mapping ? (uint32_t)(clock_steady_ms() - batch->received_ms + 1) : 0;
@@ -334,13 +317,11 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     struct delivery *delivery = batch->delivery;
     struct worker *worker = delivery->worker;
     const char *handles[WEIR_QUEUE_BATCH_MAX];
-    size_t indices[WEIR_QUEUE_BATCH_MAX] = {0};
     struct weir_queue_receipts receipts = {.queue = batch->plan->spec.source, .handles = handles};
     struct weir_error error;
     uint64_t bytes = 0;
     for (size_t i = 0; i < batch->received->count; i++) {
         if (batch->fates[i] == fate) {
-            indices[receipts.count] = i;
             handles[receipts.count++] = batch->received->handles[i];
             bytes += batch->received->messages[i].body_size;
         }
@@ -351,9 +332,6 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     bool deletes = fate == FATE_PROCESSED || fate == FATE_FILTERED;
     enum weir_status status = deletes ? delete_messages(batch, &receipts, &error)
                                       : hide_messages(batch, receipts, fate, &error);
-    for (size_t i = 0; fate == FATE_UNTRIED && i < receipts.count; i++) {
-        batch->is_cleared[indices[i]] |= is_settled(status);
-    }
     if (status == WEIR_OK && deletes) {
         delivery->records += receipts.count;
         delivery->bytes += bytes;
@@ -364,31 +342,12 @@ static void settle_fate(struct message_batch *batch, enum message_fate fate)
     }
 }
 
-/* The queue moves them by itself, so they are counted when their last receive has ended. */
-static void count_dead_letters(const struct message_batch *batch)
-{
-    bool is_fresh = clock_steady_ms() + LIMIT_KEPT_MS < batch->limit->stale_at_ms + LIMIT_FRESH_MS;
-    if (batch->failure_count > 0 && !is_fresh) {
-        read_limit(batch); /* it may just have been lowered */
-    }
-    uint32_t last = batch->limit->max_receives;
-    uint32_t count = 0;
-    for (size_t i = 0; last > 0 && i < batch->received->count; i++) {
-        count += !batch->is_cleared[i] && batch->received->messages[i].receive_count >= last;
-    }
-    Weir__FlowIncrement increment = increment_of(batch->delivery->id);
-    increment_add(&increment, OUTCOME_REJECTED, count,
-                  batch->error.text[0] != '\0' ? batch->error.text
-                                               : "the function has listed it in batchItemFailures");
-    (void)last_receives_end(batch->last_receives, batch->last_count, &increment);
-}
-
 void messages_settle(struct message_batch *batch)
 {
+    settle_fate(batch, FATE_SPENT);
     settle_fate(batch, FATE_PROCESSED);
     settle_fate(batch, FATE_FILTERED);
     settle_fate(batch, FATE_UNTRIED);
-    count_dead_letters(batch);
     settle_fate(batch, FATE_FAILED);
 }
 

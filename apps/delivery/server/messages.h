@@ -3,7 +3,7 @@
 #pragma once
 
 #include "apps/delivery/server/worker.h"
-#include "apps/worker/last_receives.h"
+#include "apps/worker/counts.h"
 
 enum { MESSAGES_HELD_MS = 30000, MESSAGES_SUSPECTS = 4096 };
 
@@ -16,31 +16,22 @@ struct suspects {
         uint64_t uncertain_since_ms; /* these two: as in struct attempt */
         uint32_t declines;
     } items[MESSAGES_SUSPECTS];
+    char last_failure[FLOW_REASON_BYTES]; /* of any message: the reason of the next dead letters */
 };
 
-/* The queue's limit of receives, as it was read last. */
-struct receive_limit {
-    atomic_uint max_receives;  /* 0: none, or unknown */
-    atomic_ullong stale_at_ms; /* steady */
-};
-
-enum message_fate { FATE_UNTRIED, FATE_FAILED, FATE_PROCESSED, FATE_FILTERED };
+/* SPENT: it has used all its receives, and is received only to be counted (client/queue/on_behalf.h). */
+enum message_fate { FATE_UNTRIED, FATE_FAILED, FATE_PROCESSED, FATE_FILTERED, FATE_SPENT };
 
 /* The caller sets the first members, which are borrowed, and zeroes the rest. */
 struct message_batch {
     struct delivery *delivery;
     const struct plan *plan;
     struct suspects *suspects;
-    struct receive_limit *limit;
-    struct last_receives *last_receives;
     const struct weir_queue_messages *received;
     uint64_t received_ms; /* steady */
 
-    uint8_t fates[WEIR_QUEUE_BATCH_MAX];   /* enum message_fate */
-    bool is_cleared[WEIR_QUEUE_BATCH_MAX]; /* it is counted, or its receive is undone */
-    bool is_last[WEIR_QUEUE_BATCH_MAX];    /* messages_begin() has found it in its last receive */
-    size_t failure_count;
-    uint32_t last_count;     /* its part of `last_receives` */
+    uint8_t fates[WEIR_QUEUE_BATCH_MAX]; /* enum message_fate */
+    size_t failure_count, spent_count;
     bool is_outage;          /* an invocation has failed without using an attempt */
     bool holds_group;        /* and its FIFO group has long been waiting for that reason */
     bool is_cut_off;         /* no controller has stored its counts in time */
@@ -49,13 +40,11 @@ struct message_batch {
     struct error error;      /* of the last invocation or call that has failed as a whole */
 };
 
-/* Before any renewal: stores how many are in their last receive. If it cannot, that is an outage. */
-void messages_begin(struct message_batch *batch);
 /* Invokes the function, several times if the messages do not fit into one event. */
 void messages_invoke(struct message_batch *batch, struct sink *sink, const atomic_bool *is_aborted);
 /* Stores the counts of those that are done. If it cannot, they become untried. */
 void messages_count(struct message_batch *batch, const atomic_bool *is_aborted);
-/* Deletes those that are done, and hides the others until their retry. */
+/* Deletes those that are done, confirms the spent ones, and hides the others until their retry. */
 void messages_settle(struct message_batch *batch);
 /* Any thread. False: it is to be repeated. */
 bool messages_renew(const struct message_batch *batch);

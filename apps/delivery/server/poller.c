@@ -54,8 +54,6 @@ struct poller {
     uint64_t retention_ms, retention_stale_at_ms; /* with `turn`: the queue's; 0: unknown */
     pthread_t renewer;
     struct suspects suspects;
-    struct receive_limit limit;
-    struct last_receives last_receives;
     atomic_uint slot_count; /* rises with `turn` */
     struct slot slots[SPEC_CONCURRENCY_MAX];
 };
@@ -112,6 +110,9 @@ static void set_batch(struct slot *slot, const struct message_batch *batch)
 static void note_batch(struct poller *poller, const struct message_batch *batch)
 {
     bool has_failed = batch->error.text[0] != '\0';
+    if (!has_failed && batch->spent_count == batch->received->count) {
+        return; /* it says nothing about the function */
+    }
     unsigned scale = poller->scale;
     poller->is_outage = batch->is_outage;
     if (scale > SCALE_MIN &&
@@ -138,13 +139,10 @@ static void process_batch(struct slot *slot, struct sink *sink,
     struct message_batch batch = {.delivery = poller->delivery,
                                   .plan = plan,
                                   .suspects = &poller->suspects,
-                                  .limit = &poller->limit,
-                                  .last_receives = &poller->last_receives,
                                   .received = received,
                                   .received_ms = clock_steady_ms()};
     bool has_succeeded = false;
     if (!poller->stopping && !is_cut_off(poller, 0)) {
-        messages_begin(&batch);
         set_batch(slot, &batch);
         messages_invoke(&batch, sink, &poller->aborting);
         has_succeeded = !batch.is_outage && batch.failure_count == 0;
@@ -355,7 +353,6 @@ static void *run_renewer(void *context)
             renew(&poller->slots[i]);
         }
         read_backlog(poller);
-        last_receives_tick(&poller->last_receives);
         for (int i = 0; i < 10 && !poller->aborting; i++) {
             clock_sleep_ms(TICK_MS / 10);
         }
@@ -370,14 +367,11 @@ struct poller *poller_start(struct delivery *delivery)
         return NULL;
     }
     poller->delivery = delivery;
-    poller->last_receives.process = delivery->worker->process;
-    poller->last_receives.owner = delivery->id;
     poller->scale = SCALE_MIN;
     memcpy(poller->queue, delivery->plan->spec.source, sizeof(poller->queue));
     (void)pthread_mutex_init(&poller->turn, NULL);
     (void)pthread_mutex_init(&poller->room_lock, NULL);
     (void)pthread_mutex_init(&poller->suspects.lock, NULL);
-    (void)pthread_mutex_init(&poller->last_receives.lock, NULL);
     (void)pthread_cond_init(&poller->room, NULL);
     if (pthread_create(&poller->renewer, NULL, run_renewer, poller) != 0) {
         free(poller);
@@ -411,7 +405,6 @@ void poller_close(struct poller *poller)
     (void)pthread_mutex_destroy(&poller->turn);
     (void)pthread_mutex_destroy(&poller->room_lock);
     (void)pthread_mutex_destroy(&poller->suspects.lock);
-    (void)pthread_mutex_destroy(&poller->last_receives.lock);
     (void)pthread_cond_destroy(&poller->room);
     free(poller);
 }

@@ -212,9 +212,7 @@ void scan_end(struct scan *scan);
 
 /* ---- receive.c ---- */
 
-/* Whether it has used up its receives. */
-bool ref_is_spent(const Weir__QueueRow *row, const struct ref *ref);
-/* Whether its newest receive was tentative, and has not been confirmed as its last. */
+/* Whether its newest receive was tentative, and has not been confirmed. */
 bool receive_is_tentative(const struct message *message);
 /* Makes built-in dead letters of all visible messages that have used up their receives. */
 void bury_spent(struct part *part, const Weir__QueueRow *row);

@@ -107,7 +107,7 @@ static void join_holder(struct message *message, struct holder *holder, uint16_t
 }
 
 /* M12: the node before which it joins, so that an attempt lists each FIFO group in order. Its
- * successors are there already if its last receive is repeated. Only the first of a run searches. */
+ * successors may be there already if the attempt is repeated. Only the first of a run searches. */
 static struct list *place_in_attempt(const struct part *part, const struct message *message,
                                      struct holder *attempt)
 {

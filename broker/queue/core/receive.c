@@ -20,7 +20,7 @@ struct receive {
     struct key_check keys;
 };
 
-bool ref_is_spent(const Weir__QueueRow *row, const struct ref *ref)
+static bool ref_is_spent(const Weir__QueueRow *row, const struct ref *ref)
 {
     return row->settings->max_receives != 0 && ref->receives >= row->settings->max_receives;
 }
@@ -28,12 +28,6 @@ bool ref_is_spent(const Weir__QueueRow *row, const struct ref *ref)
 bool receive_is_tentative(const struct message *message)
 {
     return (message_attempt(message) & ATTEMPT_KIND_MASK) == ATTEMPT_TENTATIVE;
-}
-
-static bool repeats_last_receive(const struct run *run, const struct source *source)
-{
-    return source->place == PLACE_OPEN && ref_is_spent(run->row, &source->ref) &&
-           receive_is_tentative(message_find(run->part, source->ref.id));
 }
 
 static int by_id(const void *a, const void *b)
@@ -66,11 +60,31 @@ void bury_spent(struct part *part, const Weir__QueueRow *row)
     part->may_have_spent = false;
 }
 
+/* false: the client lacks the key, or the dead-letter queue does not exist. */
+static bool aim_dead_letter(struct receive *r, const struct ref *ref, struct aim *out)
+{
+    const struct run *run = r->run;
+    const struct ledger_hooks *hooks = &run->ledger->hooks;
+    return keys_allow_stored(&r->keys, 0) &&
+           aim_at(run->part,
+                  hooks->row_named(hooks->context, run->row->settings->dead_letter_queue), ref, 0,
+                  out);
+}
+
+/* Of a message that was just received: whether it is a dead letter but for its confirmation. */
+static bool awaits_confirmation(struct receive *r, const struct message *message)
+{
+    uint32_t limit = r->run->row->settings->max_receives;
+    return limit != 0 && message->ref.receives > limit && receive_is_tentative(message) &&
+           (is_over_stream(r->run->part) || aim_dead_letter(r, &message->ref, &(struct aim){0}));
+}
+
 static bool deliver(struct receive *r, const struct message *message, const struct content *content)
 {
     Weir__QueueMessage *copy = harvest_add(r->run, &r->harvest, &message->ref, message, content);
     if (copy != NULL) {
         copy->receipt = message->receipt;
+        copy->receive_count = awaits_confirmation(r, message) ? 0 : copy->receive_count;
     }
     return copy != NULL;
 }
@@ -111,12 +125,12 @@ NODISCARD static enum status repeat(struct receive *r, struct holder *attempt)
     return status;
 }
 
-/* false: it has receives left, the client lacks its key, or its dead-letter queue does not exist. */
+/* false: it has receives left, is not confirmed, or cannot leave. */
 static bool make_dead_letter(struct receive *r, const struct source *source)
 {
     struct run *run = r->run;
-    const struct ledger_hooks *hooks = &run->ledger->hooks;
-    if (source->place != PLACE_OPEN || r->scan.dead || !ref_is_spent(run->row, &source->ref)) {
+    if (source->place != PLACE_OPEN || r->scan.dead || !ref_is_spent(run->row, &source->ref) ||
+        receive_is_tentative(message_find(run->part, source->ref.id))) {
         return false;
     }
     if (is_over_stream(run->part)) {
@@ -124,9 +138,7 @@ static bool make_dead_letter(struct receive *r, const struct source *source)
         return true;
     }
     struct aim aim;
-    if (!keys_allow_stored(&r->keys, 0) ||
-        !aim_at(run->part, hooks->row_named(hooks->context, run->row->settings->dead_letter_queue),
-                &source->ref, 0, &aim)) {
+    if (!aim_dead_letter(r, &source->ref, &aim)) {
         return false;
     }
     emit_leave(run->part, source, &aim);
@@ -146,8 +158,7 @@ static void take_messages(struct receive *r)
     struct source source;
     struct content content;
     while (r->harvest.count < r->harvest.max && scan_next(scan, &source)) {
-        bool repeats = repeats_last_receive(r->run, &source);
-        if (!repeats && make_dead_letter(r, &source)) {
+        if (make_dead_letter(r, &source)) {
             continue;
         }
         if (scan->last != NULL && scan->last->state == MESSAGE_LEAVING) {
@@ -160,9 +171,6 @@ static void take_messages(struct receive *r)
         if (!keys_allow(&r->keys, &content) || !harvest_has_room(&r->harvest, &content)) {
             return;
         }
-        if (repeats && message_find(part, source.ref.id)->receipt != 0) {
-            emit_visible(part, source.ref.id, 0, true);
-        }
         emit_source(part, KIND_RECEIVE, &head, &source);
         const struct message *message = message_find(part, source.ref.id);
         if (message == NULL || !deliver(r, message, &content)) {
@@ -170,7 +178,7 @@ static void take_messages(struct receive *r)
         }
         scan_taken(scan, &source);
         fair_on_receive(part, &source.ref);
-        part->counters.received++;
+        part->counters.received += r->harvest.messages[r->harvest.count - 1]->receive_count > 0;
     }
 }
 

@@ -38,9 +38,7 @@ static enum status change_visibility(const struct run *run, struct message *mess
     if (has_own_timeout(part, message, held_ms)) {
         return STATUS_OK;
     }
-    /* Any receive can turn out to be the last, if the limit is lowered. */
-    bool stays_tentative = receive_is_tentative(message) && !ref_is_spent(run->row, &message->ref);
-    uint64_t at_once_ms = stays_tentative ? LONG_AGO_MS : 0;
+    uint64_t at_once_ms = receive_is_tentative(message) ? LONG_AGO_MS : 0; /* 0 ends its attempt */
     uint64_t until_ms =
         entry->visibility_ms == 0 ? at_once_ms : part->ledger->now_ms + entry->visibility_ms;
     if (entry->visibility_ms == 0 && message->until_ms <= LONG_AGO_MS) {
@@ -54,9 +52,6 @@ static enum status change_visibility(const struct run *run, struct message *mess
         return STATUS_LIMIT;
     }
     message->has_own_timeout = held_ms == 0;
-    if (until_ms != 0 && receive_is_tentative(message) && !stays_tentative) {
-        emit_visible(part, message->ref.id, 0, false); /* leaving its attempt confirms it */
-    }
     emit_visible(part, message->ref.id, until_ms, false);
     return STATUS_OK;
 }
@@ -86,8 +81,7 @@ static enum status settle_one(const struct run *run, const Weir__QueueSettle *se
                !has_own_timeout(part, message, settle->held_ms)) {
         bool hides = settle->held_ms != 0 && entry->visibility_ms != 0 &&
                      message->state == MESSAGE_IN_FLIGHT;
-        uint64_t at_once_ms =
-            settle->held_ms != 0 && receive_is_tentative(message) ? LONG_AGO_MS : 0;
+        uint64_t at_once_ms = receive_is_tentative(message) && !settle->confirms ? LONG_AGO_MS : 0;
         emit_visible(part, message->ref.id,
                      hides ? part->ledger->now_ms + entry->visibility_ms : at_once_ms, true);
     }

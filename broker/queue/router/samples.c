@@ -39,7 +39,11 @@ void samples_record_call(struct front *front, const struct front_call *call,
         record_send(history, queue, (const Weir__QueueSend *)call->request,
                     (const Weir__QueueSendReply *)reply);
     } else if (call->method == RPC_QUEUE_RECEIVE) {
-        size_t count = ((const Weir__QueueReceiveReply *)reply)->n_messages;
+        const Weir__QueueReceiveReply *received = (const Weir__QueueReceiveReply *)reply;
+        size_t count = 0;
+        for (size_t i = 0; i < received->n_messages; i++) {
+            count += received->messages[i]->receive_count > 0;
+        }
         history_record(history, queue, HISTORY_QUEUE_RECEIVED, count);
         history_record(history, queue, HISTORY_QUEUE_EMPTY_RECEIVES, count == 0);
     } else if (call->method == RPC_QUEUE_SETTLE &&

@@ -78,6 +78,7 @@ static struct part_call *add_call(struct settle *s, const Weir__QueueRow *row,
         call->request.settle.action =
             undoes ? WEIR__QUEUE_SETTLE__ACTION__UNDO_RECEIVE : s->request->action;
         call->request.settle.held_ms = s->request->held_ms;
+        call->request.settle.confirms = s->request->confirms;
         call->request.settle.dead = s->request->dead;
         call->request.settle.entries = entries;
         call->entries = places;

@@ -84,18 +84,10 @@ static void add_increments(struct db *db, const Weir__FlowCount *in, struct aren
     const Weir__FlowIncrement call = {.lane = in->sender, .offset = in->sequence};
     bool is_new = db_flow_lane_advance(db, &call);
     for (size_t i = 0; is_new && i < in->n_increments; i++) {
-        Weir__FlowIncrement increment = *in->increments[i];
-        if (increment.run == FLOW_RUN_LAST_RECEIVES && increment.lane == 0) {
-            static char reason[] = "its worker stopped during the message's last receive";
-            int64_t before_ms = (int64_t)db_meta(db)->time_ms - FLOW_ABANDONED_MS;
-            increment.rejected = db_flow_receives(db, increment.owner, increment.run, before_ms);
-            db_flow_receives_forget(db, increment.owner, increment.run, before_ms);
-            increment.reason = reason;
-        }
-        if (increment.revision != 0) {
-            add_to_bucket(db, &increment, arena);
+        if (in->increments[i]->revision != 0) {
+            add_to_bucket(db, in->increments[i], arena);
         } else {
-            add_increment(db, &increment, arena);
+            add_increment(db, in->increments[i], arena);
         }
     }
 }

@@ -182,16 +182,6 @@ bool db_flow_lane_advance(struct db *db, const Weir__FlowIncrement *increment)
     return db_has_changed_rows(db);
 }
 
-uint64_t db_flow_receives(struct db *db, uint64_t owner, uint32_t run, int64_t before_ms)
-{
-    return DB_NUMBER(db, DB_FLOW_RECEIVES_SUM, owner, run, before_ms);
-}
-
-void db_flow_receives_forget(struct db *db, uint64_t owner, uint32_t run, int64_t before_ms)
-{
-    DB_RUN(db, DB_FLOW_RECEIVES_FORGET, owner, run, before_ms);
-}
-
 void db_flow_lanes_forget(struct db *db, const char *kind, const char *name)
 {
     DB_RUN(db, DB_FLOW_LANES_FORGET, kind, name);

@@ -38,9 +38,6 @@ void db_flow_subscriptions(struct db *db, struct arena *arena, struct db_flow_ro
 
 /* Moves the increment's lane to its position. False: the lane is that far already. */
 bool db_flow_lane_advance(struct db *db, const Weir__FlowIncrement *increment);
-/* Sum and delete the lanes of last receives (lib/flow/totals.h) unchanged since before that time. */
-uint64_t db_flow_receives(struct db *db, uint64_t owner, uint32_t run, int64_t before_ms);
-void db_flow_receives_forget(struct db *db, uint64_t owner, uint32_t run, int64_t before_ms);
 /* What this definition reads again is counted again. */
 void db_flow_lanes_forget(struct db *db, const char *kind, const char *name);
 

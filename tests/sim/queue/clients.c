@@ -147,6 +147,8 @@ static void settle_later(struct sim *sim, const struct consumers *c,
     weir__queue_settle__init(settle);
     settle->target = &request->target;
     settle->action = choose_action(sim, c);
+    settle->confirms = messages[0]->receive_count == 0 && chance(sim->w, 700);
+    settle->action = settle->confirms ? WEIR__QUEUE_SETTLE__ACTION__UNDO_RECEIVE : settle->action;
     settle->dead = c->dead;
     settle->entries = sim_take(sim, count * sizeof(Weir__QueueSettle__Entry *));
     for (size_t i = 0; i < count; i++) {

@@ -159,14 +159,22 @@ static void check_order(const struct entry *e, const struct copy *c)
     }
 }
 
+/* The two low bits of its attempt say so. */
+static bool is_tentative(const struct copy *c)
+{
+    return c->attempt % 4 == 3;
+}
+
 static void on_receive(struct entry *e)
 {
     struct copy *c = take_source(e);
     uint64_t clock_ms = e->record->clock_ms;
     check_due(e, c);
     RULE(e, c->until_ms <= clock_ms && c->transfer == 0, "M3: two consumers have one message");
-    RULE(e, c->is_dead || !is_spent(e, c), "dead-letters: a message is received too often");
+    RULE(e, c->is_dead || !is_spent(e, c) || is_tentative(c),
+         "dead-letters: a message is received too often");
     c->attempt = take(&e->head, U64);
+    c->awaits_confirmation = is_spent(e, c) && is_tentative(c);
     c->received_ms = take(&e->head, U48);
     c->until_ms = take(&e->head, U48);
     c->receipt = e->offset;
@@ -184,18 +192,11 @@ static void on_receive(struct entry *e)
     cover(COVERED_RECEIVED, true);
 }
 
-/* The two low bits of its attempt say so. */
-static bool is_tentative(const struct copy *c)
-{
-    return c->receipt != 0 && c->attempt % 4 == 3;
-}
-
 static void on_visible(struct entry *e)
 {
     struct copy *c = existing(e, take(&e->from, U64));
     uint64_t until_ms = take(&e->from, U48), receipt = given_receipt(e, c);
-    bool repeats = is_tentative(c) && is_spent(e, c) && c->until_ms <= e->record->clock_ms;
-    RULE(e, receipt != 0 ? receipt == c->receipt : until_ms > c->until_ms || repeats,
+    RULE(e, receipt != 0 ? receipt == c->receipt : until_ms > c->until_ms,
          "M5: a visibility changes without the newest receipt");
     c->until_ms = until_ms;
     c->attempt = until_ms != 0 ? c->attempt : 0;

@@ -42,7 +42,9 @@ static void check_receive(struct sim *sim, const struct sim_part *part,
                     m->receipt < log_end(&sim->w->truth[part->target.ledger].log),
                 "M3: a message is delivered, and its receive is not committed");
         REQUIRE(sim, c->body == get_u64(m->body.data), "reply: a message has another's body");
-        REQUIRE(sim, c->receipt != m->receipt || c->receives == m->receive_count,
+        REQUIRE(sim,
+                c->receipt != m->receipt ||
+                    (c->awaits_confirmation ? 0 : c->receives) == m->receive_count,
                 "reply: wrong receive count");
         for (size_t j = 0; j < i; j++) {
             const Weir__QueueMessage *before = reply->messages[j];

@@ -74,7 +74,7 @@ struct copy {
         moved_at; /* the offset at which it last became a built-in dead letter, or was restored */
     uint64_t stored_at, gone_at; /* in sim.changes; 0: it is not gone */
     uint32_t receives;
-    bool was_due, was_received, was_transferred, has_arrived, is_dead;
+    bool was_due, was_received, was_transferred, has_arrived, is_dead, awaits_confirmation;
     bool may_be_gone; /* an EXPIRE covers it, but leaves pages that also have newer messages */
 };
 

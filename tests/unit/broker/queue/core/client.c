@@ -77,6 +77,7 @@ struct rig_call *rig_settle(Weir__QueueSettle__Action action, Weir__QueueMessage
     Weir__QueueSettle *settle = rig_request(&weir__queue_settle__descriptor, with.part);
     settle->action = action;
     settle->dead = with.dead;
+    settle->confirms = with.confirms;
     settle->entries = take((count + 1) * sizeof(*settle->entries));
     settle->n_entries = count;
     for (size_t i = 0; i < count; i++) {

@@ -131,7 +131,7 @@ struct with {
     int64_t visibility_ms; /* 0: 30 seconds; AT_ONCE: 0 */
     uint64_t attempt;      /* 0: a new one */
     Weir__QueueMessage__State state;
-    bool dead, is_retry, may_yield, is_tentative;
+    bool dead, is_retry, may_yield, is_tentative, confirms;
 };
 enum { AT_ONCE = -1 };
 

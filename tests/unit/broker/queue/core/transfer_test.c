@@ -27,9 +27,18 @@ static void confirm_one_of_two(uint64_t part, uint64_t dead)
     assert_counts(part, "0 2 0 0");
     rig_fail_over(rig.end);
     rig_pass(MINUTE);
-    const struct rig_call *second = RECEIVE(part);
-    assert_string_equal(rig_bodies(second), "b");
-    assert_int_equal(second->receive->messages[0]->receive_count, 1);
+    struct rig_call *spent = NULL;
+    for (int retry = 0; retry < 2; retry++) {
+        spent = RECEIVE(part, .attempt = 7777, .is_tentative = true);
+        assert_string_equal(rig_bodies(spent), "a b");
+        assert_int_equal(spent->receive->messages[0]->receive_count, 0);
+    }
+    assert_settles(OK, UNDO_RECEIVE, spent, 0, part, .confirms = true);
+    assert_settles(OK, UNDO_RECEIVE, spent, 1, part);
+    rig_fail_over(rig.end);
+    const struct rig_call *plain = RECEIVE(part);
+    assert_string_equal(rig_bodies(plain), "b");
+    assert_int_equal(plain->receive->messages[0]->receive_count, 2);
     assert_string_equal(rig_drain(dead), "a");
 }
 
@@ -53,7 +62,7 @@ RIG_TEST(a_repeated_last_receive_keeps_its_place_in_the_attempt)
     assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
 }
 
-RIG_TEST(a_lowered_limit_repeats_a_tentative_receive_before_the_dead_letter)
+RIG_TEST(a_lowered_limit_makes_no_dead_letter_without_a_confirmation)
 {
     rig_queue(JOBS)->settings.max_receives = 5;
     SEND(JOBS, "a");
@@ -64,7 +73,8 @@ RIG_TEST(a_lowered_limit_repeats_a_tentative_receive_before_the_dead_letter)
     rig_fail_over(rig.end);
     got = RECEIVE(JOBS, .is_tentative = true);
     assert_string_equal(rig_bodies(got), "a");
-    assert_settles(OK, CHANGE_VISIBILITY, got, 0, JOBS, .visibility_ms = AT_ONCE);
+    assert_int_equal(got->receive->messages[0]->receive_count, 0);
+    assert_settles(OK, UNDO_RECEIVE, got, 0, JOBS, .confirms = true);
     assert_receives("", JOBS);
     assert_string_equal(rig_drain(DEAD_JOBS), "a");
 }
