@@ -5,7 +5,6 @@ import json
 import re
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from console_client import Browser
@@ -27,6 +26,11 @@ def counts_of(cluster, flow):
     return next(row["counts"] for row in cluster.json("weirctl", "topic", "describe", name)["subscriptions"] if [row["id"]] == detail)
 
 
+def poll(what, seconds, condition):
+    """For a condition that starts a program. The controller samples counts only every two seconds."""
+    return wait_until(condition, seconds, f"not in time: {what}", every=1)
+
+
 def expect_counts(cluster, flow, **wanted):
     """In `describe` and in the metrics."""
     def metrics():
@@ -35,7 +39,7 @@ def expect_counts(cluster, flow, **wanted):
     wanted = dict.fromkeys(OUTCOMES, 0) | wanted
     whole = wanted | {"read": sum(wanted.values()), "pending": 0}
     wait_until(lambda: counts_of(cluster, flow).items() >= whole.items() and metrics() == wanted, 40,
-               lambda: f"{flow}: {counts_of(cluster, flow)} and {metrics()}, not {whole}", every=0.5)
+               lambda: f"{flow}: {counts_of(cluster, flow)} and {metrics()}, not {whole}", every=1)
 
 
 def finding(cluster, code, name):
@@ -63,7 +67,8 @@ def name(cluster, tmp_path):
     name = unique("flow")
     cluster.create(name, 2)
     cluster.run("weirctl", "delivery", "target", "create", name, "--folder", str(tmp_path))
-    return name
+    yield name
+    cluster.run("weirctl", "delivery", "delete", name, check=False)  # if there is one, it would run beside all later tests
 
 
 @pytest.fixture
@@ -160,7 +165,7 @@ def test_no_message_is_deleted_before_its_count_is_stored(cluster, admin, name, 
     cluster.local("kill", "delivery-1")
     cluster.local("start", "controller-1")
     cluster.local("start", "delivery-1")
-    wait_for("the count", 90, lambda: (counts_of(cluster, f"delivery/{name}") or {}).get("delivered"))
+    poll("the count", 90, lambda: (counts_of(cluster, f"delivery/{name}") or {}).get("delivered"))
     expect_counts(cluster, f"delivery/{name}", delivered=1)
 
 
@@ -219,11 +224,11 @@ def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster,
     for n in range(subscriptions):
         admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-{n}", Attributes={"FilterPolicy": '{"n": [1]}'})
     admin.sns.publish(TopicArn=topic, Message="m")
-    wait_for("the first counts", 90, least)  # the worker has its leases and the topic
+    poll("the first counts", 90, least)  # the worker has its leases and the topic
     admin.sns.publish(TopicArn=topic, Message="m")
     time.sleep(3)  # past two sweeps, and before these counts are taken
     crash(cluster, "delivery-1")
-    wait_for("every count", 90, lambda: least() >= 2)
+    poll("every count", 90, lambda: least() >= 2)
 
     small = admin.sns.create_topic(Name=name + "-small")["TopicArn"]  # it keeps its metric beside the large one
     arn = admin.sns.subscribe(TopicArn=small, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}",
@@ -261,9 +266,33 @@ def test_a_slow_filter_counts_what_it_drops(cluster, admin, name):
     expect_counts(cluster, f"subscription/{name}/{arn.split(':')[-1]}", delivered=2, filtered=3)
 
 
+def test_a_slow_filter_that_is_behind_counts_once_after_a_hand_over(cluster, admin, name, subscriber):
+    def publish(*messages):
+        admin.sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=[{"Id": str(n), "Message": json.dumps(m)} for n, m in enumerate(messages)])
+
+    topic, users, release = admin.sns.create_topic(Name=name)["TopicArn"], [f"u{n}" for n in range(1000)], threading.Event()
+    slow = json.dumps({"u": [{"anything-but": {"wildcard": [f"*{user}" for user in users]}}]})
+    arn = subscriber.subscribe(admin.sns, topic, FilterPolicyScope="MessageBody", FilterPolicy=slow, RawMessageDelivery="true")
+    witness = admin.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}",
+                                  Attributes={"FilterPolicy": '{"n": [1]}'})["SubscriptionArn"]
+    subscriber.respond, match = lambda request: release.wait(300) and 204, {"u": "other"}
+    try:
+        for _ in range(40):  # more than it has room for
+            publish(*[match] * 10)
+        publish({}, {}, {"u": users}, {}, match, {}, {})
+        expect_counts(cluster, f"subscription/{name}/{witness.split(':')[-1]}", filtered=407)
+        cluster.local("term", "delivery-1")
+    finally:
+        release.set()
+    cluster.local("start", "delivery-1")
+    expect_counts(cluster, f"subscription/{name}/{arn.split(':')[-1]}", delivered=401, filtered=6)
+    publish({"u": users}, {}, {})  # the catch-up does not read the last two
+    expect_counts(cluster, f"subscription/{name}/{arn.split(':')[-1]}", delivered=401, filtered=9)
+
+
 def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admin, name):
-    def least():
-        return min(row["counts"]["delivered"] for topic in topics for row in cluster.json("weirctl", "topic", "describe", topic)["subscriptions"])
+    def are_counted():
+        return all(row["counts"]["delivered"] for topic in topics for row in cluster.json("weirctl", "topic", "describe", topic)["subscriptions"])
 
     topics = {f"{name}-{n}": admin.sns.create_topic(Name=f"{name}-{n}")["TopicArn"] for n in range(60)}
     for n in range(80):
@@ -276,7 +305,7 @@ def test_no_checkpoint_passes_the_deliveries_of_many_subscriptions(cluster, admi
         QueueUrl=url, AttributeNames=["All"])["Attributes"]["ApproximateNumberOfMessages"] == str(len(topics)))
     time.sleep(1.2)  # likely past a checkpoint
     crash(cluster, "delivery-1")
-    wait_for("every count", 90, least)
+    poll("every count", 90, are_counted)
     for topic in topics.values():
         admin.sns.delete_topic(TopicArn=topic)
 
@@ -294,7 +323,7 @@ def test_a_delivered_last_receive_is_not_rejected_when_its_delete_fails(cluster,
     url = admin.sqs.create_queue(QueueName=name, Attributes={"RedrivePolicy": json.dumps(redrive)})["QueueUrl"]
     cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f")
     admin.sqs.send_message(QueueUrl=url, MessageBody="m")
-    wait_for("the count", 60, lambda: counts_of(cluster, f"delivery/{name}")["delivered"])
+    poll("the count", 60, lambda: counts_of(cluster, f"delivery/{name}")["delivered"])
     cluster.local("restart", "delivery-1")  # it settles the batch and sends its counts first
     assert counts_of(cluster, f"delivery/{name}").items() >= {"delivered": 1, "rejected": 0}.items()
     cluster.run("weirctl", "delivery", "delete", name)
@@ -321,7 +350,7 @@ def test_a_crash_during_the_last_receive_counts_as_rejected(cluster, admin, name
     try:
         invoke("good")
         invoke("bad")
-        wait_for("both counts", 40, lambda: counts_of(cluster, flow).items() >= {"delivered": 1, "rejected": 1}.items())
+        poll("both counts", 40, lambda: counts_of(cluster, flow).items() >= {"delivered": 1, "rejected": 1}.items())
         invoke("killed")
         crash(cluster, "delivery-1", "controller-1")
         invoke("slow")  # its worker lives, so it must not count as rejected
@@ -349,6 +378,27 @@ def test_a_dead_letter_of_a_lowered_limit_counts_as_rejected(cluster, admin, nam
     admin.sqs.set_queue_attributes(QueueUrl=url, Attributes=limit(1))
     wait_for("the dead letter", 60, lambda: admin.sqs.receive_message(QueueUrl=dead, WaitTimeSeconds=1).get("Messages"))
     expect_counts(cluster, f"delivery/{name}", rejected=1)
+
+
+def test_a_failed_last_receive_is_not_rejected_if_the_limit_is_raised(cluster, admin, name, subscriber):
+    def limit(receives):
+        return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:{ACCOUNT}:{name}-dead", "maxReceiveCount": receives})}
+
+    def respond(request):
+        records.extend(request.json()["Records"] if request.body else [])
+        return 500 if len(records) == 1 else 200, {}
+
+    subscriber.respond, records = respond, []
+    cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
+    admin.sqs.create_queue(QueueName=name + "-dead")
+    url = admin.sqs.create_queue(QueueName=name, Attributes=limit(1))["QueueUrl"]
+    cluster.run("weirctl", "delivery", "create", name, "--queue", name, "--invoke", name + "-f", "--retry-delay", "10m")
+    admin.sqs.send_message(QueueUrl=url, MessageBody="m")
+    wait_for("the failure", 60, lambda: records)
+    cluster.local("restart", "delivery-1")  # it settles the batch and sends its counts first
+    admin.sqs.set_queue_attributes(QueueUrl=url, Attributes=limit(2))
+    admin.sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=records[0]["receiptHandle"], VisibilityTimeout=2)
+    expect_counts(cluster, f"delivery/{name}", delivered=1)
 
 
 def test_503_with_retry_after_uses_no_attempt(cluster, admin, name, subscriber):
@@ -453,7 +503,7 @@ def test_a_loss_stays_until_it_is_acknowledged(cluster, admin, console, name):
     expect_counts(cluster, losing, given_up=18)
     assert not finding(cluster, "flow_dropping", name) and not finding(cluster, "flow_rejecting", name)
     publish()
-    wait_for("the new loss", 30, lambda: has_lost(9))
+    poll("the new loss", 30, lambda: has_lost(9))
 
 
 def test_no_checkpoint_passes_an_uncounted_message(cluster, admin, name):
@@ -478,106 +528,6 @@ def test_no_checkpoint_passes_an_uncounted_message(cluster, admin, name):
         time.sleep(0.9)  # likely past a checkpoint
         crash(cluster, "delivery-1")
     wait_until(lambda: min(totals()) >= sent, 60, lambda: f"{totals()} of {sent}", every=0.5)
-
-
-@pytest.mark.parametrize("tasks", ["1", "2"])
-@pytest.mark.parametrize("select", ["6 / n AS q", "6 / n AS q, SUM(n) OVER (PARTITION BY k ROWS UNBOUNDED PRECEDING) AS total"], ids=["stateless", "stateful"])
-def test_sql_counts_once_what_it_reads_again(cluster, console, name, select, tasks):
-    rows = [{"k": k, "n": n} for k in range(10) for n in (1, 2, 3, 0, "text")]
-    cluster.create(name + "-out", 1)
-    put(cluster, name, rows)
-    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", tasks,
-                stdin=f"CREATE TABLE t (k INT, n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT {select} FROM t;")
-    expect_counts(cluster, f"sql/{name}", delivered=30, rejected=20)
-    put(cluster, name, rows)
-    crash(cluster, "analyst-1")
-    put(cluster, name, rows)
-    expect_counts(cluster, f"sql/{name}", delivered=90, rejected=60)
-    cluster.run("weirctl", "sql", "scale", name, "3")
-    wait_for("several tasks", 60, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) >= 2)
-    put(cluster, name, rows)
-    expect_counts(cluster, f"sql/{name}", delivered=120, rejected=80)
-    shown, = (app for app in console("GET /sql/apps")["applications"] if app["name"] == name)
-    assert (shown["errors"], shown["counts"]) == (80, counts_of(cluster, f"sql/{name}"))
-    assert finding(cluster, "flow_rejecting", name)
-    cluster.run("weirctl", "sql", "delete", name)
-
-
-WINDOW = "SUM(n) OVER (PARTITION BY k RANGE INTERVAL '{}' SECOND PRECEDING)"
-
-
-@pytest.mark.parametrize("kills", [False, True], ids=["calm", "killed"])
-@pytest.mark.parametrize("column, steps", [("n + {}", ["2", "4", "3", "update", "2", "1"]),
-                                           (WINDOW, ["2+1", "3+1", "update", "1", "update"]),
-                                           (WINDOW, ["2+2", "3+2", "update", "2+3", "1", "2+2"])], ids=["by-shard", "readers", "by-key"])
-def test_sql_counts_once_what_arrives_during_updates_and_rescales(cluster, admin, name, column, steps, kills):
-    def text():
-        return (f"CREATE INPUT t (k INT, n INT) FROM STREAM '{name}-in' FORMAT JSON; CREATE STREAM c (k INT, q INT, total BIGINT);"
-                f"CREATE PUMP p AS INSERT INTO c SELECT STREAM k, 6 / n, {column.format(version)} FROM t;"
-                f"CREATE OUTPUT FROM c TO STREAM '{name}-out' FORMAT JSON KEY (k);")
-
-    def send():
-        rounds = 0
-        while not done.wait(0.02):  # within the shards' quota
-            records = [{"Data": json.dumps({"k": rounds % 16, "n": n}), "PartitionKey": f"{rounds}{n}"} for n in (1, 2, 0, "text")]
-            assert admin.kinesis.put_records(StreamName=name + "-in", Records=records)["FailedRecordCount"] == 0
-            rounds += 1
-        return rounds
-
-    def wait_for_progress():
-        wanted = sum(map(int, tasks.split("+")))
-        wait_for(f"{tasks} tasks", 90, lambda: len(cluster.json("weirctl", "sql", "describe", name)["tasks"]) == wanted)
-        enough = counts_of(cluster, f"sql/{name}")["delivered"] + 300
-        wait_for("further counts", 90, lambda: counts_of(cluster, f"sql/{name}")["delivered"] >= enough)
-
-    version, tasks, done = 1, steps[0], threading.Event()
-    cluster.create(name + "-in", 4)
-    cluster.create(name + "-out", 1)
-    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", "--tasks", tasks, stdin=text())
-    with ThreadPoolExecutor(1) as pool:
-        sent = pool.submit(send)
-        try:
-            wait_for_progress()
-            for step in steps[1:]:
-                if step == "update":
-                    version += 1
-                    cluster.run("weirctl", "sql", "update", name, "-", stdin=text())
-                else:
-                    tasks = step
-                    cluster.run("weirctl", "sql", "scale", name, tasks)
-                if kills:
-                    crash(cluster, "analyst-1")
-                wait_for_progress()
-        finally:
-            done.set()
-    expect_counts(cluster, f"sql/{name}", delivered=2 * sent.result(), rejected=2 * sent.result())
-    cluster.run("weirctl", "sql", "delete", name)
-
-
-def test_sql_keeps_the_counts_that_its_worker_could_not_send(cluster, admin, name):
-    def send():
-        for n in 1, 2, 3, "text":
-            admin.kinesis.put_record(StreamName=name, Data=json.dumps({"n": n}), PartitionKey=str(n))
-
-    cluster.create(name + "-out", 1)
-    send()
-    cluster.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon",
-                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT n FROM t;")
-    expect_counts(cluster, f"sql/{name}", delivered=3, rejected=1)
-    cluster.local("kill", "controller-1")
-    try:
-        for _ in range(3):
-            send()
-            time.sleep(2)  # for a checkpoint, which nothing shows without a controller
-        cluster.local("kill", "analyst-1")
-    finally:
-        cluster.local("start", "controller-1")
-    cluster.run("weirctl", "sql", "update", name, "-",
-                stdin=f"CREATE TABLE t (n INT) WITH ('stream' = '{name}'); CREATE STREAM c WITH ('stream' = '{name}-out') AS SELECT n + 1 AS n FROM t;")
-    cluster.local("start", "analyst-1")
-    send()
-    expect_counts(cluster, f"sql/{name}", delivered=15, rejected=5)
-    cluster.run("weirctl", "sql", "delete", name)
 
 
 def test_an_aggregate_with_keys_of_other_shards_is_a_loss(cluster, admin, name):

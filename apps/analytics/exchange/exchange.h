@@ -17,7 +17,7 @@
  * An EVENT is sent for each row whose event time is the highest so far of its RANGE in its
  * millisecond of arrival. No other row can raise the watermark.
  *
- * Of several writers, none sees every record. So the first gets the reader's counts ahead of each block:
+ * Of several writers, none sees every record. So each gets its share of the counts ahead of a block:
  * time, records and errors of each millisecond. Their pieces span 0 to 0, which release 1.0 skips.
  *
  * Values are encoded as in operator/codec.h. */

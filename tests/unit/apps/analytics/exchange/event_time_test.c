@@ -113,7 +113,7 @@ static struct result run(const char *idle, const char *query, uint32_t count)
         w->task = task_new(w->plan, &(struct task_limits){0}, on_rows, w);
     }
     struct sender *sender = sender_new(&(struct sender_options){
-        plan, count, keys, 1, EXCHANGE_PIECE_BYTES, on_piece, writers, NULL});
+        plan, count, keys, 1, EXCHANGE_PIECE_BYTES, on_piece, writers, false});
     send_records(sender, plan->input_count);
     for (struct writer *w = writers; w < writers + count; w++) {
         task_settle(w->task, END_MS);

@@ -214,7 +214,7 @@ static void start(struct world *w, struct thread *t, const struct scheduled_app 
                          .status.checkpoint = *at,
                          .plan = plan_of(w->code)};
     const struct sender_options sender = {
-        t->plan, t->layout.writers, t->layout.keys, at->time_ms, 60, on_piece, t, NULL};
+        t->plan, t->layout.writers, t->layout.keys, at->time_ms, 60, on_piece, t, false};
     t->sender = t->stage == STAGE_READ ? sender_new(&sender) : NULL;
     const struct course_options options = {.plan = t->plan,
                                            .by_shard = !t->plan->has_state,
