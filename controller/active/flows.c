@@ -236,6 +236,7 @@ void flows_run_round(struct flows *all)
 {
     struct controller *c = all->c;
     arena_reuse(&all->arena);
+    all->counted_count = 0;
     all->clock_ms = controller_clock_ms(c);
     flow_tracker_begin(&all->tracker, controller_now(c));
     db_reads_begin(c->db);
@@ -274,6 +275,7 @@ static void clear(struct controller *c)
 {
     struct flows *all = own(c);
     flow_tracker_clear(&all->tracker);
+    all->counted_count = 0;
     flows_prune_settings(all);
     arena_release(&all->arena);
     free(all->errors);

@@ -4,11 +4,15 @@
  * the word of the worker that may be stuck. */
 #pragma once
 
+#include "base/metrics.h"
 #include "controller/active/duty.h"
 #include "controller/core/lag/lag.h"
+#include "lib/flow/counts.h"
 #include "lib/flow/tracker.h"
 
 #define FLOWS_KEY_RING "key ring" /* the role in which the controller itself is a worker */
+
+enum { FLOWS_IN_METRICS = METRICS_SERIES_MAX / FLOW_OUTCOMES };
 
 /* The duty's state. */
 struct flows {
@@ -22,6 +26,9 @@ struct flows {
     struct {
         uint64_t streams, queues, topics;
     } searched; /* flows_keys.c */
+    /* The first flows of the round with counts, for which the metric has room, and the number of all. */
+    const struct flow *counted[FLOWS_IN_METRICS];
+    size_t counted_count;
 };
 
 /* Samples all flows now. */

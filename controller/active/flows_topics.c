@@ -125,13 +125,26 @@ static void add_subscriber_lane(struct flows *all, uint64_t topic_id, struct byt
     flow_track_lane(&all->tracker, track_subscriber(all, topic_id, id), &lane);
 }
 
-static void add_subscribers_counts(struct flows *all, const struct db_flow_rows *rows)
+static void add_subscribers_counts(struct flows *all, void *const *rows, size_t count)
 {
-    for (size_t i = 0; i < rows->count; i++) {
-        Weir__FlowCounts *totals = db_flow_add_bucket(all->c->db, rows->row[i]);
+    for (size_t i = 0; i < count; i++) {
+        Weir__FlowCounts *totals = db_flow_add_bucket(all->c->db, rows[i]);
         struct bytes id = bytes_of(totals->subscription.data, totals->subscription.len);
         flows_add_counts(all, track_subscriber(all, totals->owner, id), totals);
     }
+}
+
+/* The trouble of a large topic takes at most half of the metric's room from the smallest ones. */
+static void add_counts_by_priority(struct flows *all)
+{
+    struct db_flow_rows smallest, troubled;
+    db_flow_subscriptions(all->c->db, &all->arena, &smallest);
+    db_flow_troubled_subscriptions(all->c->db, all->clock_ms - FLOW_REMEMBERED_MS, &all->arena,
+                                   &troubled);
+    size_t first = min_u64(smallest.count, FLOWS_IN_METRICS / 2);
+    add_subscribers_counts(all, smallest.row, first);
+    add_subscribers_counts(all, troubled.row, troubled.count);
+    add_subscribers_counts(all, smallest.row + first, smallest.count - first);
 }
 
 static void add_cursor(struct flows *all, const Weir__TopicStream *stream, uint32_t slice,
@@ -230,10 +243,5 @@ void flows_sample_topics(struct flows *all)
             add_subscriber_lane(all, error->topic, bytes_of(error->subscription, UUID_BYTES), lane);
         }
     }
-    struct db_flow_rows rows;
-    db_flow_troubled_subscriptions(all->c->db, all->clock_ms - FLOW_REMEMBERED_MS, &all->arena,
-                                   &rows);
-    add_subscribers_counts(all, &rows);
-    db_flow_subscriptions(all->c->db, &all->arena, &rows);
-    add_subscribers_counts(all, &rows);
+    add_counts_by_priority(all);
 }
