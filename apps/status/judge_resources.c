@@ -61,6 +61,30 @@ static void judge_warm_throughput(struct judge *judge, const char *metrics)
     }
 }
 
+static void judge_history_divisor(struct judge *judge, const char *name, const char *metrics)
+{
+    double divisor = prom_max(metrics, "weir_controller_history_divisor");
+    if (divisor > 1) {
+        judge_add(
+            judge, ABOUT("history_shortened", "controller", name), WARNING,
+            "remove test-history-divisor from its configuration, and restart it",
+            "%s has test-history-divisor %.0f: retries can apply twice, and topics can lose messages",
+            name, divisor);
+    }
+}
+
+static void judge_token_files(struct judge *judge, const char *name, const char *metrics)
+{
+    double failed = prom_max(metrics, "weir_failed_token_files");
+    if (failed > 0) {
+        judge_add(
+            judge, ABOUT("token_file_failed", "broker", name), WARNING,
+            "its log names the error. Check its disks, and keep its limit on open files at four times what it uses",
+            "%s could not use %.0f of its temporary files of call tokens: it needs more memory, or late retries of puts fail",
+            name, failed);
+    }
+}
+
 void judge_resources(struct judge *judge, const char *name, const char *metrics)
 {
     double most = prom_max(metrics, "process_max_fds"),
@@ -70,9 +94,11 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
                   RAISE_DESCRIPTORS, "%s uses %.0f of its %.0f file descriptors", name, used, most);
     }
     judge_inodes(judge, name, metrics);
+    judge_token_files(judge, name, metrics);
     if (strcmp(judge_kind_of(name), "controller") == 0) {
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);
+        judge_history_divisor(judge, name, metrics);
     }
 }
 

@@ -8,7 +8,7 @@ struct follower_lag {
     uint64_t lag[CONTROLLERS_MAX * 32]; /* by the place of the broker in the image */
     uint64_t third, third_ms, readers;
     uint32_t behind, open, halted, uncertain;
-    uint32_t puts;
+    uint32_t puts, failed_token_files;
 };
 
 static void look_at(const struct measured *of, const struct shard *shard, struct follower_lag *all)
@@ -16,6 +16,7 @@ static void look_at(const struct measured *of, const struct shard *shard, struct
     struct shard_lack lack;
     all->puts += shard->put_count;
     all->readers += shard->reader_count;
+    all->failed_token_files += shard_token_file_has_failed(shard) ? 1 : 0;
     all->halted += shard->role == REPLICA_HALTED ? 1 : 0;
     if (shard->role != REPLICA_LEADING) {
         return;
@@ -73,6 +74,9 @@ static void write_replication(const struct measured *of, struct metrics *m)
     }
     metrics_one(m, "weir_halted_replicas", METRIC_GAUGE,
                 "Replicas halted because their log is damaged.", all.halted);
+    metrics_one(m, "weir_failed_token_files", METRIC_GAUGE,
+                "Replicas whose temporary file of call tokens has failed in the last ten minutes.",
+                all.failed_token_files);
     metrics_one(m, "weir_puts_waiting", METRIC_GAUGE,
                 "Puts that wait for their commit, or for their last copy.", all.puts);
     metrics_one(m, "weir_readers_waiting", METRIC_GAUGE, "Reads that wait for a record.",

@@ -42,6 +42,8 @@ static void write_raft(const struct controller *c, struct metrics *m)
                 c->engine->leader != 0 ? 1 : 0);
     metrics_one(m, "weir_controller_activations_total", METRIC_COUNTER,
                 "How often this controller became the active one.", (double)c->counts.activations);
+    metrics_one(m, "weir_controller_history_divisor", METRIC_GAUGE,
+                "Its test-history-divisor. Above 1 it is unsafe.", c->options.history_divisor);
     metrics_one(m, "weir_raft_term", METRIC_GAUGE, "Its Raft term.", (double)raft.term);
     metrics_one(m, "weir_raft_commit_index", METRIC_GAUGE,
                 "Highest Raft index known to be committed.", (double)raft.commit);

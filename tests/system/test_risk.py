@@ -466,6 +466,7 @@ def test_a_controller_warns_of_a_shortened_history(c):
     assert warning not in c.log("controller-1")
     c.configure("controller-1", "test-history-divisor = 2")
     wait_for("the warning", 30, lambda: f"{warning} 2" in c.log("controller-1"))
+    assert "controller-1 has test-history-divisor 2" in findings(c, "history_shortened")[0]["what"]
 
 
 def test_blocked_aws_ports_are_named(namespaces, c):

@@ -376,6 +376,9 @@ void shard_lack(const struct shard *shard, struct shard_lack *out);
 /* Whether it is not connected, or lacks what was committed when the shard was observed last. */
 bool shard_member_lags(const struct shard *shard, const struct replica_member_view *member);
 
+/* Whether a read or write of its file of call tokens has failed in the last ten minutes. */
+bool shard_token_file_has_failed(const struct shard *shard);
+
 /* The number of records at offsets [from, to) of its log and its archive, without control batches. */
 uint64_t shard_count_records(const struct shard *shard, uint64_t from, uint64_t to);
 /* Its gaps (base/gaps.h): returns the number of elements. `capacity` is at least 2. */

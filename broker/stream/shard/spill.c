@@ -22,6 +22,7 @@ enum {
     RESULT_AGE_MAX = 8,     /* a result is kept until so many chunks have come or gone */
     SPILL_RETRY_MS = 10000, /* of log time, after a failed write */
     WARNING_PAUSE_MS = 60000,
+    FAILURE_SHOWN_MS = 10 * 60000,
 };
 static_assert((int)CHUNKS_MAX < (int)TOKEN_FILTER_SLOTS, "a slot is free for the next chunk");
 
@@ -45,7 +46,7 @@ struct spill {
     struct list jobs; /* oldest first: those under way, and results */
     uint32_t pending;
     uint64_t retry_ms;
-    uint64_t next_warning_ms;
+    uint64_t next_warning_ms, failing_until_ms;
     bool is_writing;
 };
 
@@ -210,6 +211,12 @@ static void put_extended_snapshot(struct shard *shard, const struct spill_job *j
     }
 }
 
+static bool has_read_a_dropped_chunk(const struct spill_job *job)
+{
+    return job->chunk_count > 0 &&
+           (job->spill->count == 0 || job->chunks[0].base < chunk_at(job->spill, 0)->base);
+}
+
 static void spill_job_done(struct task *task)
 {
     struct spill_job *job = CONTAINER_OF(task, struct spill_job, task);
@@ -220,6 +227,9 @@ static void spill_job_done(struct task *task)
         job->is_done = true;
         spill_job_drop(job);
         return;
+    }
+    if (job->status != STATUS_OK && !has_read_a_dropped_chunk(job)) {
+        spill->failing_until_ms = spill_now_ms(spill) + FAILURE_SHOWN_MS;
     }
     if (job->status != STATUS_OK && spill_now_ms(spill) >= spill->next_warning_ms) {
         spill->next_warning_ms = spill_now_ms(spill) + WARNING_PAUSE_MS;
@@ -277,6 +287,11 @@ static void spill_job_submit(struct spill_job *job, uint64_t end)
 bool spill_is_idle(const struct shard *shard)
 {
     return shard->spill == NULL || shard->spill->pending == 0;
+}
+
+bool shard_token_file_has_failed(const struct shard *shard)
+{
+    return shard->spill != NULL && spill_now_ms(shard->spill) < shard->spill->failing_until_ms;
 }
 
 /* ---- changes ---- */

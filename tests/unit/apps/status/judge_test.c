@@ -363,3 +363,13 @@ TEST(disks_that_were_not_mounted_are_not_taken_for_a_network_fault)
     cluster.disk_count = 1;
     expect(true, "the brokers cannot reach each other");
 }
+
+TEST(a_failed_token_file_is_a_finding)
+{
+    begin();
+    judge_resources(&judge, "broker-1", "weir_failed_token_files 0\n");
+    assert_int_equal(judge.count, 0);
+    judge_resources(&judge, "broker-1", "weir_failed_token_files 2\n");
+    assert_int_equal(judge.count, 1);
+    assert_string_equal(judge.finding[0].code, "token_file_failed");
+}

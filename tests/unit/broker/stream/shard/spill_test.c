@@ -231,12 +231,16 @@ TEST(a_faulty_file_makes_no_retry_look_new)
     assert_int_equal(original_of(shard, call_at(0, 2, 0)), 0); /* still in memory */
     is_disk_faulty = false;
     add_calls(shard, 70000, 90000);
+    assert_true(shard_token_file_has_failed(shard));
+    w.now_ms += 600000;
+    assert_false(shard_token_file_has_failed(shard));
     is_disk_faulty = true;
     assert_int_equal(original_of(shard, call_at(0, 2, 0)), -2);
     assert_int_equal(original_of(shard, call_at(90000, 1, 90000)), -1);
     world_await_spill(shard);
     is_disk_faulty = false;
     assert_int_equal(original_of(shard, call_at(0, 2, 0)), -2); /* the failure is held */
+    assert_true(shard_token_file_has_failed(shard));
     assert_true(spill_is_idle(shard));
     w.now_ms += 1000;
     assert_int_equal(original_of(shard, call_at(0, 2, 0)), 0);
