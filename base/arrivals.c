@@ -44,13 +44,18 @@ void arrivals_cut(struct arrivals *arrivals, uint64_t end)
     }
 }
 
+static bool precedes(struct arrival_moment a, struct arrival_moment b)
+{
+    return a.end != b.end ? a.end < b.end : a.ms <= b.ms;
+}
+
 void arrivals_merge(struct arrivals *arrivals, const struct arrivals *other)
 {
     const struct arrivals own = *arrivals;
     arrivals->count = 0;
     for (size_t i = 0, k = 0; i < own.count || k < other->count;) {
         bool is_own =
-            k == other->count || (i < own.count && own.moment[i].end <= other->moment[k].end);
+            k == other->count || (i < own.count && precedes(own.moment[i], other->moment[k]));
         const struct arrival_moment *next = is_own ? &own.moment[i++] : &other->moment[k++];
         arrivals_add(arrivals, next->end, next->ms);
     }

@@ -114,6 +114,7 @@ struct traffic {
     size_t gap_values;
     uint64_t *arrivals; /* NULL until a shard needs it */
     size_t arrival_values;
+    uint64_t read_budget_bytes; /* for the arrivals before this process */
     uint64_t elapsed_ms;
 };
 
@@ -241,12 +242,16 @@ static void add_arrivals(const struct loads *l, struct traffic *t, struct shard 
         out->arrivals[out->n_arrivals++] = known.moment[i].ms;
     }
     t->arrival_values += out->n_arrivals;
-    shard->arrivals_round = l->round;
+    if (!shard_log_read_arrivals(shard->log, shard->last_ms, &t->read_budget_bytes)) {
+        shard->arrivals_round = l->round;
+    }
 }
 
 /* Of the shards led here that have changed, and of idle ones in turn. */
 static void add_sizes(struct loads *l, struct traffic *t)
 {
+    enum { READ_BUDGET_BYTES = 8 * 1024 * 1024 };
+    t->read_budget_bytes = READ_BUDGET_BYTES;
     t->message.sizes = t->sizes;
     l->round += l->has_failed;
     shards_sweep(l->shards, SHARD_TASK_SIZES, l->has_failed ? UINT32_MAX : SHARDS_PER_SWEEP);

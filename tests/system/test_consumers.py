@@ -45,7 +45,7 @@ def test_blocked_callbacks_delay_no_shard_that_has_a_thread(cluster, tmp_path):
         wait_for("a callback of each shard", 30, lambda: blocked() == 8)
 
 
-def test_lag_in_seconds_outlasts_the_controller(cluster):
+def test_lag_in_seconds_outlasts_the_controller_and_the_brokers(cluster):
     def lags():
         page = cluster.run("weirctl", "metrics", "controller-1", check=False).stdout
         return [float(value) for value in re.findall(rf'^weir_application_behind_seconds{{application="{stream}"}} (\S+)', page, re.M)]
@@ -61,6 +61,10 @@ def test_lag_in_seconds_outlasts_the_controller(cluster):
     wait_for("the leader has reported", 30, lambda: any(lags()))
     age = time.monotonic() - stored
     assert sum(lags()) >= age - 3
+    for verb in "term", "start":
+        for name in cluster.names():
+            cluster.local(verb, name)
+    wait_for("the leader has read its log", 30, lambda: time.monotonic() - stored - 3 <= sum(lags()))
 
 
 def test_a_start_in_the_future_is_waited_for_over_a_split(cluster):

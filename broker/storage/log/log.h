@@ -242,9 +242,12 @@ NODISCARD enum status shard_log_trim(struct shard_log *log, uint64_t offset, uin
  * log_start when there is none. The guards of docs/internals/moves.md, "Trimming", are the caller's. */
 uint64_t shard_log_retention(const struct shard_log *log, uint64_t cutoff_ms, uint64_t limit);
 uint64_t shard_log_segment_bytes(const struct shard_log *log); /* of all its segments */
-/* When its records arrived, committed or not. Reads no file, so of the time before this process it
- * knows only the starts of segments and the indexes that are in memory. */
+/* When its records arrived, committed or not. Of the time before this process it knows little more
+ * than the starts of segments, until shard_log_read_arrivals() returns false. */
 void shard_log_arrivals(const struct shard_log *log, struct arrivals *out);
+/* For a log that this process has appended to, at `newest_ms` last. Starts the read unless the budget
+ * is 0, and lowers that. True: ask again later. */
+bool shard_log_read_arrivals(struct shard_log *log, uint64_t newest_ms, uint64_t *budget_bytes);
 
 /* ---- the age of segments (broker/storage/log/expiry.h); times are Unix milliseconds ---- */
 

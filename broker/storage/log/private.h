@@ -116,7 +116,9 @@ struct shard_log {
     uint32_t read_point_next;
     struct log_hole *hole; /* NULL: there was none yet */
     uint32_t hole_count;
-    struct arrivals *arrivals; /* NULL: no record was appended since the start */
+    bool has_appended, is_reading_dates;
+    uint64_t undated_end;      /* `arrivals` lacks the records below */
+    struct arrivals *arrivals; /* NULL: none is known */
     struct recovering *recovering;
 };
 
@@ -292,6 +294,8 @@ uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index);
 /* For shard_log_arrivals(): of each batch that is appended, and after a truncation. */
 void log_arrivals_note(struct shard_log *log, const struct batch_header *h);
 void log_arrivals_cut(struct shard_log *log, uint64_t end);
+/* Allocates log->arrivals. False: out of memory. */
+bool log_arrivals_ensure(struct shard_log *log);
 
 /* write.c: the writer thread */
 void log_apply_run(struct task *task);

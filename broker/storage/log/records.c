@@ -49,19 +49,25 @@ struct log_records shard_log_records(const struct shard_log *log, uint64_t end, 
     return log_records_between(log, log->log_start, end, seal_end);
 }
 
-void log_arrivals_note(struct shard_log *log, const struct batch_header *h)
+bool log_arrivals_ensure(struct shard_log *log)
 {
-    enum { STEP_MS = 1024 }; /* the batches of one step share a moment */
-    if ((h->flags & BATCH_CONTROL) != 0) {
-        return;
-    }
     if (log->arrivals == NULL) {
         log->arrivals = calloc(1, sizeof(*log->arrivals));
     }
-    struct arrivals *known = log->arrivals;
-    if (known == NULL) {
+    return log->arrivals != NULL;
+}
+
+void log_arrivals_note(struct shard_log *log, const struct batch_header *h)
+{
+    enum { STEP_MS = 1024 }; /* the batches of one step share a moment */
+    if (!log->has_appended) {
+        log->has_appended = true;
+        log->undated_end = h->base_offset;
+    }
+    if ((h->flags & BATCH_CONTROL) != 0 || !log_arrivals_ensure(log)) {
         return; /* ages are only lower bounds */
     }
+    struct arrivals *known = log->arrivals;
     if (known->count > 0 &&
         known->moment[known->count - 1].ms / STEP_MS == h->append_ms / STEP_MS) {
         known->count--;

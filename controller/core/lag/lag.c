@@ -108,8 +108,9 @@ void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values
         return;
     }
     struct arrivals reported = {0};
-    for (size_t i = 0; i + 1 < count && values[i] < row->shard.end; i += 2) {
-        arrivals_add(&reported, values[i], values[i + 1]);
+    for (size_t i = 0; i + 1 < count; i += 2) {
+        arrivals_add(&reported, values[i] < row->shard.end ? values[i] : row->shard.end,
+                     values[i + 1]);
     }
     arrivals_merge(&row->arrivals, &reported);
 }

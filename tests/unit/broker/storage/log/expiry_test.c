@@ -176,3 +176,39 @@ TEST(a_roll_batch_begins_a_segment_and_is_no_record)
     assert_int_equal(shard_log_records(w.log, 5, 0).end, 5);
     world_close(&w);
 }
+
+static void append_at(struct world *w, uint64_t ms)
+{
+    struct batch_header h;
+    struct bytes batch = test_batch(w->log, 1, 1, 1000, ms, &h);
+    append(w, &h, batch);
+}
+
+TEST(the_ages_of_records_are_found_after_a_crash)
+{
+    enum { RECORDS = 600, STEP_MS = 10000 };
+    const uint64_t now_ms = BEGIN_MS + (uint64_t)RECORDS * STEP_MS;
+    struct world w;
+    world_open(&w);
+    w.f.options.segment_bytes = UINT64_C(1) << 20;
+    world_reopen(&w);
+    for (uint64_t i = 0; i < RECORDS; i++) {
+        append_at(&w, BEGIN_MS + i * STEP_MS);
+    }
+    uint64_t budget = UINT64_MAX;
+    assert_false(shard_log_read_arrivals(w.log, now_ms, &budget));
+    lose_power(&w);
+    append_at(&w, now_ms);
+    for (int i = 0; shard_log_read_arrivals(w.log, now_ms, &budget); i++) {
+        assert_true(i < 60000);
+        world_poll(&w, 1);
+    }
+    struct arrivals known;
+    shard_log_arrivals(w.log, &known);
+    for (uint64_t i = 0, at = 0; i < RECORDS; i++) {
+        at += known.moment[at].end <= i;
+        uint64_t age_ms = (RECORDS - i) * STEP_MS;
+        assert_in_range(now_ms - known.moment[at].ms, age_ms / 2, age_ms);
+    }
+    world_close(&w);
+}
