@@ -50,7 +50,7 @@ def archive(request, bin_dir):
 @pytest.fixture
 def set_clocks(archive, tmp_path, monkeypatch):
     """set_clocks("+2h") for controllers and brokers."""
-    def set_to(offset, while_down=()):
+    def set_to(offset, while_down=(), start=()):
         for name in while_down:
             archive.cluster.local("term", name)
         (tmp_path / "next").write_text(offset + "\n")
@@ -59,7 +59,7 @@ def set_clocks(archive, tmp_path, monkeypatch):
             for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(tmp_path / "clock"), "FAKETIME_CACHE_DURATION": "1",
                                "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1"}.items():
                 patch.setenv(key, value)
-            for name in while_down:
+            for name in *while_down, *start:
                 archive.cluster.local("start", name)
     if not os.path.exists(FAKETIME):
         pytest.skip("libfaketime is not installed")
@@ -250,6 +250,56 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     health = cluster.run("weirctl", "health", check=False).stdout
     assert "queue orders/unread has a gap" in health and "queue orders/between has a gap" in health
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
+
+
+@pytest.mark.skipif(STORE not in ("", "folder"), reason="S3 rejects an archivist whose clock is ahead")
+@pytest.mark.cluster(keep="2s", brokers=6)
+def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(archive, set_clocks):
+    def stop(names):
+        for name in names:
+            cluster.local("term", name)
+
+    def count():
+        for _ in range(2):  # a later tick stores what a count has found
+            archive.wait("a backlog", lambda: cluster.json("weir", "queue", "describe", "orders/tasks").get("visible"))
+            wait_states(archive, 1)
+
+    def expire_unseen(time, offset):
+        stop(of_queue)
+        set_clocks(time)
+        archive.wait("its piece is deleted", lambda: all(offset not in records.offsets_in(name) for name in records.objects(".piece")), seconds=30)
+        set_clocks(time, while_down=of_stream, start=of_queue)
+
+    def health():
+        return cluster.run("weirctl", "health", check=False).stdout
+
+    cluster, of_stream, of_queue = archive.cluster, [f"broker-{n}" for n in (1, 2, 3)], [f"broker-{n}" for n in (4, 5, 6)]
+    for name in of_stream:
+        ctl(archive, f"broker drain {name}")
+    cluster.create("first", 1)
+    cluster.run("weir", "queue", "create", "first/places-the-ledgers")
+    for name in of_stream:
+        ctl(archive, f"broker undrain {name}")
+    stop(of_queue)
+    records = archive.create("orders")
+    ctl(archive, "stream retention orders 1")
+    set_clocks("+0", while_down=["archivist-1"], start=of_queue)
+    cluster.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
+    records.put(1)
+    cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "1")
+    received = records.last_offsets()[0]
+    records.wait_dropped()
+    set_clocks("+40m", while_down=of_stream)
+    records.put(1)
+    records.wait_dropped()
+    count()
+    set_clocks("+80m")
+    count()
+    expire_unseen("+80m", received + 1)
+    count()
+    assert "has a gap" not in health()
+    expire_unseen("+3h", records.last_offsets()[0])
+    archive.wait("health names the gap", lambda: "queue orders/tasks has a gap" in health(), seconds=20)
 
 
 def test_a_reader_passes_a_closed_shard_that_has_expired(archive, set_clocks):

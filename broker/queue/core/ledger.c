@@ -302,19 +302,17 @@ void ledger_add_cursors(struct ledger *ledger, uint64_t now_ms, uint64_t queue, 
 }
 
 /* Release 1.0 rejects a second CURSOR, but applies this GONE. It counts as no message. */
-void ledger_start_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part,
-                         struct ledger_cursor start)
+void ledger_move_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, uint64_t from,
+                        struct ledger_cursor to)
 {
     enter_ledger(ledger, now_ms);
     struct part *found = part_find(ledger, part);
-    const struct ledger_cursor *cursor =
-        found == NULL ? NULL : part_find_cursor(found, start.shard);
-    if (cursor != NULL && cursor->offset == 0 && start.offset > 0) {
-        const struct source before = {
-            .place = PLACE_CURSOR,
-            .ref = {.id = stream_message_id(start.shard, start.offset - 1),
-                    .location = start.offset - 1,
-                    .group = start.shard}};
+    const struct ledger_cursor *cursor = found == NULL ? NULL : part_find_cursor(found, to.shard);
+    if (cursor != NULL && cursor->offset == from && to.offset > from) {
+        const struct source before = {.place = PLACE_CURSOR,
+                                      .ref = {.id = stream_message_id(to.shard, to.offset - 1),
+                                              .location = to.offset - 1,
+                                              .group = to.shard}};
         struct fields head = {0};
         add(&head, GONE_EXPIRED, U8);
         add(&head, ledger->now_ms, U48);

@@ -251,9 +251,9 @@ struct ledger_cursor {
  * above every shard that it ever had get a cursor at `offset`. Repeating it is harmless. */
 void ledger_add_cursors(struct ledger *ledger, uint64_t now_ms, uint64_t queue, uint64_t part,
                         const struct ledger_cursor *cursors, size_t count);
-/* Moves a cursor that is still at 0 to `start.offset`, below which the queue has never had a record. */
-void ledger_start_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part,
-                         struct ledger_cursor start);
+/* Moves a cursor that is still at `from` to `to.offset`. No record of the queue lies between. */
+void ledger_move_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, uint64_t from,
+                        struct ledger_cursor to);
 
 /* Does a bounded amount of what is due: wake-ups, pages, transfers, expiry, snapshots, trims.
  * Returns when to call it again at the latest; now_ms or less: in the next turn of the loop. */

@@ -106,7 +106,8 @@ static void follow_retention(struct source *source, const struct route_stream *s
 {
     if (stream->retention_hours > source->retention_hours &&
         stream->attributes->archive_local_s != 0 && source->retention_hours != 0) {
-        source->floor = source->records_end = source->reported_floor = source->resolved_us = 0;
+        source->floor = source->reported_floor = source->resolved_us = 0;
+        source->resolved = (struct offset_span){0};
         source->is_floor_stale = true;
         if (source->is_resolving) {
             return; /* that reply is outdated too */
@@ -233,11 +234,12 @@ static void tick_sources(struct leadership *l, struct stream_part *part, bool is
         struct source *source = part->sources[i];
         bool is_busy = source->is_polling || source->is_resolving || source->is_measuring ||
                        source->is_checking || source->is_reading[0] || source->is_reading[1];
-        if (source->start_offset != 0 && !is_idle) {
-            const struct ledger_cursor start = {.shard = (uint32_t)source->shard,
-                                                .offset = source->start_offset};
-            source->start_offset = 0;
-            ledger_start_cursor(l->core, ledgers_cluster_ms(l->set), part->id, start);
+        if (source->move.end != 0 && !is_idle) {
+            const struct ledger_cursor to = {.shard = (uint32_t)source->shard,
+                                             .offset = source->move.end};
+            source->move.end = 0;
+            ledger_move_cursor(l->core, ledgers_cluster_ms(l->set), part->id, source->move.begin,
+                               to);
         }
         if (!source->is_polling) {
             source_notify(l, source);

@@ -129,6 +129,7 @@ static void note_shard_epoch(const struct leadership *l, struct source *source)
     const struct route_shard *row = route_shard(l->set->options.route, source->shard);
     if (row != NULL && row->epoch != source->epoch) {
         source->epoch = row->epoch;
+        source->control = (struct offset_span){0};
         source->unchecked = source->unchecked.newest_ms == 0 ? source->passed : source->unchecked;
     }
 }
@@ -182,6 +183,13 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
     const Weir__ShardStatus *shard = message->shards[0];
     check_cursor(call->leadership, source, shard->commit);
     source->commit = max_u64(source->commit, shard->commit);
+    const struct route_stream *stream =
+        route_stream(call->leadership->set->options.route, (uint32_t)(source->shard >> 32));
+    /* A replica that has just started may not know of the archive. */
+    if (shard->local_start != 0 || (stream != NULL && stream->attributes->archive_local_s == 0 &&
+                                    !stream->attributes->lacks_archive)) {
+        source->deleted_end = shard->log_start;
+    }
     uint64_t *gaps = shard->n_gaps == 0 ? NULL : malloc(shard->n_gaps * sizeof(*gaps));
     if (gaps != NULL) {
         free(source->gaps);
@@ -200,7 +208,9 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
     source->resolved_us = call->cookie;
     if (position != NULL) {
         source->floor = max_u64(source->floor, position->offset);
-        source->records_end = max_u64(source->records_end, position->records_end);
+        if (position->records_end != 0 && position->offset >= source->resolved.end) {
+            source->resolved = (struct offset_span){position->records_end, position->offset};
+        }
         source->is_floor_stale = false;
     } else if (source->is_floor_stale) {
         note_failure(call->leadership, source, status, reason_of(reply, status));
@@ -406,9 +416,9 @@ static uint64_t horizon_ms(struct leadership *l, const struct source *source)
     return max_u64(earliest_ms(l, source), expires ? now_ms - retention_ms : 0);
 }
 
-/* Whether the replica knows of an expired record at or after `offset`, or more offsets have expired
- * unseen than consecutive control batches can take: the start
- * and a roll batch of each epoch, a LINEAGE of each generation, and a SEAL. */
+/* Whether the replica cannot rule out an expired record at or after `offset`. One of 1.0 does not
+ * tell: then more offsets must have expired unseen than consecutive control batches can take, which
+ * are the start and a roll batch of each epoch, a LINEAGE of each generation, and a SEAL. */
 static bool has_unseen_records(struct leadership *l, const struct source *source, uint64_t offset)
 {
     const struct route *route = l->set->options.route;
@@ -418,7 +428,7 @@ static bool has_unseen_records(struct leadership *l, const struct source *source
         ledgers_cluster_ms(l->set) < source->start_ms + stream->retention_hours * HOUR_MS) {
         return false; /* the floor has only moved to the queue's start */
     }
-    return offset < source->records_end ||
+    return offset < source->resolved.begin ||
            source->expired_unseen >
                2 * (uint64_t)shard->epoch + (uint64_t)shard->generation * BATCH_LINEAGE_OFFSETS + 1;
 }
@@ -431,9 +441,42 @@ static bool has_whole_shard(const struct leadership *l, const struct source *sou
            shard->created_s * 1000 + HOUR_MS >= source->created_ms;
 }
 
-/* Whether the floor has newly passed a record of the queue at or after the position. The periodic
- * counts usually keep the next record in the cache. Otherwise the replica tells, and for an archive or
- * a broker of 1.0 only the number of offsets. */
+static uint64_t skip_span(struct offset_span span, uint64_t offset)
+{
+    return offset >= span.begin ? max_u64(offset, span.end) : offset;
+}
+
+/* The first offset from `offset` on that may hold a record. */
+static uint64_t skip_control(const struct source *source, uint64_t offset)
+{
+    return skip_span(source->resolved, skip_span(source->control, offset));
+}
+
+/* Moves the cursor past expired control batches, which a later leader could take for records. Newer
+ * ones stay ahead of it, because a rollback can give their offsets to records. */
+static void note_control(struct leadership *l, struct source *source,
+                         const struct ledger_position *position)
+{
+    uint64_t end = min_u64(skip_control(source, position->offset), source->floor);
+    if (end > position->offset && source->unchecked.newest_ms == 0 &&
+        (position->offset > 0 || has_whole_shard(l, source))) {
+        source->move = (struct offset_span){position->offset, end};
+    }
+    uint64_t begin = max_u64(position->offset, source->reported_floor);
+    struct cached_record found;
+    end = begin;
+    while (cache_find(&source->cached, end, &found) && found.is_control &&
+           found.batch_end == end + 1) {
+        end++;
+    }
+    if (end > max_u64(begin, source->control.end)) {
+        source->control.begin = begin > source->control.end ? begin : source->control.begin;
+        source->control.end = end;
+    }
+}
+
+/* Whether the floor has newly passed what may be a record of the queue, at or after the position.
+ * The periodic counts usually keep the next record in the cache. Otherwise the replica tells. */
 static bool report_expired(struct leadership *l, struct source *source,
                            const struct ledger_position *position)
 {
@@ -447,6 +490,7 @@ static bool report_expired(struct leadership *l, struct source *source,
     /* A new cursor is 0, wherever the queue starts. */
     bool knows_start = offset > 0 || has_whole_shard(l, source);
     bool has_record = false;
+    offset = skip_control(source, offset);
     struct cached_record found;
     for (; !has_record && offset < source->floor && cache_find(&source->cached, offset, &found);
          offset = found.batch_end) {
@@ -463,7 +507,8 @@ static bool report_expired(struct leadership *l, struct source *source,
     return has_record;
 }
 
-/* Whether all that a cursor at 0 skips now was never the queue's, so that no undo can be meant for it. */
+/* Whether all that a cursor at 0 skips now is deleted or was never the queue's, so that no undo can be
+ * meant for it. */
 static bool skips_only_to_start(struct leadership *l, const struct source *source)
 {
     const struct route_stream *row =
@@ -477,7 +522,7 @@ static bool skips_only_to_start(struct leadership *l, const struct source *sourc
         earliest_ms(l, source) == source->start_ms) {
         return true;
     }
-    return source->floor == 0 ||
+    return skip_span(source->resolved, source->deleted_end) >= source->floor ||
            (now_ms < source->created_ms + NEW_QUEUE_MS &&
             streams_retention_ms(l, (uint32_t)(source->shard >> 32)) == retention_ms);
 }
@@ -487,7 +532,7 @@ static void note_start(struct leadership *l, struct source *source,
                        const struct ledger_position *position, uint64_t offset)
 {
     if (position->offset == 0 && !has_whole_shard(l, source) && skips_only_to_start(l, source)) {
-        source->start_offset = offset;
+        source->move = (struct offset_span){0, offset};
     }
 }
 
@@ -504,6 +549,9 @@ enum status streams_read(void *context, const struct ledger_position *position,
         source->knows_cursor = true;
         source->unchecked = (struct passed_records){position->offset, position->newest_ms};
         source->passed = source->passed.end < position->offset ? source->unchecked : source->passed;
+    }
+    if (!position->is_reread && position->offset == source->cursor) {
+        note_control(l, source, position);
     }
     uint64_t offset = max_u64(position->offset, source->floor), lost = 0;
     struct cached_record found;

@@ -3,6 +3,10 @@
 
 #include "broker/queue/leader/internal.h"
 
+struct offset_span {
+    uint64_t begin, end;
+};
+
 /* One shard of a stream, as one part reads it. */
 struct source {
     uint64_t part, shard;
@@ -16,8 +20,11 @@ struct source {
     uint64_t end;        /* of a closed shard; UINT64_MAX: not known */
     bool is_awaited;     /* the core was told that there is nothing */
 
-    uint64_t start_offset;    /* for a cursor at 0, until the next tick stores it; 0: none */
-    uint64_t records_end;     /* of the last record below the floor; 0: none, or not known */
+    struct offset_span move;    /* of the cursor, until the next tick stores it */
+    struct offset_span control; /* control batches that were read at the cursor */
+    struct offset_span
+        resolved;             /* no record lies between a replica's `records_end` and its floor */
+    uint64_t deleted_end;     /* what lies below cannot come back */
     uint64_t reported_floor;  /* expired records below it have been reported */
     uint64_t expired_unseen;  /* uncached offsets that expired since the last report or receive */
     uint32_t retention_hours; /* by which the floor was found */

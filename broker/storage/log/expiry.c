@@ -113,11 +113,6 @@ uint64_t shard_log_dropped_end(const struct shard_log *log)
     return log->log_start - min_u64(log->control_below, log->log_start);
 }
 
-uint64_t shard_log_trimmed_end(const struct shard_log *log)
-{
-    return log->trimmed_end;
-}
-
 uint64_t shard_log_roll_end(const struct shard_log *log)
 {
     return log->roll_end;

@@ -280,9 +280,6 @@ bool shard_log_may_begin_before(const struct shard_log *log, uint64_t ms);
 
 /* No record has been dropped at or above this offset, which is at most log_start. */
 uint64_t shard_log_dropped_end(const struct shard_log *log);
-/* Where the last record ends that was trimmed since the log was opened or installed; 0: none was.
- * That proves a record, whereas the bound above may only be where a copy began. */
-uint64_t shard_log_trimmed_end(const struct shard_log *log);
 
 /* Where the newest roll batch ends; 0: none is known. */
 uint64_t shard_log_roll_end(const struct shard_log *log);

@@ -88,7 +88,6 @@ struct shard_log {
     uint64_t segment_ms;    /* for about so long a segment takes batches; 0: until it is full */
     uint32_t local_s;       /* of an archived stream; 0: it is not */
     uint32_t control_below; /* at least so many offsets right below log_start held no record */
-    uint64_t trimmed_end;   /* shard_log_trimmed_end() */
     bool is_reading_age;
     bool uncertain;
     bool listed;  /* its CREATE is journaled: states of shards include it */

@@ -480,7 +480,7 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
     tail_cut(&log->cached, 0);
     log_history_cut(log, 0);
     log_history_note(log, start->epoch, start->end - 1); /* where it began nobody asks any more */
-    log->seal_end = log->roll_end = log->trimmed_end = 0;
+    log->seal_end = log->roll_end = 0;
     log->control_below = 0;
     log->last = *start;
     log_arrivals_cut(log, 0);
@@ -521,7 +521,6 @@ enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out
     }
     log->log_start = offset;
     log->control_below = control;
-    log->trimmed_end = records.count > 0 ? records.end : log->trimmed_end;
     for (uint32_t i = 0; i < drop; i++) {
         struct op op = {.type = OP_UNLINK,
                         .lsn = span.lsn,

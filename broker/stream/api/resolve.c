@@ -102,6 +102,18 @@ static void reply_offset(struct api *api, struct session_call *call, const struc
 
 static void search_log(const struct search *search, struct shard *shard);
 
+/* `records_end` is an upper bound: in the archive, or below a rebuilt log, any offset may be a record. */
+static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset)
+{
+    Weir__Position position = WEIR__POSITION__INIT;
+    position.offset = position.records_end = offset;
+    if (offset >= shard->log_start) {
+        const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
+        position.records_end = below.count > 0 ? below.end : shard_log_dropped_end(shard->log);
+    }
+    session_reply(call, (struct session_payload){.body = &position.base});
+}
+
 static enum status on_archive_searched(struct worker_read *read,
                                        const Weir__ArchiveReadReply *found, struct bytes batches,
                                        struct error *error)
@@ -111,7 +123,7 @@ static enum status on_archive_searched(struct worker_read *read,
     const struct search *search = &CONTAINER_OF(read, struct archive_search, read)->search;
     struct shard *shard = api_shard(search->api, search->call, search->shard);
     if (shard != NULL && found->offset < search->searched_end) {
-        reply(search->call, found->offset);
+        reply_found(search->call, shard, found->offset);
     } else if (shard != NULL) {
         search_log(search, shard);
     }
@@ -147,17 +159,6 @@ static void on_search_confirmed(struct api *api, struct session_call *call, stru
     } else {
         refuse_tip(api, call, shard);
     }
-}
-
-static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset)
-{
-    Weir__Position position = WEIR__POSITION__INIT;
-    position.offset = offset;
-    if (offset >= shard->log_start) {
-        const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
-        position.records_end = below.count > 0 ? below.end : shard_log_trimmed_end(shard->log);
-    }
-    session_reply(call, (struct session_payload){.body = &position.base});
 }
 
 /* In the log below `end` it is at `offset`. Times never fall along a log: unless the log has an

@@ -299,8 +299,8 @@ RIG_TEST(only_a_new_cursor_moves_to_the_start_and_the_next_leader_knows_it)
     add_cursors();
     rig.shards[0].end = rig.shards[1].end = 3;
     for (uint32_t shard = 0; shard < 3; shard++) {
-        ledger_start_cursor(rig.ledger, rig.now_ms, CLICKS,
-                            (struct ledger_cursor){.shard = shard, .offset = 2});
+        ledger_move_cursor(rig.ledger, rig.now_ms, CLICKS, 0,
+                           (struct ledger_cursor){.shard = shard, .offset = 2});
     }
     rig_run();
     assert_int_equal(rig_part(CLICKS).counters.expired, 0);

@@ -163,7 +163,6 @@ TEST(a_roll_batch_begins_a_segment_and_is_no_record)
     read_age(&w, cutoff_ms);
     assert_int_equal(shard_log_retention(w.log, cutoff_ms, 4), 3);
     trim(&w, 3);
-    assert_int_equal(shard_log_trimmed_end(w.log), 2);
     for (int start = 0; start < 3; start++) {
         read_age(&w, UINT64_MAX - 1);
         assert_false(shard_log_needs_roll(w.log, UINT64_MAX - 1));

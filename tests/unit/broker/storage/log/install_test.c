@@ -35,7 +35,6 @@ static void check_start(struct shard_log *log)
     assert_int_equal(r.last.epoch, 4);
     assert_int_equal(r.last.crc, 0x1234);
     assert_int_equal(r.history_count, 1);
-    assert_int_equal(shard_log_trimmed_end(log), 0);
     assert_false(r.uncertain);
 }
 
