@@ -58,6 +58,17 @@ static const Weir__StreamAttributes *find_stream(const void *route, uint32_t id)
     return attributes_of(route_stream(route, id));
 }
 
+static void each_source(const void *catalog, const char *name, access_visit_queue *visit,
+                        void *context)
+{
+    for (const Weir__QueueRow *row = catalog_seek(catalog, bytes_of_string("")); row != NULL;
+         row = catalog_next(catalog, row)) {
+        if (strcmp(row->settings->dead_letter_queue, name) == 0) {
+            visit(context, row);
+        }
+    }
+}
+
 struct access_caller gateway_caller(struct gateway_request *r)
 {
     CHECK(r->entry->signing != SIGNING_SERVICES && r->http != NULL);
@@ -68,6 +79,8 @@ struct access_caller gateway_caller(struct gateway_request *r)
     struct access_caller caller = {.rights = r->options->rights,
                                    .find_stream = find_stream,
                                    .metadata = r->options->route,
+                                   .each_source = each_source,
+                                   .queues = r->options->catalog,
                                    .by = {.caller = r->who,
                                           .id = r->id,
                                           .account = gateway_account(r->gateway),

@@ -110,6 +110,17 @@ static const Weir__StreamAttributes *find_stream(const void *watch, uint32_t id)
     return watch_attributes(watch, id);
 }
 
+static void each_source(const void *controller, const char *name, access_visit_queue *visit,
+                        void *context)
+{
+    const struct controller *c = controller;
+    AUTO(arena_release) struct arena arena = {0};
+    for (const Weir__QueueRow *row = db_queue_next_source(c->db, name, "", &arena); row != NULL;
+         row = db_queue_next_source(c->db, name, row->name, &arena)) {
+        visit(context, row);
+    }
+}
+
 struct access_caller rights_caller_of(struct controller *c, const struct session_call *call,
                                       char source[NET_SOURCE_BYTES])
 {
@@ -119,6 +130,8 @@ struct access_caller rights_caller_of(struct controller *c, const struct session
                                   .is_native = true,
                                   .find_stream = find_stream,
                                   .metadata = c->watch,
+                                  .each_source = each_source,
+                                  .queues = c,
                                   .by = {.caller = caller_of(c, call),
                                          .console = call->user != NULL ? call->user->console : NULL,
                                          .account = settings->account_id,

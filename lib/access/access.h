@@ -26,6 +26,8 @@ enum access_role {
     ACCESS_AFFECTED,     /* what else it changes */
 };
 
+typedef void access_visit_queue(void *context, const Weir__QueueRow *row);
+
 struct access_caller {
     struct rights *rights;
     /* Who asks, from where and when; the request's tags; is_probe and is_partial. Its `facts` count
@@ -35,6 +37,10 @@ struct access_caller {
     /* For the former keys of queues and topics. Returns NULL if the metadata lack the stream. */
     const Weir__StreamAttributes *(*find_stream)(const void *metadata, uint32_t id);
     const void *metadata;
+    /* Visits the queues with this dead-letter queue. NULL where no delivery or redrive is started. */
+    void (*each_source)(const void *queues, const char *name, access_visit_queue *visit,
+                        void *context);
+    const void *queues;
 };
 
 /* One that does not exist has only a kind and a name. */

@@ -316,13 +316,7 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
     bool is_current = use->queue[0] != '\0' && strcmp(use->id, access_current_key(r->stream)) == 0;
     if (is_current || use->name[0] == '=') {
         request.via_key = is_current ? key_name(r) : use->name + 1;
-        if (denies_source(c, request)) {
-            return decide(c, &request);
-        }
-        if (is_current) {
-            return ACCESS_ALLOWED; /* with the request */
-        }
-        request.via_stream = c->arn;
+        return denies_source(c, request) ? decide(c, &request) : ACCESS_ALLOWED;
     }
     /* Named by its id or ARN, it needs no Allow either. A Deny holds, as in 1.0.0. */
     if (is_builtin_key(c, use->id) && probe(c, request).why == IAM_MISSING) {

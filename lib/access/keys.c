@@ -89,7 +89,18 @@ static void require_label(struct decision *d, const char *label)
     (void)snprintf(copy, sizeof(copy), "%s", label);
     const char *id = strsep(&rest, " ");
     const char *name = rest == NULL ? "" : strsep(&rest, " ");
-    require(d, (struct key_use){id, name, rest == NULL ? "" : rest});
+    const char *queue = rest == NULL ? "" : strsep(&rest, " ");
+    if (rest == NULL) {
+        require(d, (struct key_use){id, name, queue});
+        return;
+    }
+    char arn[ARN_BYTES];
+    const struct rights_request *by = &d->caller->by;
+    struct access_resource last = *d->resource;
+    last.arn = arn_format((struct arn_scope){by->region, by->account}, ARN_QUEUE, queue, arn);
+    struct decision there = {d->caller, &last, d->why, d->verdict};
+    require(&there, (struct key_use){id, name, rest});
+    d->verdict = there.verdict;
 }
 
 static void require_hidden_stream(struct decision *d, uint32_t id, const char *key_name)
@@ -103,6 +114,15 @@ static void require_hidden_stream(struct decision *d, uint32_t id, const char *k
         }
     }
     require(d, (struct key_use){access_current_key(stream), key_name, ""});
+}
+
+/* A row lists neither the contexts of release 1.0's dead letters, nor more than 65 for a part. */
+static void require_source(void *context, const Weir__QueueRow *source)
+{
+    struct decision *d = context;
+    if (source->settings->key[0] != '\0') {
+        require(d, (struct key_use){access_current_key(d->resource->stream), "", source->name});
+    }
 }
 
 static void require_queue(struct decision *d, const Weir__QueueRow *row)
@@ -120,6 +140,9 @@ static void require_queue(struct decision *d, const Weir__QueueRow *row)
     }
     for (size_t i = 0; i < row->n_foreign_keys; i++) {
         require_label(d, row->foreign_keys[i]->label);
+    }
+    if (d->caller->each_source != NULL && access_current_key(d->resource->stream)[0] != '\0') {
+        d->caller->each_source(d->caller->queues, row->name, require_source, d);
     }
 }
 

@@ -3,7 +3,8 @@
  * A label is the text "ID ALIAS QUEUE": a customer managed key, the alias by which it was named, and
  * the queue that a message was sent to. The last two may be empty. "ID" alone stands for a queue's own
  * labels of that key, and the empty label for data that needs no permission. Labels are stored in ledgers.
- * "ID =ALIAS QUEUE" is a context label: the message has left QUEUE, but not its key. */
+ * "ID =ALIAS QUEUE" is a context label: the message went from QUEUE to a queue with the same key, so
+ * only a Deny counts. If it has left that key since, the label is "ID =ALIAS LAST-QUEUE QUEUE". */
 #pragma once
 
 #include <stdbool.h>

@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from harness import ACCOUNT, error_of, policy, unique, wait_for
+from harness import ACCOUNT, Administrator, Cluster, error_of, policy, unique, wait_for
 from old_programs import commit_of, programs_of
 
 SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
@@ -117,18 +117,23 @@ def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
     assert older.returncode != 0 and "key policies or grants" in older.stderr
 
 
+def decrypt(effect, queue):
+    return policy("kms:Decrypt", effect=effect, Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": f"*:{queue}"}})
+
+
+def receive(user, queue):
+    return user.sqs.receive_message(QueueUrl=queue, VisibilityTimeout=0).get("Messages")
+
+
+def redrive_to(sqs, queue):
+    arn = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})}
+
+
 def test_dead_letters_keep_their_context_under_the_same_key(admin):
-    def decrypt(effect, queue):
-        return policy("kms:Decrypt", effect=effect, Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": f"*:{queue}"}})
-
-    def receive(user, queue):
-        return user.sqs.receive_message(QueueUrl=queue, VisibilityTimeout=0).get("Messages")
-
     key, message = queue_under(admin, statement(ACCOUNT))
     sqs, source, dead = admin.sqs, unique("source"), message["QueueUrl"]
-    arn = sqs.get_queue_attributes(QueueUrl=dead, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
-    sqs.create_queue(QueueName=source, Attributes={
-        "KmsMasterKeyId": key, "RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})})
+    sqs.create_queue(QueueName=source, Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, dead)})
     denied, narrow = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", source)), admin.user(SERVICES, decrypt("Allow", dead))
     assert not receive(denied, dead)
     sqs.send_message(QueueUrl=source, MessageBody="secret")
@@ -139,3 +144,32 @@ def test_dead_letters_keep_their_context_under_the_same_key(admin):
     sqs.set_queue_attributes(QueueUrl=dead, Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
     wait_for("the former key needs no other Allow", 20, lambda: receive(narrow, dead))
     assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
+
+
+@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
+def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
+    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        admin = Administrator(cluster)
+        sqs, (key, other) = admin.sqs, (admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+        sqs.create_queue(QueueName="last", Attributes={"KmsMasterKeyId": other})
+        sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
+        sqs.create_queue(QueueName="source", Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, "dead")})
+        sqs.send_message(QueueUrl="source", MessageBody="secret")
+        wait_for("the dead letter", 20, lambda: not receive(admin, "source") and receive(admin, "dead"))
+        cluster.local("rolling-restart", "--bin", bin_dir)
+
+        denied = admin.user(policy("*"), decrypt("Deny", "source"))
+        fenced = admin.user(policy("*"), policy("kms:Decrypt", key, effect="Deny", Condition={
+            "StringNotLike": {"kms:EncryptionContext:aws:sqs:arn": "*:dead"}}))
+        dead = json.loads(redrive_to(sqs, "dead")["RedrivePolicy"])["deadLetterTargetArn"]
+        assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED
+        assert error_of(denied.sqs.start_message_move_task, SourceArn=dead) == KEY_DENIED
+        cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
+        assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
+        sqs.delete_queue(QueueUrl="source")
+        assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED
+        wait_for("others get it", 20, lambda: receive(fenced, "dead"))
+
+        sqs.set_queue_attributes(QueueUrl="dead", Attributes=redrive_to(sqs, "last"))
+        wait_for("it has failed again", 20, lambda: not receive(admin, "dead") and receive(fenced, "last"))
+        assert error_of(denied.sqs.receive_message, QueueUrl="last", WaitTimeSeconds=5) == KEY_DENIED

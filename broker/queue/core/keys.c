@@ -2,7 +2,8 @@
  * the one that it was sent under if it has since been moved to another key or queue.
  *
  * A foreign key is a label and a zero byte in field 2047 of the metadata. That field comes first, and
- * its length always takes two bytes. Brokers that do not know it pass it on. */
+ * its length always takes two bytes. Brokers that do not know it pass it on. A context label is in
+ * such a field too, after the foreign key if there is one: release 1.0 reads only the first. */
 #include <stdio.h>
 
 #include "base/array.h"
@@ -10,19 +11,39 @@
 
 enum { TAG_LOW = 0xfa, TAG_HIGH = 0x7f, HEAD_BYTES = 4 };
 
-void keys_split(struct content *content)
+/* NULL: the metadata do not begin with one. */
+static const char *take_label(struct bytes *metadata)
 {
-    const uint8_t *at = content->metadata.data;
-    content->foreign_key = NULL;
-    content->data_key = 0;
-    if (content->metadata.size <= HEAD_BYTES || at[0] != TAG_LOW || at[1] != TAG_HIGH) {
-        return;
+    const uint8_t *at = metadata->data;
+    if (metadata->size <= HEAD_BYTES || at[0] != TAG_LOW || at[1] != TAG_HIGH) {
+        return NULL;
     }
     size_t size = (at[2] & 0x7fU) | (size_t)at[3] << 7, end = HEAD_BYTES + size;
-    if (size > 0 && size <= KEY_LABEL_BYTES && end <= content->metadata.size && at[end - 1] == 0) {
-        content->foreign_key = (const char *)at + HEAD_BYTES;
-        content->metadata = bytes_of(at + end, content->metadata.size - end);
+    if (size == 0 || size > KEY_LABEL_BYTES || end > metadata->size || at[end - 1] != 0) {
+        return NULL;
     }
+    *metadata = bytes_of(at + end, metadata->size - end);
+    return (const char *)at + HEAD_BYTES;
+}
+
+/* Returns the size of the field. The empty label has none. */
+static size_t put_label(uint8_t *out, const char *label)
+{
+    size_t size = strlen(label) + 1;
+    const uint8_t head[HEAD_BYTES] = {TAG_LOW, TAG_HIGH, (uint8_t)(size | 0x80),
+                                      (uint8_t)(size >> 7)};
+    memcpy(out, head, HEAD_BYTES);
+    memcpy(out + HEAD_BYTES, label, size);
+    return size == 1 ? 0 : HEAD_BYTES + size;
+}
+
+void keys_split(struct content *content)
+{
+    const char *first = take_label(&content->metadata);
+    bool is_foreign = first != NULL && !key_label_is_context(first);
+    content->foreign_key = is_foreign ? first : NULL;
+    content->context_key = is_foreign ? take_label(&content->metadata) : first;
+    content->data_key = 0;
 }
 
 static const char *stored_label(const struct ledger *ledger, uint64_t part, uint32_t data_key,
@@ -33,6 +54,48 @@ static const char *stored_label(const struct ledger *ledger, uint64_t part, uint
         ledger->hooks.key_label(ledger->hooks.context, part, data_key, out);
     }
     return out;
+}
+
+static const char *queue_of_label(const char *label)
+{
+    const char *space = strrchr(label, ' ');
+    return space == NULL ? "" : space + 1;
+}
+
+/* `label` is one of a part's own. False: it names no key, or the result is too long. */
+static bool write_context_label(const char *label, struct bytes queue, char out[KEY_LABEL_BYTES])
+{
+    const char *space = strchr(label, ' ');
+    return space != NULL && queue.size > 0 &&
+           snprintf(out, KEY_LABEL_BYTES, "%.*s =%.*s %.*s", (int)(space - label), label,
+                    (int)strcspn(space + 1, " "), space + 1, (int)queue.size,
+                    (const char *)queue.data) < KEY_LABEL_BYTES;
+}
+
+/* A message's context label, or "". Release 1.0 stored none, but a dead letter names its last queue
+ * and its first part. The result may be in `room`. */
+static const char *context_label(const struct part *part, const struct content *content,
+                                 char room[KEY_LABEL_BYTES])
+{
+    char own[KEY_LABEL_BYTES], first[KEY_LABEL_BYTES];
+    if (content->context_key != NULL || content->origin.size == 0) {
+        return content->context_key != NULL ? content->context_key : "";
+    }
+    Weir__QueueOrigin origin;
+    struct bytes queue;
+    origin_decode(content->origin, &origin, &queue);
+    const struct ledger_hooks *hooks = &part->ledger->hooks;
+    if (content->foreign_key != NULL ||
+        stored_label(part->ledger, part->node.key, 0, own)[0] == '\0') {
+        return "";
+    }
+    const Weir__QueueRow *source = hooks->row(hooks->context, origin.source_queue);
+    if (key_labels_share_key(stored_label(part->ledger, origin.part, 0, first), own)) {
+        queue = bytes_of_string(queue_of_label(first));
+    } else if (first[0] == '\0' && source != NULL && source->settings->key[0] == '\0') {
+        return ""; /* it was sent without a key */
+    }
+    return write_context_label(own, queue, room) ? room : "";
 }
 
 /* ---- receives and looks ---- */
@@ -56,9 +119,11 @@ static bool allow_label(struct key_check *check, const char *label, bool is_fore
     return false;
 }
 
-bool keys_allow_foreign(struct key_check *check, const char *label)
+bool keys_allow_foreign(struct key_check *check, const struct content *content)
 {
-    return allow_label(check, label, true);
+    char room[KEY_LABEL_BYTES];
+    return (content->foreign_key == NULL || allow_label(check, content->foreign_key, true)) &&
+           allow_label(check, context_label(check->run->part, content, room), true);
 }
 
 bool keys_allow_stored(struct key_check *check, uint32_t data_key)
@@ -86,12 +151,6 @@ static bool is_released(const struct part *part, const char *label)
            key->version <= row->tasks[0]->keys_version;
 }
 
-static const char *queue_of_label(const char *label)
-{
-    const char *space = strrchr(label, ' ');
-    return space == NULL ? "" : space + 1;
-}
-
 /* What a message keeps of its label in a part whose own is `target`. It may be in `room`. */
 static const char *label_at_target(const char *label, const char *target,
                                    char room[KEY_LABEL_BYTES])
@@ -99,51 +158,88 @@ static const char *label_at_target(const char *label, const char *target,
     if (!key_labels_share_key(label, target)) {
         return label;
     }
-    const char *queue = queue_of_label(label), *space = strchr(target, ' ');
-    if (queue[0] == '\0' || space == NULL || strcmp(queue, queue_of_label(target)) == 0) {
+    const char *queue = queue_of_label(label);
+    if (queue[0] == '\0' || strchr(target, ' ') == NULL ||
+        strcmp(queue, queue_of_label(target)) == 0) {
         return "";
     }
-    int size = snprintf(room, KEY_LABEL_BYTES, "%.*s =%.*s %s", (int)(space - target), target,
-                        (int)strcspn(space + 1, " "), space + 1, queue);
-    return size < KEY_LABEL_BYTES ? room : label;
+    return write_context_label(target, bytes_of_string(queue), room) ? room : label;
+}
+
+/* As label_at_target(). A context label that leaves its key here gets the name of this queue. */
+static const char *context_at_target(const struct part *part, const char *label, const char *target,
+                                     char room[KEY_LABEL_BYTES])
+{
+    if (label[0] == '\0' || key_labels_share_key(label, target)) {
+        return label_at_target(label, target, room);
+    }
+    const char *queue = queue_of_label(label);
+    bool is_leaving =
+        strchr(label + strcspn(label, "="), ' ') == strrchr(label, ' ') && queue[0] != '\0';
+    return is_leaving && snprintf(room, KEY_LABEL_BYTES, "%.*s%s %s", (int)(queue - label), label,
+                                  part->name, queue) < KEY_LABEL_BYTES
+               ? room
+               : label;
 }
 
 ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct aim *aim,
                                            const struct content *content, struct arena *arena)
 {
-    char own[KEY_LABEL_BYTES], target[KEY_LABEL_BYTES], kept[KEY_LABEL_BYTES];
-    const char *label = content->foreign_key;
-    if (label != NULL && !aim->redrive && key_label_is_context(label) &&
-        !key_labels_share_key(label, stored_label(part->ledger, aim->part, 0, target))) {
-        label = NULL; /* it leaves its key here, so it needs this queue's Allow */
-    }
+    char target[KEY_LABEL_BYTES], room[4][KEY_LABEL_BYTES];
+    const char *label = content->foreign_key, *context = context_label(part, content, room[0]);
     if (aim->redrive && (label == NULL || is_released(part, label))) {
         label = ""; /* it is sent anew */
     } else if (label == NULL) {
-        label = stored_label(part->ledger, part->node.key, 0, own);
+        label = stored_label(part->ledger, part->node.key, 0, room[1]);
     }
-    if (label[0] != '\0') {
-        label = label_at_target(label, stored_label(part->ledger, aim->part, 0, target), kept);
+    if (aim->redrive && context[0] != '\0' && is_released(part, context)) {
+        context = "";
     }
-    if (label[0] == '\0') {
+    if (label[0] == '\0' && context[0] == '\0') {
         return arena_binary_of(arena, content->metadata);
     }
-    size_t size = strlen(label) + 1, total = HEAD_BYTES + size + content->metadata.size;
-    const uint8_t head[HEAD_BYTES] = {TAG_LOW, TAG_HIGH, (uint8_t)(size | 0x80),
-                                      (uint8_t)(size >> 7)};
-    uint8_t *out = arena_take_bytes(arena, total);
+    label = label_at_target(label, stored_label(part->ledger, aim->part, 0, target), room[2]);
+    context = context_at_target(part, context, target, room[3]);
+    uint8_t fields[2 * (HEAD_BYTES + KEY_LABEL_BYTES)];
+    size_t size = context[0] != '\0' && key_label_is_context(label) ? 0 : put_label(fields, label);
+    size += put_label(fields + size, context);
+    size_t total = size + content->metadata.size;
+    uint8_t *out = total == 0 ? NULL : arena_take_bytes(arena, total);
     if (out == NULL) {
         return (ProtobufCBinaryData){0};
     }
-    memcpy(out, head, HEAD_BYTES);
-    memcpy(out + HEAD_BYTES, label, size);
+    memcpy(out, fields, size);
     if (content->metadata.size > 0) {
-        memcpy(out + HEAD_BYTES + size, content->metadata.data, content->metadata.size);
+        memcpy(out + size, content->metadata.data, content->metadata.size);
     }
     return (ProtobufCBinaryData){.len = total, .data = out};
 }
 
 /* ---- a part's foreign keys, for its row ---- */
+
+static void list_label(struct part *part, const char *label)
+{
+    if (label == NULL || !part_extend(part)) {
+        return;
+    }
+    struct extras *extras = part->extras;
+    bool is_context = key_label_is_context(label);
+    for (uint32_t i = 0, alike = 0; i < extras->foreign_key_count; i++) {
+        alike += key_label_is_context(extras->foreign_keys[i]) == is_context;
+        /* One more than a row takes makes it list ANY_KEY. Further context labels are not listed. */
+        if (alike > FOREIGN_KEYS_MAX || strcmp(extras->foreign_keys[i], label) == 0) {
+            return;
+        }
+    }
+    char *copy =
+        ARRAY_ROOM(extras->foreign_keys, extras->foreign_key_count, extras->foreign_key_capacity)
+            ? strdup(label)
+            : NULL;
+    if (copy != NULL) {
+        extras->foreign_keys[extras->foreign_key_count++] = copy;
+    }
+    (void)allocated(part->ledger, copy != NULL);
+}
 
 void keys_on_transfer(struct part *part, struct bytes encoded)
 {
@@ -151,26 +247,8 @@ void keys_on_transfer(struct part *part, struct bytes encoded)
     struct content content;
     content_decode(&from, &content);
     keys_split(&content);
-    if (content.foreign_key == NULL || !part_extend(part)) {
-        return;
-    }
-    struct extras *extras = part->extras;
-    bool is_context = key_label_is_context(content.foreign_key);
-    for (uint32_t i = 0, alike = 0; i < extras->foreign_key_count; i++) {
-        alike += key_label_is_context(extras->foreign_keys[i]) == is_context;
-        /* One more than a row takes makes it list ANY_KEY. Further context labels are not listed. */
-        if (alike > FOREIGN_KEYS_MAX || strcmp(extras->foreign_keys[i], content.foreign_key) == 0) {
-            return;
-        }
-    }
-    char *copy =
-        ARRAY_ROOM(extras->foreign_keys, extras->foreign_key_count, extras->foreign_key_capacity)
-            ? strdup(content.foreign_key)
-            : NULL;
-    if (copy != NULL) {
-        extras->foreign_keys[extras->foreign_key_count++] = copy;
-    }
-    (void)allocated(part->ledger, copy != NULL);
+    list_label(part, content.foreign_key);
+    list_label(part, content.context_key);
 }
 
 void keys_forget(struct extras *extras)

@@ -318,13 +318,15 @@ struct key_check {
     uint32_t allowed_data_key;
 };
 bool keys_allow_stored(struct key_check *check, uint32_t data_key);
-bool keys_allow_foreign(struct key_check *check, const char *label);
+bool keys_allow_foreign(struct key_check *check, const struct content *content);
 
 static inline bool keys_allow(struct key_check *check, const struct content *content)
 {
     return ((check->has_allowed && check->allowed_data_key == content->data_key) ||
             keys_allow_stored(check, content->data_key)) &&
-           (content->foreign_key == NULL || keys_allow_foreign(check, content->foreign_key));
+           ((content->foreign_key == NULL && content->context_key == NULL &&
+             content->origin.size == 0) ||
+            keys_allow_foreign(check, content));
 }
 
 /* The metadata with which a message goes to another part. */

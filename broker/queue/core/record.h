@@ -113,9 +113,9 @@ struct content {
     struct bytes encoded; /* all of it */
     struct bytes group, deduplication_id, metadata, body;
     struct bytes origin; /* for origin_decode(); empty: none */
-    /* These two are set by fetch_content(). */
-    const char *foreign_key; /* a label, or NULL */
-    uint32_t data_key;       /* as in struct ledger_stream_record */
+    /* These three are set by fetch_content(). */
+    const char *foreign_key, *context_key; /* labels, or NULL */
+    uint32_t data_key;                     /* as in struct ledger_stream_record */
 };
 
 /* The head of a LEAVE. */
