@@ -57,11 +57,25 @@
 {{- $sizeName := print .Release.Name "-size" }}
 {{- $formerSize := ((lookup "v1" "ServiceAccount" .Release.Namespace $sizeName).metadata).annotations | default dict }}
 {{- $size := dict "helm.sh/resource-policy" "keep" }}
-{{- range list "controller" "broker" }}
+{{- range $name := list "controller" "broker" }}
   {{- $values := index $.Values . }}
+  {{- $isGuess := not (or $values.replicas (get $counts .)) }}
   {{- $key := printf "weir/%ss" . }}
   {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) (max $values.initialReplicas (get $formerSize $key | atoi))) }}
   {{- $_ := set $size $key (gt (int $values.replicas) (int $values.initialReplicas) | ternary (toString $values.replicas) "initial") }}
+  {{- /* That note can be missing or outdated, and removed servers leave claims too. A first installation need not list claims. */}}
+  {{- if and $isGuess (or (lookup "v1" "Secret" $.Release.Namespace "weir-authority") (lookup "v1" "Secret" $.Release.Namespace "weir-controller")) }}
+    {{- $claims := 0 }}
+    {{- range (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "").items }}
+      {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}
+        {{- $claims = max $claims (splitList "-" .metadata.name | last | atoi) }}
+      {{- end }}
+    {{- end }}
+    {{- if or (gt (int $claims) (int $values.replicas)) (and (eq $name "controller") $claims (ne (int $claims) (int $values.replicas))) }}
+      {{- fail (printf "the volumes of %ss go up to data-%s-%d, but %d would start: set %s.replicas to the number that the cluster has"
+            $name $name $claims (int $values.replicas) $name) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
 {{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
