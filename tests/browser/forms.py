@@ -294,6 +294,19 @@ def taken_policy_name(page):
     page.see("has this name already")
     expect("DeleteStream" in page.cluster.run("weirctl", "iam", "show", "guest").stdout, "the Deny is gone")
     page.submit("Cancel")
+    key = page.cluster.json("weirctl", "key", "create", "--name", "writer", "--policy", "AdministratorAccess")
+    page.go("/access?who=writer")
+    page.click("button", "Write policy")
+    page.fill({"Name": "blind", "Document": json.dumps(document).replace("kinesis:DeleteStream", "iam:ListUserPolicies")})
+    page.submit("Save")
+    page.tolerate("status of 40[13]")
+    page.sign_in_with(key["access_key_id"], key["secret_access_key"])
+    page.go("/access?who=guest")
+    page.click("button", "Write policy")
+    page.fill({"Name": "own"})
+    page.click("button", "Save")
+    page.see("may not list")
+    expect("DeleteStream" in page.cluster.run("weirctl", "iam", "show", "guest").stdout, "the Deny is gone")
 
 
 def stale_application(page):

@@ -16,6 +16,10 @@ const EXAMPLE = JSON.stringify({
   Statement: [{ Effect: "Allow", Action: "kinesis:PutRecords", Resource: "arn:aws:kinesis:*:*:stream/NAME" }],
 });
 
+const UNLISTED =
+  "Nothing was saved, because you may not list the inline policies, and one of this name would be replaced. " +
+  "Ask for that permission, or run the command to write it anyway.";
+
 /** An IAM request about an identity. "*" in the operation stands for its kind. */
 function request(who: string, operation: string, parameters: Record<string, string> = {}) {
   const { name, kind } = identityOf(who);
@@ -42,7 +46,7 @@ export function EditPolicy({ who, policy }: { who: string; policy?: Policy }) {
   const isCurrent = async ({ PolicyName }: Policy) => {
     if (policy) return contains((await read("GET /identities/:who", { who })).Policies, policy);
     const reply = await call("POST /iam/:operation", request(who, "List*Policies", { MaxItems: "1000" }));
-    if (reply.error?.code === "denied") return true; // writing a policy does not need the permission to list them
+    if (reply.error?.code === "denied") throw new Error(UNLISTED);
     if (reply.error) throw new Error(reply.error.message);
     const { PolicyNames } = reply.data.result as { PolicyNames?: string[] };
     return !(PolicyNames || []).some((name) => name.toLowerCase() === PolicyName.toLowerCase());
