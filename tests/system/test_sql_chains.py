@@ -15,7 +15,7 @@ pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
 Text = namedtuple("Text", "kind first second split keys delay has_starts")
-CHOICES = Text(kind=["rows", "window", "chain", "union", "half"], first=[1, 2, 3, 6], second=[1, 2, 5], split=["w < 1", "w < 2", "w > 0"],
+CHOICES = Text(kind=["rows", "window", "chain", "union", "half", "having", "last"], first=[1, 2, 3, 6], second=[1, 2, 5], split=["w < 1", "w < 2", "w > 0"],
                keys=["k", "w", "k, w"], delay=[5, 20, 100], has_starts=[False, True])
 
 
@@ -33,8 +33,12 @@ def sql_of(text, name):
 
     bounds = f"(ts, INTERVAL '{text.first}' MINUTE)"
     inner = f"(SELECT k, w, SUM(n) AS n, SUM(id) AS id, TUMBLE_ROWTIME{bounds} AS ts FROM e GROUP BY k, w, TUMBLE{bounds})"
+    by_w = f"SELECT SUM(n) AS n, SUM(id) AS id FROM e GROUP BY k, w, TUMBLE(ts, INTERVAL '%d' MINUTE) HAVING %s ({text.split})"
     query = {"rows": rows("TRUE"), "window": window(text.first), "chain": window(text.second, inner),
              "union": f"{window(text.first, where=text.split)} UNION ALL {window(text.second, where=f'NOT ({text.split})')}",
+             "having": f"{by_w % (text.first, '')} UNION ALL {by_w % (text.second, 'NOT')}",
+             "last": f"{rows(f'NOT ({text.split})')} UNION ALL {window(text.first, where=text.split)}",
+             "sorted": "SELECT ts, n, id FROM e ORDER BY ts, id",
              "half": f"{window(text.first, where=text.split)} UNION ALL {rows(f'NOT ({text.split})')}"}[text.kind]
     return f"""CREATE TABLE e (id BIGINT, n BIGINT, k INT, w INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '{text.delay}' SECOND);
         CREATE STREAM o WITH ('stream' = '{name}') AS {query};"""
@@ -102,6 +106,14 @@ def run_chains(c, rng, chains):
 def test_random_chains(own_cluster):
     rng = random.Random(SEED)
     run_chains(own_cluster, rng, [random_chain(rng) for _ in range(12)])
+
+
+def test_results_move_to_other_windows(own_cluster):
+    wide = Text("having", 6, 1, "w < 2", "k", 5, False)
+    narrow, window = wide._replace(split="w < 1"), wide._replace(kind="window", first=1)
+    run_chains(own_cluster, random.Random(1), [[wide, narrow], [narrow, wide, narrow], [wide, narrow],
+                                               [wide._replace(kind="last"), narrow._replace(kind="last")],
+                                               *([window._replace(first=n), window._replace(kind="sorted")] for n in (1, 6, 7))])
 
 
 def test_records_move_to_other_windows(own_cluster):

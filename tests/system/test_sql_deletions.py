@@ -201,3 +201,14 @@ def test_debezium_deletes_beside_a_computed_column(replay, computed, shown):
     assert replay(f"{table(computed)} SELECT COUNT(*) AS n FROM t", events) == ([[{"n": n}] for n in (1, 2, 1, 0)], "")
     assert replay(f"{table(computed)} SELECT * FROM t", events)[0][2] == [{"id": 2, "gone": None, "__deleted": shown}]
     assert "cannot hold Debezium's deletions" in replay(f"{table('id + 1')} SELECT id FROM t")[1]
+
+
+def test_another_key_needs_a_new_stream_or_consent(own_cluster):
+    sql = f"{INPUT}{OUTPUT} INSERT INTO o {QUERIES['copy']}"
+    for name in "to":
+        own_cluster.create(name, 1)
+    own_cluster.run("weirctl", "sql", "create", "app", "-", stdin=sql)
+    rekeyed = sql.replace(OUTPUT, OUTPUT.replace("KEY (k)", "KEY (x)"))
+    assert "would keep stale rows" in own_cluster.run("weirctl", "sql", "update", "app", "-", stdin=rekeyed, check=False).stderr
+    assert own_cluster.json("weirctl", "sql", "describe", "app")["version"] == 1
+    own_cluster.run("weirctl", "sql", "update", "app", "-", "--accept-loss", stdin=rekeyed)

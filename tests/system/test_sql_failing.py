@@ -3,7 +3,8 @@ import itertools
 from collections import Counter
 
 import pytest
-from test_sql_closed import TABLES, describe, lines, minutes, rows_of, stamp, sums_of
+from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
+from test_sql_update import FAKETIME
 
 from harness import wait_for
 
@@ -50,20 +51,105 @@ def test_an_update_removes_a_missing_output(own_cluster, tasks):
     assert "both versions" not in c.log("analyst-1")
 
 
-def test_a_version_that_cannot_recover_is_drained_at_its_checkpoint(own_cluster):
-    c = own_cluster
+def wait_for_hold(cluster, cause):
+    wait_for("the wait", 90, lambda: "--accept-repeats" in describe(cluster)["trouble"])
+    status = describe(cluster)
+    assert status["state"] == "BLOCKED" and cause in status["trouble"]
+
+
+def accept_repeats(cluster, sql):
+    cluster.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=sql)
+    wait_for("the report", 90, lambda: "both versions" in describe(cluster)["trouble"])
+    assert describe(cluster)["state"] == "RUNNING"
+
+
+def crash_beyond_the_checkpoint(c):
     start(c, WINDOWS + beside("p"))
     for command in ("term", "start"):  # stores a checkpoint
         c.local(command, "analyst-1")
     feed(c, range(90, 130))
     wait_for("the second window", 60, lambda: 119 in sums_of(c, "o"))
     c.local("kill", "analyst-1")
+
+
+@pytest.mark.parametrize("way", ["repair", "consent", "expiry"])
+def test_an_update_waits_for_a_version_that_cannot_recover(own_cluster, monkeypatch, way):
+    c, sql = own_cluster, SESSIONS + beside("q")
+    crash_beyond_the_checkpoint(c)
     c.run("weirctl", "stream", "delete", "p")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=SESSIONS + beside("q"))
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
     c.local("start", "analyst-1")
-    assert finish(c, 130) <= Counter(range(60, 120))
-    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
-    assert describe(c)["state"] == "RUNNING"
+    wait_for_hold(c, "the old version fails")
+    assert sums_of(c, "o") == Counter(range(120))
+    if way == "repair":
+        wait_for("the finding", 120, lambda: "--accept-repeats" in health(c))
+        c.create("p", 1)
+    elif way == "consent":
+        accept_repeats(c, sql)
+    else:
+        c.local("down")
+        for name, value in {"LD_PRELOAD": FAKETIME.replace("time.so", "timeMT.so"), "FAKETIME": "+13h",
+                            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+            monkeypatch.setenv(name, value)
+        c.local("up", "--bin", c.bin)
+        c.load_env()
+    assert finish(c, 130) <= Counter(() if way == "repair" else range(60, 120))
+    assert ("both versions" in c.log("analyst-1")) == (way != "repair")
+
+
+@pytest.mark.parametrize("texts", [[WINDOWS.replace("STREAM o", "STREAM renamed")], [SESSIONS, WINDOWS]], ids=["rename", "rollback"])
+def test_an_output_gets_new_marks_after_a_crash(own_cluster, texts):
+    c = own_cluster
+    crash_beyond_the_checkpoint(c)
+    for sql in texts:
+        c.run("weirctl", "sql", "update", "a", "-", stdin=sql + beside("p"))
+    c.local("start", "analyst-1")
+    feed(c, [130, 9000])
+    wait_for("the last rows", 60, lambda: 130 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(131))
+
+
+@pytest.mark.parametrize("cause", ["snapshot", "former compute tasks"])
+def test_an_update_of_compute_tasks_waits(own_cluster, cause):
+    c, union = own_cluster, WINDOWS.replace(minutes(1), f"{minutes(1, 'k < 70')} UNION ALL {minutes('%d', 'k >= 70')}")
+    start(c, union % 3 + beside("p"), "1+2")
+    if cause == "snapshot":
+        sql = union % 2 + beside("p")
+        c.run("weirctl", "sql", "stop", "a")
+        lose_snapshots(c)
+        c.local("start", "analyst-1")
+    else:
+        sql = SESSIONS + beside("q")
+        c.run("weirctl", "stream", "delete", "p")
+        feed(c, range(90, 200))
+        wait_for("the failure", 90, lambda: describe(c)["state"] == "BLOCKED")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    c.run("weirctl", "sql", "start", "a")
+    wait_for_hold(c, cause)
+    assert max(sums_of(c, "o").values()) == 1
+    accept_repeats(c, sql)
+    feed(c, [9000])
+    wait_for("every record", 90, lambda: sums_of(c, "o").keys() >= set(range(90)))
+
+
+def test_an_output_cannot_adopt_a_window_that_must_stay_full(own_cluster):
+    c = own_cluster
+    sql = f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+        INSERT INTO x {minutes(1)}; INSERT INTO y {minutes(1).replace('TUMBLE', 'SESSION')};
+        CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
+        CREATE STREAM q WITH ('stream' = 'q') AS SELECT k, n FROM x;
+        CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, n FROM %s;"""
+    start(c, sql % "x")
+    assert "--accept-repeats" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y", check=False).stderr
+    assert describe(c)["version"] == 1
+    c.run("weirctl", "sql", "stop", "a")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y")
+    c.run("weirctl", "sql", "start", "a")
+    wait_for_hold(c, "shares state")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "x")
+    feed(c, [9000])
+    wait_for("the last rows", 60, lambda: 89 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(90))
 
 
 def test_a_version_that_cannot_start_drains_nothing(own_cluster):

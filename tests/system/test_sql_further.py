@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from test_sql_closed import DRAINS, OTHER_TIME, TABLES, describe, health, lines, lose_snapshots, minutes, stamp, sums_of
-from test_sql_failing import WINDOWS, beside, feed, start
+from test_sql_failing import WINDOWS, accept_repeats, beside, feed, start, wait_for_hold
 
 from harness import wait_for
 
@@ -128,12 +128,14 @@ def test_a_snapshot_is_lost_after_drains(own_cluster, drains):
     expect_each_once(c, "op", 90 + drains)
 
 
-def test_a_replay_with_another_watermark_loses_nothing_and_is_reported_across_restarts(own_cluster):
+def test_a_replay_with_another_watermark_needs_consent_and_is_reported_across_restarts(own_cluster):
     c = own_cluster
     start(c, WINDOWS)
-    drain(c, WINDOWS.replace("TUMBLE", "SESSION").replace("'5' SECOND", "'1' SECOND"))
+    sql = WINDOWS.replace("TUMBLE", "SESSION").replace("'5' SECOND", "'1' SECOND")
+    drain(c, sql)
     restart_without_snapshots(c)
-    wait_for("the report", 60, lambda: "both versions" in describe(c)["trouble"])
+    wait_for_hold(c, "event time differs")
+    accept_repeats(c, sql)
     c.local("term", "analyst-1")
     reports = c.log("analyst-1").count("could not continue exactly")
     c.local("start", "analyst-1")

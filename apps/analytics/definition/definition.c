@@ -39,6 +39,9 @@ void definition_write(const struct definition_body *body, struct json *out)
     if (body->loss_version > 0) {
         json_number(out, "loss_version", body->loss_version);
     }
+    if (body->repeats_version > 0) {
+        json_number(out, "repeats_version", body->repeats_version);
+    }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
     }
@@ -166,7 +169,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
 {
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
-    int64_t tasks = 0, compute = 0, loss_version = 0;
+    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
     const struct member members[] = {{.name = "sql", .text = &out->sql},
                                      {.name = "api", .text = &out->api},
                                      {.name = "from", .text = &from},
@@ -175,6 +178,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                      {.name = "by_shard", .number = &by_shard},
                                      {.name = "revision", .number = &revision},
                                      {.name = "loss_version", .number = &loss_version},
+                                     {.name = "repeats_version", .number = &repeats_version},
                                      {.name = "reread_ms", .number = &out->handover.reread_ms},
                                      {.name = "rewind_ms", .number = &out->handover.rewind_ms},
                                      {.name = "held_ms", .number = &out->handover.held_ms},
@@ -194,6 +198,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     /* weirctl of 557dabd writes a body back without its revision. */
     out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
     out->loss_version = (uint32_t)loss_version;
+    out->repeats_version = (uint32_t)repeats_version;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;

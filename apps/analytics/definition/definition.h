@@ -68,7 +68,8 @@ struct definition_body {
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */
     size_t table_count;
     uint32_t revision;
-    uint32_t loss_version; /* the last one that has lost state since it began; 0: none */
+    uint32_t loss_version;    /* the last one that has lost state since it began; 0: none */
+    uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     struct handover handover;
     struct parallelism parallelism;
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */

@@ -229,9 +229,27 @@ void course_last_times(struct bytes marks, size_t count, int64_t *out)
     }
 }
 
+/* Once the watermark has released the drained rows, no window needs to skip any. */
+static void end_skips(struct plan *plan)
+{
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (watermark_side_at(op, 0) && watermark_oldest_arrival(op) < plan->flow.drained_ms) {
+            return;
+        }
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        plan->operators[i]->drained_ms = 0;
+    }
+    plan->flow.drained_ms = 0;
+}
+
 bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
                  void *context)
 {
+    if (course->options.plan->flow.drained_ms != 0 && !course->follows_drain) {
+        end_skips(course->options.plan);
+    }
     struct encoder marks = encode_marks(course);
     bool is_saved = !marks.failed && task_save(course->task, encoded(&marks), write, context);
     buf_release(&marks.buf);

@@ -23,7 +23,7 @@ bool drain_applies_to(const struct op *op)
 }
 
 static void find_changes(struct drain_side *side, const struct drain_side *other,
-                         uint32_t same_watermark)
+                         uint32_t same_watermark, uint32_t moving)
 {
     for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
         const struct op_diff *own = &side->diff->operators[i];
@@ -32,6 +32,7 @@ static void find_changes(struct drain_side *side, const struct drain_side *other
         for (size_t k = 0; own->other && k < other->diff->plan->operator_count; k++) {
             same |= other->diff->operators[k].other == own->op ? other->feeds[k] : 0U; /* copies */
         }
+        same &= own->op->sets_time ? UINT32_MAX : ~moving;
         side->changes[i] = drain_applies_to(own->op) ? (uint16_t)(side->feeds[i] & ~same) : 0;
     }
 }
@@ -185,10 +186,11 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     struct drain_side before = {.diff = &diff->before}, after = {.diff = &diff->after};
-    uint32_t same_watermark = 0, whole = 0, existing = 0, inexact = 0;
+    uint32_t same_watermark = 0, moving = 0, whole = 0, existing = 0, inexact = 0;
     *out = (struct drain){0};
     for (size_t i = 0; i < plan->output_count; i++) {
         uint16_t bit = (uint16_t)(1U << i);
+        moving |= outputs[i].moves_results ? bit : 0U;
         whole |= outputs[i].must_stay_whole ? bit : 0U;
         same_watermark |= outputs[i].continues_watermark ? bit : 0U;
         shape_mark_feeders(plan, &plan->outputs[i], bit, after.feeds);
@@ -197,8 +199,8 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
             existing |= bit;
         }
     }
-    find_changes(&before, &after, same_watermark);
-    find_changes(&after, &before, same_watermark);
+    find_changes(&before, &after, same_watermark, moving);
+    find_changes(&after, &before, same_watermark, moving);
     for (size_t i = 0; i < plan->operator_count; i++) { /* a new output follows the others */
         bool is_taken_over = (after.feeds[i] & ~after.changes[i]) != 0;
         after.changes[i] &= is_taken_over ? (uint16_t)existing : UINT16_MAX;

@@ -9,7 +9,8 @@ struct drain_output {
     size_t old;               /* its index in the old plan; SIZE_MAX: it is new */
     bool is_inexact;          /* a rebuild would repeat records */
     bool continues_watermark; /* the new watermark buffers the same records as the old one */
-    bool must_stay_whole;     /* a split window would make its results wrong for good */
+    bool moves_results;   /* see shape_moves_results(): even its kept windows count as changed */
+    bool must_stay_whole; /* a split window would make its results wrong for good */
 };
 
 /* Zeroed, nothing is drained. */

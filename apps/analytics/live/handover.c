@@ -27,16 +27,10 @@ struct change {
     bool adds_late_rows;
 };
 
-/* Records may move to a branch of a union that emits them earlier or later. */
-static bool changes_branches(const struct shape *a, const struct shape *b)
-{
-    return a->windows > 0 && a->branches != b->branches && a->holder_states != b->holder_states;
-}
-
 /* Windows change beside or behind others, so no single time divides closed results from open ones. */
 static bool regroups(const struct shape *a, const struct shape *b)
 {
-    return changes_branches(a, b) ||
+    return shape_changes_branches(a, b) ||
            (a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1));
 }
 
@@ -44,7 +38,7 @@ static struct change change_of(const struct shape *a, const struct shape *b, boo
                                bool rekeys)
 {
     bool clocks = a->clocks != b->clocks,
-         holders = a->holders != b->holders || changes_branches(a, b);
+         holders = a->holders != b->holders || shape_changes_branches(a, b);
     bool has_new_rows = a->front != b->front || (has_new_mapping && b->clock_count > 0);
     bool front = has_new_rows && a->clock_rows != b->clock_rows;
     bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping || rekeys);
@@ -173,6 +167,8 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
         if (p.a.holder_order != p.b.holder_order && p.a.holder_states != p.b.holder_states) {
             p.b.holders = ~p.a.holders; /* the sums are equal if windows swap their lengths */
         }
+        /* A sorted row may have the time of the last closed window. */
+        p.b.overtakes |= p.b.has_sort && !p.a.has_sort;
         p.has_watermark = p.a.clock && p.b.clock && watermark_side_at(p.a.clock, 0) &&
                           watermark_side_at(p.b.clock, 0);
         p.timeline = compare_timelines(c, &p);
@@ -284,7 +280,7 @@ static int64_t overlap_ms(const struct output_pair *p)
     if (a->overtakes || a->windows > 1 || a->has_window_starts || b->has_window_starts) {
         return a->window_ms + b->window_ms + 1;
     }
-    return a->windows > 0 && (b->windows == 0 || b->has_join || b->has_union || b->has_rising);
+    return a->windows > 0 && (b->windows == 0 || b->overtakes || b->has_rising);
 }
 
 /* ---- for whoever updates ---- */
@@ -297,7 +293,7 @@ static bool is_exact(const struct comparison *c, const struct output_pair *p)
         return c->update->has_snapshots;
     }
     if (!c->update->has_snapshots || p->timeline == TIMELINE_OTHER || a->has_stagger ||
-        changes_branches(a, b)) {
+        shape_changes_branches(a, b)) {
         return false;
     }
     for (size_t i = 0; i < a->keyed_count; i++) {
@@ -366,7 +362,9 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
         const struct output_pair p = pair_of(c, &plan->outputs[i]);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
-        bool repeats = may_repeat(c, &p) && !is_updating && old->has_state && changes_state;
+        bool moves_results = !is_updating && shape_moves_results(&p.a, &p.b);
+        bool repeats =
+            moves_results || (may_repeat(c, &p) && !is_updating && old->has_state && changes_state);
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_inexact = refills || (repeats && !is_exact(c, &p));
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
@@ -374,6 +372,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
             .old = p.old,
             .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
             .continues_watermark = continues_watermark(c, &p) && !c->update->follows_drain,
+            .moves_results = moves_results,
             .must_stay_whole = is_updating && p.b.windows > 0};
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
@@ -381,6 +380,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         out->needs_snapshot |= repeats || refills || deletes || p.shortens_within;
         out->changes_marks |= p.is_same && old->streams[old->outputs[p.old].stream].op->has_state !=
                                                plan->streams[plan->outputs[i].stream].op->has_state;
+        out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
         may_reject |= may_reject_held(&p);
@@ -458,28 +458,26 @@ static bool adds_late_rows(const struct comparison *c, const struct output_pair 
 }
 
 bool handover_plan(const struct handover_update *update, struct handover *handover,
-                   struct sql_errors *warnings)
+                   struct transition *transition, struct sql_errors *warnings)
 {
     struct plan *plan = update->after;
     AUTO(arena_release) struct arena arena = {0};
     struct comparison c;
     uint32_t *generations = arena_take(&plan->arena, (plan->output_count + 1) * sizeof(uint32_t));
     char *text = arena_take(&plan->arena, (plan->output_count + 1) * GENERATION_BYTES);
-    struct transition transition;
     bool repeats_errors = false, may_reject = false;
     size_t size = 0;
-    if (!generations || !text || !compare(&c, update, &arena) ||
-        !find_transition(&c, &transition)) {
+    if (!generations || !text || !compare(&c, update, &arena) || !find_transition(&c, transition)) {
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = pair_of(&c, &plan->outputs[i]);
-        bool is_drained = transition.drain.outputs >> i & 1;
-        warn(&c, &p, is_drained, transition.repeating >> i & 1, plan->outputs[i].target_place,
+        bool is_drained = transition->drain.outputs >> i & 1;
+        warn(&c, &p, is_drained, transition->repeating >> i & 1, plan->outputs[i].target_place,
              warnings);
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
-        may_reject |= transition.needs_snapshot && may_reject_held(&p);
+        may_reject |= transition->needs_snapshot && may_reject_held(&p);
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];

@@ -30,7 +30,7 @@ struct transition {
     bool
         needs_snapshot; /* of the old version, at the update: some output repeats records without it */
     bool rewinds;       /* an output that is not drained needs the time of handover_position() */
-    bool reroutes;      /* see drain_finds_rerouting(): outputs change even if all state is kept */
+    bool reroutes;      /* rows move between windows or outputs, even if all state is kept */
     bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating; /* bits of the outputs that may have a record in both versions */
     struct drain drain;
@@ -40,9 +40,10 @@ struct transition {
 bool handover_transition(const struct handover_update *update, struct transition *out);
 
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.
- * What is drained or may come twice is added to `warnings`. False: out of memory. */
+ * What is drained or may come twice is added to `warnings`. Sets `transition` as above.
+ * False: out of memory. */
 bool handover_plan(const struct handover_update *update, struct handover *handover,
-                   struct sql_errors *warnings);
+                   struct transition *transition, struct sql_errors *warnings);
 
 /* Where to go on, for a position that was stored by this text or an earlier one. */
 struct position handover_position(const struct handover *handover, struct position stored);

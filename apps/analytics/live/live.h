@@ -90,6 +90,15 @@ struct live_counts {
 /* For output_end.output: changes with the producer identity of this output of the plan. Never 0. */
 uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size_t output);
 
+/* Of the outputs of final rows whose streams two versions write. */
+struct common_outputs {
+    bool exist;
+    bool
+        lose_marks; /* one has another producer identity, so its stream would take old rows again */
+};
+struct common_outputs live_compare_outputs(const struct plan *old, struct bytes old_generations,
+                                           const struct plan *plan, struct bytes generations);
+
 /* Blocks; not on the client's thread. Errors as those of readers and producers; INVALID when the
  * application cannot go on. */
 enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,

@@ -73,6 +73,25 @@ uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size
     return crc32c(sum + 1, target.data, target.size) | 1;
 }
 
+struct common_outputs live_compare_outputs(const struct plan *old, struct bytes old_generations,
+                                           const struct plan *plan, struct bytes generations)
+{
+    struct common_outputs common = {0};
+    for (size_t i = 0; i < plan->output_count; i++) {
+        uint32_t identity = live_output_sum(plan, generations, i);
+        bool existed = false, keeps_marks = false;
+        for (size_t k = 0; k < old->output_count; k++) {
+            existed |= bytes_equal(old->outputs[k].target, plan->outputs[i].target);
+            keeps_marks |= live_output_sum(old, old_generations, k) == identity;
+        }
+        if (existed && !plan->streams[plan->outputs[i].stream].is_updating) {
+            common.exist = true;
+            common.lose_marks |= !keeps_marks;
+        }
+    }
+    return common;
+}
+
 static bool open_output(struct outputs *outputs, size_t number, struct weir_error *error)
 {
     const struct live_options *options = outputs->options;

@@ -16,6 +16,7 @@ enum {
 struct search {
     uint8_t *flags;
     uint8_t found;
+    const struct lineage *lineages; /* NULL: FEEDS_UNION is not needed */
 };
 
 static bool is_kind(const struct op *op, const char *name)
@@ -69,7 +70,6 @@ static uint8_t input_flags(const struct op *op, uint8_t flags)
         return 0;
     }
     flags |= is_clock(op) ? FEEDS_CLOCK : 0;
-    flags |= op->is_union ? FEEDS_UNION : 0;
     flags |= is_gate(op) ? FEEDS_GATE : 0;
     bool reads_values =
         op->filter.text != 0 || (is_gate(op) && (op->is_open_ended || !is_aligned(op)));
@@ -80,9 +80,14 @@ static void take_flags(struct op *reader, void *context)
 {
     struct search *search = context;
     search->found |= input_flags(reader, search->flags[reader->number]);
+    if (search->flags[reader->number] != 0 && search->lineages &&
+        search->lineages[reader->number].in[0].parts) {
+        search->found |= FEEDS_UNION;
+    }
 }
 
-static void find_feeders(struct plan *plan, const struct op *output, uint8_t *flags)
+static void find_feeders(struct plan *plan, const struct lineage *lineages, const struct op *output,
+                         uint8_t *flags)
 {
     for (size_t i = 0; i < plan->operator_count; i++) {
         plan->operators[i]->number = i;
@@ -91,17 +96,10 @@ static void find_feeders(struct plan *plan, const struct op *output, uint8_t *fl
     for (bool has_news = true; has_news;) {
         has_news = false;
         for (size_t i = plan->operator_count; i-- > 0;) {
-            struct search search = {flags, flags[i]};
+            struct search search = {flags, flags[i], lineages};
             operator_each_reader(plan->operators[i], take_flags, &search);
             has_news |= search.found != flags[i];
             flags[i] = search.found;
-        }
-        for (size_t i = 0; i < plan->stream_count; i++) {
-            uint8_t *own = &flags[plan->streams[i].op->number];
-            if (plan->streams[i].writers > 1 && *own != 0 && !(*own & FEEDS_UNION)) {
-                *own |= FEEDS_UNION;
-                has_news = true;
-            }
         }
     }
 }
@@ -110,7 +108,7 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
                         uint16_t *marks)
 {
     uint8_t flags[PLAN_OPERATORS_MAX] = {0};
-    find_feeders(plan, plan->streams[output->stream].op, flags);
+    find_feeders(plan, NULL, plan->streams[output->stream].op, flags);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (flags[i] != 0) {
             marks[i] |= bit;
@@ -178,12 +176,27 @@ static void add_holder(struct shape *shape, struct op *op)
     shape->has_row_driven |= shape->has_rising || (op->own_time && !op->follows_watermark);
     shape->has_gates |= shape->has_row_driven || shape_is_session(op);
     shape->has_join |= shape_is_join(op);
+    shape->has_sort |= is_kind(op, "ORDER BY");
     shape->has_stagger |= is_kind(op, "stagger window");
     if (is_kind(op, "stagger window") || (is_kind(op, "window") && op->is_open_ended)) {
         shape->opener = op;
     }
     if (is_keyed && shape->keyed_count++ < SHAPE_KEYED_MAX) {
         shape->keyed[shape->keyed_count - 1] = op;
+    }
+}
+
+static void add_branches(struct shape *shape, const struct lineage *lineage, uint8_t flags)
+{
+    if (lineage->filter.is_tag) {
+        shape->tag_filters += lineage->filter.key;
+    } else if (flags & FEEDS_UNION) {
+        shape->key_filters += lineage->filter.key;
+    }
+    for (const struct union_part *part = lineage->in[0].parts; part; part = part->next) {
+        if (shape->part_count++ < SHAPE_PARTS_MAX) {
+            shape->parts[shape->part_count - 1] = part->hash;
+        }
     }
 }
 
@@ -195,6 +208,7 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
     uint32_t sum = crc32c(crc32c(op->time_sum, name, strlen(name)), &reach, sizeof(reach));
     bool holds = holds_rows(op);
     shape->has_union |= op->is_union;
+    add_branches(shape, &side->lineages[op->number], flags);
     add_values(shape, flags, with_tables(side, op->columns));
     add_feeder(shape, input_flags(op, flags), with_tables(side, op->filter));
     shape->holds_open |= holds && (op->own_time || op->is_open_ended);
@@ -210,7 +224,7 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
         shape->within_ms += reach;
         shape->has_window_starts |= op->gives_window_starts;
     } else if (holds) {
-        int64_t first_end_ms = is_kind(op, "window") ? group_first_end(op) : 0;
+        int64_t first_end_ms = op->kind->first_end ? op->kind->first_end(op) : 0;
         sum = crc32c(sum, &first_end_ms, sizeof(first_end_ms));
         shape->first_end_ms += first_end_ms;
         shape->holders += sum;
@@ -235,7 +249,7 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
     struct plan *plan = side->plan;
     uint8_t flags[PLAN_OPERATORS_MAX] = {0};
     struct shape shape = {0};
-    find_feeders(plan, plan->streams[output->stream].op, flags);
+    find_feeders(plan, side->lineages, plan->streams[output->stream].op, flags);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (flags[i] != 0) {
             add_operator(&shape, side, plan->operators[i], flags[i]);
@@ -281,6 +295,38 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
         }
     }
     return false;
+}
+
+/* A record can only move if one branch loses it and another gains it. */
+static bool changes_one_part(const struct shape *before, const struct shape *after)
+{
+    size_t changed = 0;
+    if (before->part_count != after->part_count || before->part_count > SHAPE_PARTS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < before->part_count; i++) {
+        changed += before->parts[i] != after->parts[i];
+    }
+    return changed == 1;
+}
+
+bool shape_moves_results(const struct shape *before, const struct shape *after)
+{
+    /* A first filter behind the same union only removes rows. */
+    bool may_switch = (before->tag_filters != 0 && after->tag_filters != 0) ||
+                      before->branches != after->branches;
+    bool has_new_tags = before->tag_filters != after->tag_filters && may_switch;
+    bool has_new_keys =
+        before->key_filters != after->key_filters && !changes_one_part(before, after);
+    return before->windows > 0 && (before->branches != 0 || after->branches != 0) &&
+           (has_new_tags || has_new_keys);
+}
+
+bool shape_changes_branches(const struct shape *before, const struct shape *after)
+{
+    return shape_moves_results(before, after) ||
+           (before->windows > 0 && before->branches != after->branches &&
+            before->holder_states != after->holder_states && !changes_one_part(before, after));
 }
 
 bool shape_shortens_within(const struct shape *before, const struct shape *after)

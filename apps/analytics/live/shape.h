@@ -5,7 +5,7 @@
 #include "apps/analytics/definition/definition.h"
 #include "lib/sql/plan/diff.h"
 
-enum { SHAPE_KEYED_MAX = 8 };
+enum { SHAPE_KEYED_MAX = 8, SHAPE_PARTS_MAX = 32 };
 
 /* What decides when the rows of an output come, and with which times. The checksums are sums over
  * operators, so that the order of the statements does not matter. */
@@ -25,8 +25,12 @@ struct shape {
     size_t keyed_count;                   /* may exceed the array */
     uint64_t holder_order, holder_states; /* of `holders`: in the plan's order, and by lineage */
     uint64_t branches; /* of each of `holders` before a union, with its rows; 0: there is none */
+    uint64_t key_filters,
+        tag_filters; /* of conditions before and behind a union: see column_lineage.key */
+    uint64_t parts[SHAPE_PARTS_MAX]; /* the rows of each part of its unions, by lineage */
+    size_t part_count;               /* may exceed the array */
     int64_t within_ms, window_ms;
-    int64_t first_end_ms; /* the sum of group_first_end(), which shows a window's offset */
+    int64_t first_end_ms; /* the sum of operator_kind.first_end, which shows a window's offset */
     size_t clock_count;
     size_t windows;  /* of `holders` */
     int64_t held_ms; /* how long rows are held by arrival time */
@@ -37,7 +41,7 @@ struct shape {
     bool has_gates;         /* windows that other rows would close at other times */
     bool has_row_driven;    /* windows that only a later row closes */
     bool has_rising;        /* windows that end with a value other than time */
-    bool has_union, has_join, has_stagger;
+    bool has_union, has_join, has_stagger, has_sort;
     bool has_errors; /* it reads the error stream */
 };
 
@@ -66,6 +70,11 @@ bool shape_is_window(const struct op *op);
 
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
+
+/* Whether records may move to a branch of a union that emits them earlier or later. */
+bool shape_changes_branches(const struct shape *before, const struct shape *after);
+/* The same, by filters behind the windows, which may therefore keep their state. */
+bool shape_moves_results(const struct shape *before, const struct shape *after);
 
 /* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
 bool shape_shortens_within(const struct shape *before, const struct shape *after);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "apps/analytics/definition/status.h"
-#include "apps/analytics/live/drain.h"
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
@@ -24,7 +23,7 @@ struct outlook {
     struct definition_report report;
     struct retained inputs[PLAN_INPUTS_MAX];
     uint64_t hours; /* their shortest retention */
-    bool has_snapshots;
+    bool has_snapshots, is_running;
 };
 
 /* ---- the cluster ---- */
@@ -41,6 +40,7 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
         struct application_status seen;
         application_status(list, list->definitions, (uint64_t)o->p->now_ms, &seen);
         o->report = seen.report;
+        o->is_running = strcmp(seen.state, "RUNNING") == 0;
         if (seen.report.time_ms == 0) {
             o->report.time_ms = (int64_t)list->definitions->changed_ms;
         }
@@ -222,6 +222,7 @@ static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast
                         *to = plan->streams[b->stream].upsert;
         if (bytes_equal(a->target, b->target) && plan->streams[b->stream].deletion &&
             (to ? !diff->after.operators[to->number].other : from != NULL)) {
+            out->leaves_stale_rows |= from != NULL;
             sql_error_add(
                 &out->warnings, b->target_place, "for an exact table, write to a new stream",
                 "warning: this update deletes none of the keys that were written before it");
@@ -240,8 +241,7 @@ static void list_fates(const struct outlook *o, struct forecast *out)
             out->lost++;
         }
     }
-    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0 &&
-                     !drain_finds_rerouting(o->diff);
+    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0;
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);
@@ -338,6 +338,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     if (!o.has_snapshots && !p->starts_over && diff->before.plan->has_state) {
         status = fetch_report(&o, error);
     }
+    out->is_running = o.is_running;
     out->follows_drain =
         o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
@@ -351,6 +352,26 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         weir_stream_free(o.inputs[i].stream);
     }
     return status;
+}
+
+enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
+                                struct weir_error *error)
+{
+    if (forecast->repeats && !p->accepts_repeats) {
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "the update could write results again, because %s, or confirm with weirctl sql update --accept-repeats",
+            forecast->repeats);
+        return error->status = WEIR_INVALID;
+    }
+    if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
+        *error = (struct weir_error){
+            .status = WEIR_INVALID,
+            .text =
+                "an output with deletions would keep stale rows, because its key changes or its rows become final: write it to a new stream, or confirm with weirctl sql update --accept-loss"};
+        return WEIR_INVALID;
+    }
+    return WEIR_OK;
 }
 
 /* A stream that is younger than the application may have replaced another. */

@@ -2,6 +2,7 @@
 
 #include "apps/analytics/definition/streams.h"
 #include "apps/analytics/live/handover.h"
+#include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/internal.h"
 #include "lib/aws/tree.h"
 #include "lib/delivery/spec/heartbeat.h"
@@ -172,9 +173,18 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .follows_drain = out->follows_drain,
                                                .has_snapshots = has_new_workers};
         struct transition transition = {0};
-        bool is_planned = handover_transition(&update, &transition) &&
-                          handover_plan(&update, &body->handover, &out->warnings);
-        out->needs_old_version = transition.needs_snapshot || transition.changes_marks;
+        bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
+        out->keeps_all &= !transition.reroutes;
+        if (transition.repeating != 0 && !has_new_workers) {
+            out->repeats = "some workers are of an earlier release: upgrade them first";
+        } else if (transition.repeating != 0 && out->is_running) {
+            out->repeats =
+                "an output shares state that cannot be drained: write it to a new stream";
+        }
+        out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
+                                 live_compare_outputs(before, p->old->handover.generations, after,
+                                                      body->handover.generations)
+                                     .lose_marks;
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
         status = is_planned && !p->plan->arena.failed
@@ -294,6 +304,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
     }
+    body->repeats_version = p->accepts_repeats ? p->version : 0;
     body->loss_version = p->starts_over ? 0 : out->lost > 0 ? p->version : p->old->loss_version;
     return status;
 }

@@ -14,7 +14,8 @@ struct preparation {
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
-    bool accepts_loss;     /* else the old rules stay if only they keep the state */
+    bool accepts_loss; /* else the old rules stay if only they keep the state */
+    bool accepts_repeats;
     uint32_t version;      /* that the definition will have */
     int64_t now_ms;        /* the cluster's time */
     uint32_t worker_rules; /* callers leave it 0: definition_prepare() fetches it */
@@ -35,6 +36,10 @@ struct forecast {
     size_t count, lost;
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
+    bool is_running;        /* the old version is; else workers may continue from an earlier one */
+    bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
+    const char
+        *repeats; /* why it could repeat results, and how to avoid that; NULL: not foreseen */
     bool needs_old_version; /* it may have to recover or drain */
     const char *old_rules;  /* why it does not get the newest rules; NULL: it does */
     bool
@@ -47,6 +52,10 @@ struct forecast {
  * INVALID: the plan is no application, or cannot continue. NOT_FOUND: one of its streams. */
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
+
+/* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
+enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
+                                struct weir_error *error);
 
 /* For giving p->old, whose plan is p->plan, other tasks. *out_loses: open windows may lose expired
  * records. INVALID: a table would, so the workers would refuse. */

@@ -63,7 +63,8 @@ static void prepare(struct request *request, const struct definition_body *old, 
         request_reject(
             request, "InvalidArgumentException",
             bytes_of_string("Reference tables are files. Change them with weirctl sql update."));
-    } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK) {
+    } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK ||
+               forecast_check(&p, &forecast, &error) != WEIR_OK) {
         request_fail(request, &error);
     } else if (forecast.lost > 0 && !starts_over && value_is(request->in, "loss", "REFUSE")) {
         request_reject(

@@ -105,7 +105,7 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
         app->update_due_ms = app->rebuilt_ms = 0;
         return false;
     }
-    bool advances = migrates && note_rebuild(r, app);
+    bool advances = !is_stuck && note_rebuild(r, app);
     if (advances || app->update_due_ms == 0 || app->awaits_migration != migrates ||
         !is_to_run(r, app)) {
         app->update_due_ms = r->schedule->clock_ms + (migrates ? MIGRATE_MS : SETTLE_MS);

@@ -148,17 +148,22 @@ bool app_migrates_after_drain(const struct scheduled_app *app)
     return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
 }
 
-/* For task_status.may_repeat. An update sets it if it replaces a version that may have put rows which
- * its checkpoints do not cover, and that cannot recover afterwards. */
-static bool next_layout_may_repeat(const struct scheduled_app *app)
+/* For the writers of the next layout. A writer with a checkpoint of an earlier text has not passed it. */
+static uint32_t next_interruptions(const struct scheduled_app *app)
 {
-    bool may_repeat =
-        app->next.version != app->layout.version &&
-        (app_migrates_after_drain(app) || (layout_is_by_key(&app->layout) && !is_at_limit(app)));
+    uint32_t bits = 0;
+    bool has_run = false;
     for (uint32_t i = 0; i < app->layout.writers; i++) {
-        may_repeat |= app->tasks[i].status.may_repeat;
+        bits |= app->tasks[i].status.interruptions;
+        has_run |= app->tasks[i].status.checkpoint.text_sum == app->profile.text_sum;
     }
-    return may_repeat;
+    if (app->next.version == app->layout.version) {
+        return bits;
+    }
+    if (layout_is_by_key(&app->layout) && has_run && !is_at_limit(app)) {
+        bits |= moves_keys(app) ? INTERRUPTED_KEY_MOVE : INTERRUPTED_WRITERS;
+    }
+    return app_migrates_after_drain(app) ? bits | INTERRUPTED_DRAIN : bits;
 }
 
 /* A writer whose drain has failed still holds its rows, so a replay for all keys would lose them. */
@@ -192,8 +197,11 @@ static bool switch_layout(struct scheduled_app *app)
                                  ? app->tasks[i % app->layout.writers].status.checkpoint
                                  : last;
         status->time_ms = status->checkpoint.time_ms;
+        status->interruptions = next_interruptions(app);
     }
-    tasks[0].status.may_repeat = next_layout_may_repeat(app);
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        tasks[0].status.may_repeat |= app->tasks[i].status.may_repeat;
+    }
     if (falls_back) {
         app->epoch = app->fallback.epoch;
         app->epoch_ms = app->fallback.epoch_ms;

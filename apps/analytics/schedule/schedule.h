@@ -116,6 +116,13 @@ struct app_counts {
     uint64_t reported; /* records + errors that this worker has sent; not replicated */
 };
 
+/* Why a replaced version may have put rows that its checkpoints do not cover. It cannot recover any more. */
+enum interruption {
+    INTERRUPTED_WRITERS = 1,  /* writers for groups of keys had not reached the limit */
+    INTERRUPTED_KEY_MOVE = 2, /* and their keys have moved to other producer identities */
+    INTERRUPTED_DRAIN = 4,    /* it had not finished its migration after a drain */
+};
+
 /* What the holder of a lease reports. */
 struct task_status {
     struct checkpoint checkpoint;
@@ -131,6 +138,7 @@ struct task_status {
     /* An update may have repeated records. It passes to later leases and layouts, until a task has
      * reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;
+    uint32_t interruptions; /* bits that pass on likewise, until the writer has judged them */
     struct task_tally tally;
     char trouble[DEFINITION_TROUBLE_BYTES];
 };

@@ -123,6 +123,7 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                                  .time_ms = last->time_ms,
                                                  .millicores = last->millicores,
                                                  .may_repeat = last->may_repeat,
+                                                 .interruptions = last->interruptions,
                                                  .tally = last->tally},
                                  .former_count = app->counts.former_count};
     if (former_bytes > 0) {

@@ -6,13 +6,13 @@
 #include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
-#include "base/clock.h"
 #include "base/trace.h"
 #include "lib/sql/operator/standard.h"
 
 /* A task stores all its rows at each position, so it crashed within one of the first row that is
  * missing. A recovery that is this far beyond that row leaves the backlog to the new version, unless
- * a drain follows: every worker must do that at the same position. */
+ * a drain follows: every worker must do that at the same position. Nor does it if each shard is read at
+ * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
 
 /* The version that has stored the checkpoint. NOT_FOUND: the controllers no longer have it. */
@@ -60,20 +60,24 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
-    } else if (status != WEIR_NOT_FOUND) {
+        return true;
+    }
+    if (status != WEIR_NOT_FOUND) {
         run->error = error;
         return false;
-    } else if (checkpoint->snapshot_ms != 0) {
+    }
+    migration_release(m);
+    const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
+    bool rewinds = handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms;
+    if ((stored.from_ms == FROM_MS_DRAINED || rewinds) &&
+        !repeats_allowed(run, "the text of the old version is gone")) {
+        return false;
+    }
+    if (checkpoint->snapshot_ms != 0) {
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);
         trace(TRACE_WARNING, "sql",
               "%s: the version of its snapshot is gone, so the state is rebuilt",
               run->runner->label);
-    }
-    const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    if (status == WEIR_NOT_FOUND &&
-        (stored.from_ms == FROM_MS_DRAINED ||
-         handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms)) {
-        migration_warn(run->runner, "the text of the old version is gone");
     }
     return true;
 }
@@ -96,11 +100,20 @@ static bool must_catch_up(const struct runner *runner)
            checkpoint->from_ms != FROM_MS_DRAINING;
 }
 
-/* Whether the new version would not recognise such rows. */
-static bool has_shards_ahead(const struct run *run)
+/* Without the old text, any output may be common. */
+static struct common_outputs common_outputs_of(const struct run *run)
 {
-    return run->migration.old.is_by_shard && run->runner->transition.changes_marks &&
-           must_catch_up(run->runner);
+    const struct app_text *old = &run->migration.old;
+    return old->plan ? live_compare_outputs(old->plan, old->body.handover.generations,
+                                            run->text.plan, run->text.body.handover.generations)
+                     : (struct common_outputs){.exist = true};
+}
+
+/* Whether the new version would not recognise such rows. */
+static bool loses_marks(const struct run *run)
+{
+    return (run->migration.old.is_by_shard && run->runner->transition.changes_marks) ||
+           common_outputs_of(run).lose_marks;
 }
 
 /* The position up to which the old version must run first; 0: it need not. After a crash, its snapshot
@@ -117,7 +130,8 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct app_text *old = &run->migration.old;
     bool needs_snapshot =
         runner->transition.needs_snapshot || (old->plan && replay_next(checkpoint));
-    if (has_shards_ahead(run) && !runner->has_tried_recovery) {
+    if (loses_marks(run) && must_catch_up(runner) && !runner->has_tried_recovery &&
+        layout_tasks(&app->layout) == 1) {
         return app->crashed_ms;
     }
     if ((run->migration.diff.dropped == 0 && !has_closed_results && !needs_snapshot) ||
@@ -139,44 +153,44 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
                                                                            : 0;
 }
 
-void migration_warn(struct runner *runner, const char *cause)
+/* One of several writers has never had a snapshot if it has had no records. */
+static bool has_had_records(const struct runner *runner)
 {
-    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
-          cause);
-    runner->news.status.may_repeat = true;
-    runner->warns_until_ms = 0;
-}
-
-const char *migration_warning(struct runner *runner)
-{
-    struct task_status *status = &runner->news.status;
-    if (status->may_repeat && runner->warns_until_ms == 0) {
-        runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
-    }
-    status->may_repeat &= clock_steady_ms() < runner->warns_until_ms;
-    return status->may_repeat
-               ? "an update could not continue exactly from the old version, so records may be in rows of both versions"
-               : "";
-}
-
-/* Also of repeats that `update` has announced: AWS's API returns no warnings. */
-static void warn_of_inexact_start(struct run *run)
-{
-    struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    const struct layout *layout = &runner->view.app.layout;
-    /* One of several writers has no snapshot if it has had no records. */
-    if (!run->migration.old.plan || checkpoint->time_ms == 0 ||
-        (checkpoint->snapshot_ms == 0 && layout->writers > 1)) {
-        return;
+    return checkpoint->time_ms != 0 && (runner->view.app.layout.writers == 1 ||
+                                        snapshot_ref_decode(checkpoint->snapshot).generation != 0);
+}
+
+/* After the old version's recovery: why the update could repeat results; NULL: it is exact. */
+static const char *find_repeat_cause(const struct run *run)
+{
+    const struct runner *runner = run->runner;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct transition *transition = &runner->transition;
+    bool needs_snapshot = run->migration.old.plan && transition->needs_snapshot;
+    if ((runner->stops_at_checkpoint && (needs_snapshot || loses_marks(run))) ||
+        runner->drain_state == DRAIN_FAILED) {
+        return runner->old_trouble;
     }
-    if (runner->transition.needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms) {
-        migration_warn(runner, "the old version has no current snapshot");
-    } else if (has_shards_ahead(run)) {
-        migration_warn(runner, "the old version has read some shards further than others");
-    } else if (runner->transition.repeating != 0) {
-        migration_warn(runner, "an output of the version that ran last cannot be drained exactly");
+    if (!has_had_records(runner)) {
+        return NULL;
     }
+    if ((needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms) ||
+        (transition->drain.outputs != 0 && must_catch_up(runner))) {
+        return runner->old_trouble[0] != '\0' ? runner->old_trouble
+                                              : "the old version has no current snapshot";
+    }
+    return transition->repeating != 0
+               ? "an output shares state that cannot be drained; or write it to a new stream"
+               : NULL;
+}
+
+/* Makes the next run the old version's, up to this position. */
+static void begin_recovery(struct run *run, int64_t position_ms)
+{
+    run->runner->recovers_ms = position_ms;
+    run->runner->recovers_version = run->migration.old_version;
+    run->runner->has_tried_recovery = true;
 }
 
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
@@ -188,11 +202,6 @@ static bool drain_first(struct run *run)
     const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        /* One of several writers has no snapshot if it has had no records. */
-        if (checkpoint->time_ms != 0 &&
-            (checkpoint->snapshot_ms != 0 || view->app.layout.writers == 1)) {
-            migration_warn(runner, "the old version cannot be drained");
-        }
         runner->transition = (struct transition){0};
         return true;
     }
@@ -217,13 +226,17 @@ bool migration_plan(struct run *run, struct position *position)
     bool has_state = run->text.plan->has_state;
     bool may_drain =
         run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
-    bool may_be_ahead = run->text.is_by_shard && must_catch_up(run->runner);
+    bool may_be_ahead = run->runner->view.app.crashed_ms > checkpoint->time_ms ||
+                        run->runner->news.status.interruptions != 0;
     *transition = (struct transition){0};
     if (checkpoint->text_sum != 0 && (has_state || may_drain || may_be_ahead) &&
         !compare_texts(run, checkpoint)) {
         return false;
     }
-    if (!has_state && transition->drain.outputs == 0 && !has_shards_ahead(run)) {
+    if (!repeats_check_interruptions(run, common_outputs_of(run))) {
+        return false;
+    }
+    if (!has_state && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
         migration_release(m);
     }
     if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
@@ -231,21 +244,23 @@ bool migration_plan(struct run *run, struct position *position)
     }
     bool has_closed_results =
         transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
-    run->runner->recovers_ms =
+    int64_t recovers_ms =
         recovery_position(run, has_closed_results, position->time_ms < checkpoint->time_ms);
     /* Neither step can be undone, so a version that cannot start takes none. */
-    if ((run->runner->recovers_ms != 0 || transition->drain.outputs != 0) && !targets_exist(run)) {
+    if ((recovers_ms != 0 || transition->drain.outputs != 0) && !targets_exist(run)) {
         return false;
     }
-    if (run->runner->recovers_ms != 0) {
-        run->runner->recovers_version = m->old_version;
-        run->runner->has_tried_recovery = true;
+    if (recovers_ms != 0) {
+        begin_recovery(run, recovers_ms);
+        return false;
+    }
+    const char *cause = find_repeat_cause(run);
+    if (cause && !repeats_allowed(run, cause)) {
         return false;
     }
     if (transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
-    warn_of_inexact_start(run);
     bool is_drained = transition->drain.outputs != 0;
     if (is_drained && !transition->rewinds) {
         position->time_ms = checkpoint->time_ms;
@@ -266,6 +281,34 @@ bool migration_plan(struct run *run, struct position *position)
           "%s: the update keeps the state of %zu operators, and rebuilds that of %zu",
           run->runner->label, m->diff.kept, m->diff.rebuilt);
     return true;
+}
+
+bool migration_plan_same_text(struct run *run)
+{
+    struct runner *runner = run->runner;
+    struct common_outputs common = {.exist = true};
+    bool is_ahead = runner->is_new_version && layout_tasks(&runner->view.app.layout) == 1 &&
+                    must_catch_up(runner);
+    if (is_ahead || runner->news.status.interruptions != 0) {
+        struct weir_error error = {0};
+        enum weir_status status = fetch_old_text(run, run->text.sum, &error);
+        if (status == WEIR_OK) {
+            common = common_outputs_of(run);
+        } else if (status != WEIR_NOT_FOUND) {
+            run->error = error;
+            return false;
+        }
+    }
+    if (is_ahead && common.lose_marks) {
+        begin_recovery(run, runner->view.app.crashed_ms);
+        return false;
+    }
+    migration_release(&run->migration);
+    if (runner->is_new_version && runner->stops_at_checkpoint &&
+        !repeats_allowed(run, runner->old_trouble)) {
+        return false;
+    }
+    return repeats_check_interruptions(run, common);
 }
 
 static enum status restore_old(struct run *run, struct snapshot_reader *reader)
@@ -343,6 +386,7 @@ static void migration_finish(struct run *run)
         return;
     }
     tally_store(run, m->resume_ms);
+    repeats_end_wait(run->runner);
     checkpoint->text_sum = run->text.sum;
     checkpoint->drains = history;
     checkpoint->snapshot_ms = m->time_ms;
@@ -387,8 +431,9 @@ bool migration_start(struct run *run)
             return false;
         }
         if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
-            !drain_inherit_skips(m->old.plan, run->text.plan)) {
-            migration_warn(run->runner, "shared state needs records that were drained before");
+            !drain_inherit_skips(m->old.plan, run->text.plan) &&
+            !repeats_allowed(run, "shared state needs records that were drained before")) {
+            return false;
         }
         plan_diff_inherit(&m->diff);
     }
@@ -414,8 +459,8 @@ static void finish_recovery(struct run *run, int64_t position_ms)
 bool migration_continues(struct run *run, int64_t position_ms)
 {
     struct migration *m = &run->migration;
-    m->new_positions +=
-        m->is_recovery && run->counts.put > 0 && run->runner->transition.drain.outputs == 0;
+    m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
+                        run->runner->transition.drain.outputs == 0;
     if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
         return true;
     }

@@ -6,6 +6,7 @@
  *     tenancy.c    its share of the worker
  *     counts.c     its records and errors
  *     migration.c  taking over the state of the version before
+ *     repeats.c    waiting where that could repeat results
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
 #pragma once
@@ -61,12 +62,16 @@ struct runner {
     unsigned recovery_retries;    /* after errors that may pass */
     struct transition transition; /* from the checkpoint's version to this one */
     enum drain_state
-        drain_state;         /* DRAIN_DUE: the old version's run drains instead of recovering */
-    bool lacks_starts;       /* as in handover_update */
-    uint64_t warns_until_ms; /* steady; see migration_warning() */
-    uint64_t drain_errors;   /* that no tally has yet */
-    const char *drain_error; /* the name of the last of them */
-    uint32_t pruned;         /* snapshots before this generation were deleted */
+        drain_state;      /* DRAIN_DUE: the old version's run drains instead of recovering */
+    bool lacks_starts;    /* as in handover_update */
+    bool is_new_version;  /* no task of this version has run yet */
+    bool accepts_repeats; /* the user does, for this version */
+    char hold[DEFINITION_TROUBLE_BYTES];        /* why it waits for that; "": it does not */
+    char old_trouble[DEFINITION_TROUBLE_BYTES]; /* why the last recovery or drain has failed */
+    uint64_t warns_until_ms;                    /* steady; see repeats_warning() */
+    uint64_t drain_errors;                      /* that no tally has yet */
+    const char *drain_error;                    /* the name of the last of them */
+    uint32_t pruned;                            /* snapshots before this generation were deleted */
 };
 
 struct tenancy {
@@ -104,6 +109,7 @@ struct run {
     struct app_text text;
     uint32_t version; /* of `text` */
     struct migration migration;
+    bool is_held;                           /* by repeats_allowed() */
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
@@ -167,8 +173,10 @@ bool targets_exist(struct run *run);
 bool targets_to_skip(struct run *run, uint32_t *out);
 
 /* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
- * where the run starts. False: run.error, or the old version must recover or drain first. */
+ * where the run starts. False: run.error or run.is_held, or the old version must recover or drain first. */
 bool migration_plan(struct run *run, struct position *position);
+/* In its place, for a checkpoint of the same text: a rollback may have given the outputs new marks. */
+bool migration_plan_same_text(struct run *run);
 /* Before the first record. False: the run must end, because it needs no input or has run.error. */
 bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
@@ -177,16 +185,22 @@ bool migration_continues(struct run *run, int64_t position_ms);
 /* With the old version's state restored, before any row. True: a session lacks its start, which changes
  * what is drained, so the run must end. */
 bool migration_must_replan(struct runner *runner, const struct plan *old);
-/* Logs that an update may have repeated records, and sets task_status.may_repeat. */
-void migration_warn(struct runner *runner, const char *cause);
-/* The trouble to report for that; "": none. It ends an hour after this runner has first returned it. */
-const char *migration_warning(struct runner *runner);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 /* Empties the operators of `drain`, unless that is NULL, and writes the snapshot. False: run.error, or a
  * further update stops the task. */
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
+
+/* Before a step that could write results again. True sets task_status.may_repeat. False: the run must
+ * end, with run.is_held. */
+NODISCARD bool repeats_allowed(struct run *run, const char *cause);
+/* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
+const char *repeats_warning(struct runner *runner);
+/* When the new version starts to run. */
+void repeats_end_wait(struct runner *runner);
+/* Whether task_status.interruptions are harmless or accepted. False: as repeats_allowed(). */
+NODISCARD bool repeats_check_interruptions(struct run *run, struct common_outputs common);
 
 /* Of a migration, before migration_save(): the drains for the new version's checkpoint. */
 struct past_drains replay_history(const struct run *run);

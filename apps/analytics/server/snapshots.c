@@ -60,11 +60,6 @@ bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *res
         bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, is_lost);
         checkpoint->snapshot_ms = is_lost ? 0 : checkpoint->snapshot_ms;
-        /* A single task lets the old version rebuild it. */
-        if (is_lost && run->migration.time_ms != 0 && run->runner->transition.needs_snapshot &&
-            run->runner->view.app.layout.writers > 1) {
-            migration_warn(run->runner, "the snapshot of the old version is lost");
-        }
         run->error.status = WEIR_UNAVAILABLE;
         (void)snprintf(run->error.text, sizeof(run->error.text), "its snapshot %s: %.160s",
                        is_lost ? "is lost, so the state is rebuilt from the records that are kept"
@@ -89,8 +84,9 @@ bool run_restore(struct run *run)
     }
     if ((checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) &&
         checkpoint->from_ms == FROM_MS_DRAINED && !run->migration.is_replay &&
-        run->text.plan->has_state) {
-        migration_warn(run->runner, "drained windows are refilled for lack of a snapshot");
+        run->text.plan->has_state &&
+        !repeats_allowed(run, "drained windows must be refilled for lack of a snapshot")) {
+        return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =

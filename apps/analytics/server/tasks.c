@@ -56,7 +56,7 @@ static void set_trouble(struct runner *runner, const char *text)
     }
     (void)snprintf(status->trouble, sizeof(status->trouble), "%.255s", text);
     status->is_advice = false;
-    status->is_stuck = runner->rejections >= STUCK_REJECTIONS;
+    status->is_stuck = runner->rejections >= STUCK_REJECTIONS || runner->hold[0] != '\0';
 }
 
 /* ---- between rounds ---- */
@@ -229,6 +229,9 @@ static bool on_start(void *context, struct course *course)
         !tally_begin(run)) {
         return false;
     }
+    if (!run->migration.is_recovery && !run->migration.is_replay) {
+        repeats_end_wait(run->runner);
+    }
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     if (checkpoint->time_ms == 0 && course->is_in_order && run->migration.time_ms == 0) {
         checkpoint->text_sum =
@@ -286,7 +289,7 @@ static void report_stall(struct run *run)
         is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
     }
     if (!is_stalled || !run->is_stalled) {
-        const char *warning = is_stalled ? "" : migration_warning(run->runner);
+        const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         const char *advice = warning[0] != '\0' ? warning : run->refusal;
         if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
             advice = text;
@@ -346,6 +349,7 @@ static enum weir_status announce(struct run *run)
         return run->error.status;
     }
     runner->news.profile = profile;
+    runner->is_new_version |= known->division == DIVISION_UNKNOWN;
     if (profile.begin != known->begin) {
         runner->news.status = (struct task_status){0};
     }
@@ -367,9 +371,12 @@ static bool set_position(struct run *run, struct live_options *options)
     const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     struct position position = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    if (checkpoint->text_sum != run->text.sum && stage_of(runner) != STAGE_READ &&
-        !migration_plan(run, &position)) {
-        return false;
+    if (!run->migration.is_recovery && stage_of(runner) != STAGE_READ) {
+        run->runner->accepts_repeats = run->text.body.repeats_version == run->version;
+        if (checkpoint->text_sum == run->text.sum ? !migration_plan_same_text(run)
+                                                  : !migration_plan(run, &position)) {
+            return false;
+        }
     }
     replay_plan(run, &position);
     options->resume_ms = position.time_ms;
@@ -450,6 +457,28 @@ static void process(struct run *run)
     publish_counts(run);
 }
 
+/* After a run of the old version. */
+static void end_recovery(const struct run *run, bool is_trouble, bool is_rejected)
+{
+    struct runner *runner = run->runner;
+    enum weir_status why = run->error.status;
+    if (is_trouble) {
+        (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
+                       "the old version fails: %.200s", run->error.text);
+    }
+    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED) {
+        runner->has_tried_recovery = false; /* neither is a fault of the old version */
+    }
+    if (runner->drain_state == DRAIN_DUE) {
+        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
+    } else if (is_trouble && !is_rejected && runner->recovery_retries++ < RECOVERY_RETRIES) {
+        runner->has_tried_recovery = false;
+    } else if (is_trouble && runner->recovers_ms > runner->news.status.checkpoint.time_ms) {
+        runner->stops_at_checkpoint = true;
+        runner->has_tried_recovery = false;
+    }
+}
+
 /* Returns how long to wait before the next one. */
 static uint32_t run_once(struct runner *runner)
 {
@@ -488,30 +517,22 @@ static uint32_t run_once(struct runner *runner)
     if (is_trouble) {
         worker_suspect(task->server->process, ALL_TASKS, "scratch-directory");
     }
-    if (is_recovery && (run.counts.is_short || why == WEIR_PRODUCER_FENCED)) {
-        runner->has_tried_recovery = false; /* neither is a fault of the old version */
-    }
     bool is_rejected =
         why == WEIR_INVALID || why == WEIR_NOT_FOUND || why == WEIR_DENIED || why == WEIR_TOO_LARGE;
     runner->rejections += is_rejected;
-    if (is_recovery && runner->drain_state == DRAIN_DUE) {
-        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
-    } else if (is_recovery && is_trouble && !is_rejected &&
-               runner->recovery_retries++ < RECOVERY_RETRIES) {
-        runner->has_tried_recovery = false;
-    } else if (is_recovery && is_trouble) {
-        migration_warn(runner, "the old version cannot recover");
-        if (runner->recovers_ms > status->checkpoint.time_ms) {
-            runner->stops_at_checkpoint = true;
-            runner->has_tried_recovery = false;
-        }
+    if (run.is_held) { /* the old version gets another attempt */
+        runner->has_tried_recovery = runner->stops_at_checkpoint = false;
+        runner->drain_state = runner->drain_state == DRAIN_DONE ? DRAIN_DONE : DRAIN_NONE;
+    } else if (is_recovery) {
+        end_recovery(&run, is_trouble, is_rejected);
     }
-    set_trouble(runner, is_trouble ? run.error.text : "");
+    bool shows_error = is_trouble && (!is_recovery || runner->hold[0] == '\0');
+    set_trouble(runner, shows_error ? run.error.text : runner->hold);
     status->millicores = is_trouble ? 0 : status->millicores;
     status->has_gap |= run.counts.has_gap;
     status->checkpoint.attempts += run.counts.is_short;
     sync_with_keeper(runner, true);
-    return is_trouble || run.counts.has_gap ? AFTER_FAILURE_MS : AGAIN_MS;
+    return is_trouble || run.is_held || run.counts.has_gap ? AFTER_FAILURE_MS : AGAIN_MS;
 }
 
 void *task_run(void *task)

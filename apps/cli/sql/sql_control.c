@@ -121,7 +121,7 @@ static int write_body(struct program *program, const char *path, struct plan *pl
 struct draft {
     const char *name;
     uint32_t version;
-    bool is_dry_run;
+    bool is_dry_run, accepts_repeats;
     bool is_upgrade; /* only the rules change: it keeps the SQL and the tables */
     struct plan *plan;
     struct forecast forecast;
@@ -171,6 +171,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                                       .name = draft->name,
                                       .starts_over = program->from != NULL,
                                       .accepts_loss = program->accept_loss || program->from,
+                                      .accepts_repeats = draft->accepts_repeats,
                                       .version = draft->version};
     struct weir_error error = {0};
     int exit_code =
@@ -199,6 +200,9 @@ static int make_body(struct program *program, const struct sql_source *source,
     }
     if (draft->is_upgrade && (draft->forecast.old_rules || draft->forecast.lacks_correction)) {
         return program_fail(program, WEIR_IN_USE, "'%s' was not upgraded", draft->name);
+    }
+    if (forecast_check(&preparation, &draft->forecast, &error) != WEIR_OK) {
+        return program_error(program, &error);
     }
     return draft->forecast.lost > 0 && !preparation.accepts_loss
                ? forecast_refuse(program, &draft->forecast)
@@ -384,6 +388,8 @@ static int update(struct program *program, const char *name, const char *path)
     AUTO(draft_release)
     struct draft draft = {.name = name,
                           .is_upgrade = path == NULL,
+                          .accepts_repeats =
+                              args_given(&program->args, "--accept-repeats", 0) != NULL,
                           .is_dry_run = args_given(&program->args, "--dry-run", 0) != NULL};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};

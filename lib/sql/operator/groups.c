@@ -185,7 +185,7 @@ static int64_t tumble_reach(struct op *op, int64_t time)
     return edge_reach(&CONTAINER_OF(op, struct tumble, op)->edge, time);
 }
 
-int64_t group_first_end(struct op *op)
+static int64_t tumble_first_end(struct op *op)
 {
     return edge_first_end(&CONTAINER_OF(op, struct tumble, op)->edge);
 }
@@ -252,7 +252,9 @@ static void tumble_persist(struct op *op, struct archive *archive)
 
 static void tumble_describe(struct op *op, struct lineage *l)
 {
-    aggregation_describe(&CONTAINER_OF(op, struct tumble, op)->aggregation, l);
+    const struct tumble *t = CONTAINER_OF(op, struct tumble, op);
+    aggregation_describe(&t->aggregation, l);
+    lineage_mark_keys(l, COLUMN_FIRST + t->aggregation.terms->count, 0); /* a term has its length */
 }
 
 static void tumble_release(struct op *op)
@@ -275,6 +277,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .next_time = tumble_next,
                                               .finish = finish_by_time,
                                               .reach = tumble_reach,
+                                              .first_end = tumble_first_end,
                                               .since = tumble_since,
                                               .partition = tumble_partition,
                                               .prepare = tumble_prepare,

@@ -166,6 +166,12 @@ static int64_t hop_next(struct op *op)
     return CONTAINER_OF(op, struct hop, op)->next_end;
 }
 
+static int64_t hop_first_end(struct op *op)
+{
+    const struct hop_window *window = &CONTAINER_OF(op, struct hop, op)->window;
+    return window->offset_ms + window->slide_ms;
+}
+
 static int64_t hop_reach(struct op *op, int64_t time)
 {
     (void)time;
@@ -206,6 +212,7 @@ static void hop_describe(struct op *op, struct lineage *l)
     lineage_number(l, hop->window.slide_ms);
     lineage_number(l, hop->window.offset_ms);
     lineage_number(l, hop->window.cumulates);
+    lineage_mark_keys(l, COLUMN_FIRST + hop->aggregation.terms->count, hop->window.size_ms);
 }
 
 static void hop_release(struct op *op)
@@ -225,6 +232,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
                                               .next_time = hop_next,
                                               .finish = finish_by_time,
                                               .reach = hop_reach,
+                                              .first_end = hop_first_end,
                                               .partition = hop_partition,
                                               .persist = hop_persist,
                                               .describe = hop_describe,

@@ -199,7 +199,7 @@ bool edge_rejects(struct edge *edge, struct op *op, const struct column *const *
                   size_t row);
 /* How long the windows around that time are; 0: time does not end them. */
 int64_t edge_reach(struct edge *edge, int64_t time);
-int64_t edge_first_end(struct edge *edge); /* see group_first_end() */
+int64_t edge_first_end(struct edge *edge); /* see operator_kind.first_end */
 /* As operator_since(), for the open window. */
 int64_t edge_since(struct edge *edge);
 /* Closes the window, since rows have come to `now` or, with TIME_NEVER, ended. Returns the time of

@@ -484,6 +484,9 @@ static void join_describe(struct op *op, struct lineage *l)
         lineage_pass(l, i, side->width);
     }
     lineage_condition(l, join->pairs.on);
+    if (join->sides[0].keeps || join->sides[1].keeps) {
+        lineage_mark_keys(l, 0, operator_reach(op, 0));
+    }
 }
 
 /* Each row moves to the end of its spool. */

@@ -28,9 +28,12 @@ uint64_t lineage_mix_type(uint64_t hash, struct type type)
 
 static struct column_lineage column_at(const struct row_lineage *rows, size_t i)
 {
-    return i < rows->count
-               ? rows->columns[i]
-               : (struct column_lineage){.hash = lineage_mix(rows->maker, i - rows->count)};
+    if (i < rows->count) {
+        return rows->columns[i];
+    }
+    i -= rows->count;
+    return (struct column_lineage){.hash = lineage_mix(rows->maker, i),
+                                   .key = i < rows->key_width ? lineage_mix(rows->window, i) : 0};
 }
 
 uint64_t lineage_read(const struct row_lineage *rows, size_t column)
@@ -78,13 +81,19 @@ static struct column_lineage evaluate(const struct lineage *l, const struct row_
         value.hash = lineage_read(rows, e->index);
         return value;
     }
-    struct column_lineage value = {.hash = call_hash(e)};
+    struct column_lineage value = {.hash = call_hash(e), .is_literal = true};
+    uint64_t key = value.hash;
     value.hash += type_is_nested(e->type) ? l->plan->shapes[e->type.precision] : 0;
     for (size_t i = 0; i < e->argument_count; i++) {
         const struct column_lineage argument = evaluate(l, rows, e->arguments[i]);
         value.hash = lineage_mix(value.hash, argument.hash - (reads_shape(e) ? 0 : argument.shape));
         value.is_from_table |= argument.is_from_table;
+        value.is_literal &= argument.is_literal;
+        value.is_tag |= argument.is_tag;
+        value.key += argument.key;
+        key = lineage_mix(key, argument.is_literal ? argument.hash : argument.key);
     }
+    value.key = value.key == 0 || e->run == run_and ? value.key : key;
     return value;
 }
 
@@ -258,12 +267,16 @@ void lineage_pass_table(struct lineage *l, const struct reference *table)
     sign(l, l->out.has_retractions ? found->rows.tables : 0);
 }
 
-/* ---- the graph ---- */
+void lineage_mark_keys(struct lineage *l, size_t results, int64_t length_ms)
+{
+    l->out.key_width = results;
+    l->out.window = lineage_mix(l->terms, (uint64_t)length_ms);
+    for (size_t i = 0; i < l->out.count; i++) {
+        l->out.columns[i].key = lineage_mix(l->out.window, l->out.columns[i].hash);
+    }
+}
 
-struct union_part {
-    const struct union_part *next;
-    uint64_t hash;
-};
+/* ---- the graph ---- */
 
 /* Parts that have the same rows are numbered. Else they could exchange the values of a column. */
 static uint64_t part_hash(const struct union_part *part)
@@ -273,6 +286,11 @@ static uint64_t part_hash(const struct union_part *part)
         hash += other->hash == part->hash;
     }
     return hash;
+}
+
+static uint64_t tag_of(struct column_lineage column)
+{
+    return column.is_literal ? column.hash : column.is_tag ? column.key : 0;
 }
 
 /* A union, whose hashes do not depend on the order of parts with different rows. */
@@ -296,8 +314,10 @@ static void add_rows(struct arena *arena, struct row_lineage *to, const struct r
         uint64_t others = lineage_read(to, i);
         columns[i].hash = (to->parts ? others : lineage_mix(to->hash, others)) +
                           lineage_mix(part, lineage_read(rows, i));
-        columns[i].is_from_table =
-            column_at(to, i).is_from_table || column_at(rows, i).is_from_table;
+        const struct column_lineage a = column_at(to, i), b = column_at(rows, i);
+        columns[i].key = tag_of(a) + tag_of(b);
+        columns[i].is_tag = columns[i].key != 0;
+        columns[i].is_from_table = a.is_from_table || b.is_from_table;
     }
     *to = (struct row_lineage){.hash = to->hash + rows->hash,
                                .states = to->states + rows->states,
@@ -329,7 +349,8 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
     bool has_state = !op->kind->takes_any_order;
     l->plan = plan;
     if (op->where) {
-        l->in[0].hash = lineage_mix(l->in[0].hash, evaluate(l, &l->in[0], op->where).hash);
+        l->filter = evaluate(l, &l->in[0], op->where);
+        l->in[0].hash = lineage_mix(l->in[0].hash, l->filter.hash);
     }
     l->signature = l->in[0].hash;
     l->out = (struct row_lineage){.states = l->in[0].states,

@@ -11,7 +11,11 @@
 struct column_lineage {
     uint64_t hash;
     uint64_t shape; /* of a nested column of an input: it does not matter to its members */
-    bool is_from_table;
+    /* How it derives from the keys of a window's results, or from the branch of a union; 0: it does not.
+     * A condition on it chooses records, as one before the window would. */
+    uint64_t key;
+    bool is_from_table, is_literal;
+    bool is_tag; /* `key` stems from a constant that tells the branches of a union apart */
     bool is_unread, is_absent;    /* of an input: no query names it; and it stays NULL */
     struct stored_column *stored; /* where the value was last stored; NULL: nowhere */
 };
@@ -19,6 +23,11 @@ struct column_lineage {
 struct stored_column {
     struct column_lineage value;
     bool is_read; /* after it was stored */
+};
+
+struct union_part {
+    const struct union_part *next;
+    uint64_t hash;
 };
 
 /* Of the rows that pass from one operator to another. */
@@ -31,6 +40,8 @@ struct row_lineage {
     struct column_lineage *columns; /* further ones are results of the operator with hash `maker` */
     size_t count;
     uint64_t maker;
+    size_t key_width; /* so many of those results are the time and the keys of a window */
+    uint64_t window;  /* of its keys and length */
     const struct union_part *parts; /* NULL: they are no union */
 };
 
@@ -70,6 +81,7 @@ struct lineage {
     uint64_t signature;
     uint64_t state; /* the same, unless the kind sets it because its state depends on less */
     uint64_t terms, times[WATERMARK_SIDES_MAX]; /* of lineage_terms() and lineage_clock() alone */
+    struct column_lineage filter;               /* its WHERE */
     struct stored_rows stored[WATERMARK_SIDES_MAX];
     bool updates,
         retracts; /* the kind sets these: its rows replace earlier ones, and withdraw them */
@@ -113,6 +125,8 @@ void lineage_hold(struct lineage *l, unsigned side, const struct table_options *
 void lineage_pass(struct lineage *l, unsigned side, size_t width);
 void lineage_compute(struct lineage *l, const struct expression *e);
 void lineage_pass_table(struct lineage *l, const struct reference *table);
+/* After those, for an operator that emits its rows later: they, and its first `results`, are keys. */
+void lineage_mark_keys(struct lineage *l, size_t results, int64_t length_ms);
 /* Instead, and last: the side's rows go to a reader of their own. */
 void lineage_forward(struct lineage *l, unsigned side, struct op *reader, unsigned reader_side);
 

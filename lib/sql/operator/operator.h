@@ -132,6 +132,8 @@ struct operator_kind {
     void (*finish)(struct op *op);            /* the input has ended: what no time would end */
     /* How long before `time` rows begin to matter for what comes later; NULL: not at all. */
     int64_t (*reach)(struct op *op, int64_t time);
+    /* The end of a window near time 0, which shows their offset; NULL or 0: they have no fixed ends. */
+    int64_t (*first_end)(struct op *op);
     /* As operator_since(); NULL: it follows from `reach` and `next_time`. */
     int64_t (*since)(struct op *op, struct progress *progress);
     /* Those that get its rows, other than `next`; NULL: none. */
@@ -333,8 +335,6 @@ struct terms {
 /* GROUP BY. Gives [time, key, terms…, aggregates…]; the time is the end of the window. */
 struct op *group_new(struct arena *arena, const struct terms *terms,
                      const struct aggregate *aggregates, size_t count);
-/* The end of its window that contains time 0, in ms; 0: time does not end its windows. */
-int64_t group_first_end(struct op *op);
 /* WINDOWED BY STAGGER: a window for each key, from its first row on. The same columns. */
 struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,
                        const struct aggregate *aggregates, size_t count);

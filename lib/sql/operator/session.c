@@ -212,6 +212,7 @@ static void sessions_describe(struct op *op, struct lineage *l)
     const struct sessions *s = CONTAINER_OF(op, struct sessions, op);
     aggregation_describe(&s->aggregation, l);
     lineage_number(l, s->length_ms);
+    lineage_mark_keys(l, COLUMN_FIRST + s->aggregation.terms->count, s->length_ms);
 }
 
 static void sessions_release(struct op *op)

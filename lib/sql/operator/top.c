@@ -391,6 +391,11 @@ static int64_t top_next(struct op *op)
     return top->edge.is_open ? top->edge.end : TIME_NEVER;
 }
 
+static int64_t top_first_end(struct op *op)
+{
+    return edge_first_end(&CONTAINER_OF(op, struct top, op)->edge);
+}
+
 static int64_t top_reach(struct op *op, int64_t time)
 {
     return edge_reach(&CONTAINER_OF(op, struct top, op)->edge, time);
@@ -504,6 +509,9 @@ static void top_describe(struct op *op, struct lineage *l)
         l->state = l->signature + l->held.all_columns;
     }
     lineage_pass(l, 0, o->width);
+    if (o->window) {
+        lineage_mark_keys(l, 0, 0);
+    }
     l->updates = o->is_updating || o->table;
     l->retracts = o->changes.retracts;
 }
@@ -521,7 +529,8 @@ static void top_release(struct op *op)
     {                                                                                            \
         .name = (text), .takes_stragglers = true, .rows = top_rows, .time = top_time,            \
         .next_time = top_next, .finish = finish_by_time, .reach = top_reach, .since = top_since, \
-        .persist = top_persist, .describe = top_describe, .release = top_release                 \
+        .persist = top_persist, .describe = top_describe, .release = top_release,                \
+        .first_end = top_first_end                                                               \
     }
 
 struct op *top_new(struct arena *arena, const struct top_options *options)

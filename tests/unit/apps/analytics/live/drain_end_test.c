@@ -105,3 +105,20 @@ TEST(a_drain_is_over_when_no_window_can_get_its_records)
         assert_in_range(end_of_drain(cases[i].sql), cases[i].first, cases[i].first + 70);
     }
 }
+
+TEST(a_snapshot_forgets_the_skipped_rows_once_the_watermark_has_released_them)
+{
+    struct course course;
+    struct buf saved = {0};
+    begin(&course, DELAY(SECONDS(5)) WINDOW("TUMBLE", 30, "TRUE"), (struct course_options){0});
+    struct flow *flow = &course.options.plan->flow;
+    flow->drained_ms = arrival_ms(3);
+    for (int id = 0; id < 30; id++) {
+        feed(&course, id);
+        assert_true(course_save(&course, write_state, &saved));
+        assert_true(id >= 7 || flow->drained_ms != 0);
+    }
+    assert_int_equal(flow->drained_ms, 0);
+    end(&course);
+    buf_release(&saved);
+}

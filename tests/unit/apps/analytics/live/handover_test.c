@@ -9,7 +9,7 @@
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
 #include "tests/unit/apps/analytics/live/queries.h"
 
-enum { RECORDS = 300, OUTPUTS = 2, CODE_BYTES = 1024, SEEDS = 6, SNAPSHOT_LOST = 1 << 20 };
+enum { RECORDS = 300, OUTPUTS = 2, SEEDS = 6, SNAPSHOT_LOST = 1 << 20 };
 enum { WITHOUT_STARTS = 1000000 }; /* seeds from here on set handover_update.lacks_starts */
 
 struct world {
@@ -22,37 +22,6 @@ struct world {
     unsigned rows[RECORDS], errors[RECORDS];
     struct sql_errors warnings;
 };
-
-static struct plan *plan_of(struct text text)
-{
-    char code[CODE_BYTES];
-    struct sql_errors errors = {0};
-    (void)snprintf(code, sizeof(code),
-                   "CREATE INPUT e (id INTEGER MAPPING '$.id', t BIGINT MAPPING '$.t')"
-                   "  FROM STREAM 'e' FORMAT JSON;"
-                   "CREATE REFERENCE TABLE r (k INTEGER, skew BIGINT) FROM FILE 'r' FORMAT CSV;"
-                   "CREATE STREAM s (id INTEGER); CREATE PUMP p AS INSERT INTO s %s;"
-                   "CREATE STREAM o (id %s); CREATE PUMP q AS INSERT INTO o %s;"
-                   "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;"
-                   "CREATE OUTPUT FROM error_stream TO STREAM 'errors' FORMAT JSON;",
-                   text.first, strstr(text.second, "LISTAGG") ? "VARCHAR(999)" : "INTEGER",
-                   text.second);
-    if (strncmp(text.first, "WATERMARK", 9) == 0) {
-        (void)snprintf(
-            code, sizeof(code),
-            "CREATE TABLE e (id INT, t BIGINT, k AS MOD(id * id, 7), ts AS TO_TIMESTAMP_LTZ(t, 3),"
-            " us AS TO_TIMESTAMP_LTZ(t - 60000 + MOD(id, 5) * 900, 3), %s);"
-            "CREATE TABLE r (k INT, skew BIGINT) WITH ('path' = 'r', 'format' = 'csv');"
-            "CREATE STREAM O WITH ('stream' = 'o') AS %s;"
-            "CREATE OUTPUT FROM error_stream TO STREAM 'errors' FORMAT JSON;",
-            text.first, text.second);
-    }
-    struct plan *plan = plan_new(bytes_of_string(code), NULL, &errors);
-    if (!plan) {
-        fail_msg("%s: %s", code, errors.list[0].text);
-    }
-    return plan;
-}
 
 /* An error has the time at which its record arrived. */
 static size_t record_at(const struct world *w, int64_t time)
@@ -187,7 +156,7 @@ static const struct world *update(struct text before, struct text after, uint64_
     struct handover_update change = {
         plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false, false};
     change.has_snapshots = seed >= SNAPSHOT_LOST;
-    assert_true(handover_plan(&change, &w.handover, &w.warnings));
+    assert_true(handover_plan(&change, &w.handover, &(struct transition){0}, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));
     run(&w, after, RECORDS);
     plan_free(change.before);
@@ -310,8 +279,7 @@ static const struct world *update_with_state(struct text before, struct text aft
                                            .has_snapshots = true,
                                            .follows_drain = seed >= AFTER_DRAIN,
                                            .lacks_starts = seed % AFTER_DRAIN >= WITHOUT_STARTS};
-    assert_true(handover_plan(&change, &new.handover, &w.warnings));
-    assert_true(handover_transition(&change, &transition));
+    assert_true(handover_plan(&change, &new.handover, &transition, &w.warnings));
     begin_course(&w, &course, plan_of(before));
     feed(&w, &course, 0, stop);
     w.position =
@@ -362,6 +330,8 @@ TEST(closed_results_stay_closed)
         {SESSION("TRUE", 4), SESSION(MOST, 4), SESSION("TRUE", 9)},
         {TUMBLE("TRUE", 10), TUMBLE(MOST, 10), TUMBLE("id >= 0", 10)},
         {OUTER(5), OUTER(20), OUTER(40)},
+        {ONE_BRANCH("TRUE"), ONE_BRANCH(MOST), ONE_BRANCH("id >= 0")},
+        {BOTH_HAVING(0), BOTH_HAVING(-1), BOTH_HAVING(-2)},
     };
     for (size_t n = 0; n < 81 * sizeof(families) / sizeof(families[0]); n++) {
         const char *const *selects = families[n / 81];
@@ -375,11 +345,6 @@ TEST(closed_results_stay_closed)
                       (struct text){DELAY(30), TUMBLE("TRUE", 5)}, seed);
     }
 }
-
-#define RISING(where) PLAIN " WHERE " where " GROUP BY id, MONOTONIC(id / 7)"
-#define STAGGERED(where, n)                                                 \
-    "SELECT LISTAGG(CAST(id AS VARCHAR(9)) || ' ', '') FROM s WHERE " where \
-    " WINDOWED BY STAGGER (PARTITION BY MOD(id, 4) RANGE " SECONDS(n) ")"
 
 TEST(windows_that_rows_open_stay_closed)
 {
@@ -431,21 +396,36 @@ TEST(each_record_is_in_one_result_of_either_version)
     }
 }
 
+TEST(filters_behind_windows_lose_and_repeat_no_record)
+{
+    static const char *const selects[] = {SPLIT(TUMBLE, "k < 2"),
+                                          SPLIT(TUMBLE, "k > 1"),
+                                          SPLIT(SESSION, "k < 2"),
+                                          SPLIT(SESSION, "k > 1"),
+                                          TAGGED(1),
+                                          TAGGED(2),
+                                          TUMBLE("TRUE", 30),
+                                          SESSION("TRUE", 2)};
+    for (size_t n = 0; n < 2 * 64; n++) {
+        (void)expect_once((struct text){DELAY(9), selects[n % 8]},
+                          (struct text){DELAY(9), selects[n / 8 % 8]},
+                          n < 64 ? n : AFTER_DRAIN + n);
+    }
+}
+
 TEST(another_offset_loses_no_record)
 {
-    static const char *const selects[] = {TUMBLE("TRUE", 20), SHIFTED(20, 7), SHIFTED(40, 3)};
-    for (size_t n = 0; n < 9 * 6; n++) {
-        const struct world *w = update_with_state((struct text){DELAY(9), selects[n % 3]},
-                                                  (struct text){DELAY(9), selects[n / 3 % 3]}, n);
+    static const char *const selects[] = {TUMBLE("TRUE", 20), SHIFTED(20, 7), SHIFTED(40, 3),
+                                          HOPPED(0),          HOPPED(7),      RANKED(0),
+                                          RANKED(7)};
+    for (size_t n = 0; n < 49 * 6; n++) {
+        const struct world *w = update_with_state((struct text){DELAY(9), selects[n % 7]},
+                                                  (struct text){DELAY(9), selects[n / 7 % 7]}, n);
         for (size_t id = 0; id < RECORDS; id++) {
             assert_true(w->rows[id] + w->errors[id] > 0);
         }
     }
 }
-
-#define NEXT(t)                                                                 \
-    "SELECT a.id FROM e a JOIN e b ON b.id = a.id + 1 AND b." t " BETWEEN a." t \
-    " - INTERVAL '2' HOUR AND a." t " + INTERVAL '2' HOUR"
 
 TEST(a_drained_join_finds_the_pairs_that_span_the_update)
 {

@@ -69,7 +69,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .start_ms = 1,
         .millicores = used < 1000 ? used : 1000,
         .is_stuck = s.is_stuck,
-        .may_repeat = task.status.may_repeat};
+        .interruptions = task.status.interruptions};
     from_ms = s.is_drained ? FROM_MS_DRAINED : from_ms;
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
     status.is_advice = s.has_advice;
@@ -247,6 +247,7 @@ TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
 {
     begin(1, 2, DIVISION_BY_KEY);
     s.profile.parallelism.tasks = 8;
+    s.profile.text_sum = 1;
     pass(20);
     s.is_stuck = true;
     s.profile.parallelism.tasks = 1;
@@ -257,7 +258,7 @@ TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
     ASSERT_TASKS(5, 3);
     pass(10);
     ASSERT_TASKS(0, 1);
-    assert_true(s.schedule.apps->tasks->status.may_repeat);
+    assert_int_equal(s.schedule.apps->tasks->status.interruptions, INTERRUPTED_KEY_MOVE);
 }
 
 TEST(an_update_waits_for_current_snapshots_but_not_for_ever)
@@ -300,7 +301,8 @@ TEST(an_update_waits_for_the_migration_after_a_drain)
         s.apps[0].version++;
         pass(5);
         assert_int_equal(s.schedule.apps->layout.version, 3);
-        assert_int_equal(s.schedule.apps->tasks->status.may_repeat, outcome != ENDS);
+        assert_int_equal(s.schedule.apps->tasks->status.interruptions,
+                         outcome != ENDS ? INTERRUPTED_DRAIN : 0);
         assert_false(s.schedule.apps->tasks->status.is_advice);
     }
 }

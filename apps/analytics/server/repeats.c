@@ -1,0 +1,82 @@
+/* A task that could write results again waits for the user's consent (docs/decisions/0154). Each
+ * attempt starts from the stored checkpoint, so the wait also ends when its cause does. */
+#include <stdio.h>
+
+#include "apps/analytics/server/run.h"
+#include "base/clock.h"
+#include "base/trace.h"
+
+/* Whether the oldest unread records have passed half of their retention. */
+static bool input_may_expire(const struct run *run)
+{
+    const struct runner *runner = run->runner;
+    int64_t position_ms = runner->news.status.checkpoint.time_ms;
+    int64_t age_ms =
+        runner->view.now_ms - (position_ms != 0 ? position_ms : run->text.body.since_ms);
+    bool may_expire = false;
+    for (size_t i = 0; i < run->text.plan->input_count && !may_expire; i++) {
+        struct weir_stream *stream = NULL;
+        may_expire = weir_stream_describe(runner->client, run->text.inputs[i], false, RUN_CALL_MS,
+                                          &stream, &(struct weir_error){0}) == WEIR_OK &&
+                     2 * age_ms >= (int64_t)stream->retention_hours * MS_HOUR;
+        weir_stream_free(stream);
+    }
+    return may_expire;
+}
+
+bool repeats_allowed(struct run *run, const char *cause)
+{
+    struct runner *runner = run->runner;
+    if (runner->accepts_repeats || input_may_expire(run)) {
+        trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
+              runner->label, cause);
+        runner->news.status.may_repeat = true;
+        runner->warns_until_ms = 0;
+        runner->hold[0] = '\0';
+        return true;
+    }
+    (void)snprintf(
+        runner->hold, sizeof(runner->hold),
+        "it waits so as not to repeat results (weirctl sql update --accept-repeats continues): %.160s",
+        cause);
+    run->is_held = true;
+    return false;
+}
+
+const char *repeats_warning(struct runner *runner)
+{
+    struct task_status *status = &runner->news.status;
+    if (status->may_repeat && runner->warns_until_ms == 0) {
+        runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
+    }
+    status->may_repeat &= clock_steady_ms() < runner->warns_until_ms;
+    return status->may_repeat
+               ? "an update could not continue exactly from the old version, so records may be in rows of both versions"
+               : "";
+}
+
+bool repeats_check_interruptions(struct run *run, struct common_outputs common)
+{
+    struct runner *runner = run->runner;
+    uint32_t bits = common.exist ? runner->news.status.interruptions : 0;
+    bool needs_all_rows = common.lose_marks || runner->transition.needs_snapshot;
+    const char *cause = NULL;
+    if (bits & INTERRUPTED_DRAIN) {
+        cause = "a version was replaced before it had finished its rebuild after a drain";
+    } else if ((bits & INTERRUPTED_KEY_MOVE) || ((bits & INTERRUPTED_WRITERS) && needs_all_rows)) {
+        cause = "the former compute tasks have not stored a checkpoint after their last rows";
+    }
+    return !cause || repeats_allowed(run, cause);
+}
+
+void repeats_end_wait(struct runner *runner)
+{
+    if (runner->hold[0] != '\0') {
+        runner->hold[0] = runner->news.status.trouble[0] = '\0';
+        runner->news.status.is_stuck = false;
+    }
+    runner->is_new_version = false;
+    runner->rejections = runner->old_trouble[0] != '\0' ? 0 : runner->rejections;
+    runner->old_trouble[0] = '\0';
+    runner->news.status.interruptions = 0;
+}
