@@ -269,7 +269,8 @@ def test_a_repaired_function_loses_no_row_of_release_1_0(table, subscribers):
     table.becomes([(2, "even"), (3, "later")], [ODD, EVEN])
 
 
-def test_a_repaired_function_repeats_no_object(table, subscribers):
+@pytest.mark.parametrize("directory", ["", "!{timestamp:HH/mm/ss}/"], ids=["one_directory", "two_directories"])
+def test_a_repaired_function_repeats_no_object(table, subscribers, directory):
     failing, rig, name = picky_function(table, subscribers), table.rig, table.name
     (rig.lake / f"{name}-1").touch()  # the second partition waits
     rig.cluster.create(name, shards=1)
@@ -277,12 +278,23 @@ def test_a_repaired_function_repeats_no_object(table, subscribers):
     time.sleep(1.1)  # names have seconds
     table.put(EVEN, BAD)
     table.ctl("create", "--stream", name, "--target", "lake", "--through", name, "--interval", "3s", "--partition", "p=.id / 4 | floor",
-              "--prefix", f"{name}-!{{partitionKeyFromQuery:p}}/", "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
+              "--prefix", f"{name}-!{{partitionKeyFromQuery:p}}/{directory}", "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
     rig.waits(name, f"{name}-1")
     failing.clear()
     rig.kill_worker()
     (rig.lake / f"{name}-1").unlink()
     assert (table.counted(3), rig.lines(f"{name}-0")) == ((3, 0), [json.dumps(ODD), json.dumps(EVEN)])
+
+
+def test_a_repeated_batch_with_failures_moves_to_a_corrected_bucket(table, subscribers):
+    picky_function(table, subscribers)
+    rig, name = table.rig, table.name
+    store = Store(rig, f"{name}-store")
+    rig.deliver(name, [EVEN, ODD], "--target", f"{name}-store", "--bucket", "rwa", "--prefix", "data/", "--through", name)
+    rig.waits(name, "no bucket rwa")
+    rig.kill_worker()
+    table.ctl("update", "--bucket", "raw")
+    rig.wait(name, lambda: (store.lines("raw/data/"), len(store.lines())), ([json.dumps(EVEN)], 2))
 
 
 def test_a_late_object_loses_no_record_of_a_repaired_function(table, subscribers):

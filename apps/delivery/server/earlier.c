@@ -1,72 +1,151 @@
 /* An object's name has the arrival time of the first record that the function has accepted, which may be
  * another in a repetition. The UUID after that time stays the same, so a listing finds the object. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "apps/delivery/server/transfer.h"
+#include "base/array.h"
 #include "base/cleanup.h"
-#include "base/minmax.h"
+#include "base/clock.h"
+
+enum { LIST_ATTEMPTS = 3, LIST_PAUSE_MS = 250 };
 
 struct name_search {
-    struct bytes name;
-    size_t begin, end; /* of the part of it that depends on the time */
+    const struct sending *sending;
+    const struct group *group;
+    uint64_t *seconds; /* in which the window's records have arrived, in order */
+    size_t count, capacity;
+    size_t begin, end; /* those of them whose names are in the directory that is listed */
+    struct buf name;   /* for any one of them */
     struct buf *found;
 };
 
-static enum status match_name(void *context, const char *key, uint64_t bytes)
+static void name_search_release(struct name_search *search)
 {
-    const struct name_search *search = context;
-    size_t size = search->name.size;
-    (void)bytes;
-    bool matches =
-        strlen(key) == size && strchr(key + search->begin, '/') == NULL &&
-        memcmp(key + search->end, search->name.data + search->end, size - search->end) == 0;
-    return matches && search->found->size == 0 ? buf_append(search->found, key, size) : STATUS_OK;
+    free(search->seconds);
+    buf_release(&search->name);
 }
 
-/* The group's names if it began with the window's first record, or with its last. */
-static bool write_extreme_names(const struct sending *s, const struct group *group,
-                                struct buf *first, struct buf *last)
+static int compare_seconds(const void *a, const void *b)
 {
-    const struct transfer *t = s->transfer;
-    struct group early = *group, late = *group;
-    for (size_t i = 0; i < t->lane->sent.count; i++) {
-        const struct group *other = &t->lane->sent.groups[i];
-        early.first_ms = min_u64(early.first_ms, other->first_ms);
-        if (other->records > 0) {
-            late.first_ms = max_u64(late.first_ms, other->items[other->records - 1].arrival_ms);
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
+static void collect_seconds(struct name_search *search, const struct bundle *window)
+{
+    for (size_t g = 0; g < window->count; g++) {
+        for (size_t i = 0; i < window->groups[g].records; i++) {
+            uint64_t second = window->groups[g].items[i].arrival_ms / 1000;
+            if (search->count == 0 || search->seconds[search->count - 1] != second) {
+                bool has_room = ARRAY_ROOM(search->seconds, search->count, search->capacity);
+                CHECK(has_room); /* as in transfer_send() */
+                search->seconds[search->count++] = second;
+            }
         }
     }
-    return object_name(t->parcel.delivery, s->plan, &t->parcel.origin, &early, first) ==
-               STATUS_OK &&
-           object_name(t->parcel.delivery, s->plan, &t->parcel.origin, &late, last) == STATUS_OK;
+    if (search->count < 2) {
+        return;
+    }
+    qsort(search->seconds, search->count, sizeof(*search->seconds), compare_seconds);
+    size_t kept = 1;
+    for (size_t i = 1; i < search->count; i++) {
+        if (search->seconds[i] != search->seconds[kept - 1]) {
+            search->seconds[kept++] = search->seconds[i];
+        }
+    }
+    search->count = kept;
 }
 
-bool find_earlier_object(const struct sending *s, const struct target *target,
-                         const struct group *group, struct buf *out)
+/* Replaces `out` by the name that the group has if it begins in seconds[index]. */
+static enum status write_candidate(const struct name_search *search, size_t index, struct buf *out)
 {
-    AUTO(buf_release) struct buf first = {0};
-    AUTO(buf_release) struct buf last = {0};
-    if (!s->transfer->is_repeated || s->plan->spec.function[0] == '\0' ||
-        !write_extreme_names(s, group, &first, &last) || first.size != last.size ||
-        bytes_equal(buf_bytes(&first), buf_bytes(&last))) {
-        return false;
+    const struct parcel *parcel = &search->sending->transfer->parcel;
+    struct group group = *search->group;
+    group.first_ms = search->seconds[index] * 1000;
+    out->size = 0;
+    return object_name(parcel->delivery, search->sending->plan, &parcel->origin, &group, out);
+}
+
+/* The group's errors can have its UUID too, so whole names are compared. */
+static enum status match_name(void *context, const char *key, uint64_t bytes)
+{
+    struct name_search *search = context;
+    struct buf *name = &search->name;
+    size_t size = strlen(key);
+    size_t tail = object_name_tail_bytes(&search->sending->plan->spec, search->group);
+    (void)bytes;
+    if (search->found->size > 0 || size < tail || name->size < tail ||
+        memcmp(key + size - tail, name->data + name->size - tail, tail) != 0) {
+        return STATUS_OK;
     }
-    struct name_search search = {.name = buf_bytes(&first),
-                                 .found = out,
-                                 .end = first.size - object_name_tail_bytes(&s->plan->spec, group)};
-    while (first.data[search.begin] == last.data[search.begin]) {
-        search.begin++;
+    enum status status = STATUS_OK;
+    for (size_t i = search->begin; i < search->end && status == STATUS_OK; i++) {
+        status = write_candidate(search, i, name);
+        if (status == STATUS_OK && bytes_equal(buf_bytes(name), bytes_of(key, size))) {
+            return buf_append(search->found, key, size);
+        }
     }
-    if (memchr(first.data + search.begin, '/', first.size - search.begin) != NULL) {
-        return false; /* another directory may have the group's errors under this UUID */
+    return status;
+}
+
+/* Goes on to the names in the next directory. `prefix` gets their common start, as a string. */
+static enum status next_directory(struct name_search *search, struct buf *prefix)
+{
+    struct buf *name = &search->name;
+    search->begin = search->end;
+    enum status status = write_candidate(search, search->begin, prefix);
+    while (status == STATUS_OK && search->end < search->count &&
+           (status = write_candidate(search, search->end, name)) == STATUS_OK) {
+        size_t same = 0;
+        while (same < prefix->size && same < name->size && prefix->data[same] == name->data[same]) {
+            same++;
+        }
+        if (memchr(name->data + same, '/', name->size - same) != NULL) {
+            break;
+        }
+        prefix->size = same;
+        search->end++;
     }
-    last.data[search.begin] = '\0';
+    return status == STATUS_OK ? buf_append(prefix, "", 1) : status;
+}
+
+static enum status search_directory(struct name_search *search, const struct target *target,
+                                    struct error *error)
+{
+    const struct sending *s = search->sending;
+    AUTO(buf_release) struct buf prefix = {0};
+    enum status status = next_directory(search, &prefix);
+    if (status != STATUS_OK) {
+        return error_set(error, status, "%s", status_text(status));
+    }
     const struct objects_listing listing = {.bucket = s->plan->spec.bucket,
-                                            .prefix = (const char *)last.data,
+                                            .prefix = (const char *)prefix.data,
                                             .visit = match_name,
-                                            .context = &search};
-    struct error why;
-    status_ignore(objects_each(sink_objects(s->sink), target, &listing, &why),
-                  "a key that may only write must still deliver");
-    return out->size > 0;
+                                            .context = search};
+    for (int attempt = 1;; attempt++) {
+        status = objects_each(sink_objects(s->sink), target, &listing, error);
+        if (status == STATUS_OK || status == STATUS_DENIED || attempt == LIST_ATTEMPTS ||
+            atomic_load(s->transfer->stop)) {
+            return status;
+        }
+        clock_sleep_ms(LIST_PAUSE_MS);
+    }
+}
+
+enum status find_earlier_object(const struct sending *s, const struct target *target,
+                                const struct group *group, struct buf *out, struct error *error)
+{
+    const struct transfer *t = s->transfer;
+    if (!t->is_repeated || s->plan->spec.function[0] == '\0' || group->error_type != NULL) {
+        return STATUS_OK;
+    }
+    AUTO(name_search_release)
+    struct name_search search = {.sending = s, .group = group, .found = out};
+    collect_seconds(&search, &t->lane->sent);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && search.count > 1 && search.end < search.count && out->size == 0) {
+        status = search_directory(&search, target, error);
+    }
+    return out->size > 0 ? STATUS_OK : status;
 }

@@ -6,6 +6,7 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/trace.h"
 #include "lib/delivery/spec/usable.h"
 
 enum { GROUPS_A_HELPER = 8, HELPERS_MAX = 7 };
@@ -115,8 +116,11 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
     do {
         struct place *place = place_of(s, role, &error);
         bool is_there = place != NULL, fits = is_there && target_has_objects(place->target.type);
-        if (fits && made->is_data && earlier.size == 0 &&
-            find_earlier_object(s, &place->target, group, &earlier)) {
+        struct error why = {0};
+        bool may_repeat =
+            fits && earlier.size == 0 && /* a key that may only write must still deliver */
+            find_earlier_object(s, &place->target, group, &earlier, &why) != STATUS_OK;
+        if (earlier.size > 0) {
             object.key = buf_bytes(&earlier);
         }
         enum status status =
@@ -129,6 +133,12 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         if (is_bad_name) {
             transfer_retry_done(s, &retry);
             return SENT_BAD_NAME;
+        }
+        if (status == STATUS_OK && may_repeat) {
+            trace(
+                TRACE_WARNING, "delivery",
+                "%s, %s: cannot list objects, so these records are stored twice if the function's results have changed: %s",
+                t->parcel.delivery, t->range, why.text);
         }
         if (status == STATUS_OK) {
             transfer_retry_done(s, &retry);
@@ -355,7 +365,7 @@ static size_t helpers_for_data(const struct transfer *t)
  * failed nothing. False: stopped. */
 static bool send_errors_before_objects(const struct sending *s)
 {
-    const struct transfer *t = s->transfer;
+    struct transfer *t = s->transfer;
     bool has_data = false, has_failures = false;
     for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
         has_data = has_data || group_is_in(&t->bundle->groups[i], WINDOW_DATA);
@@ -366,7 +376,14 @@ static bool send_errors_before_objects(const struct sending *s)
         has_data && has_failures && t->lane != NULL ? place_of(s, PLACE_MAIN, &why) : NULL;
     bool is_due = place != NULL && target_has_objects(place->target.type);
     place_drop(place);
-    return !is_due || send_function_errors(s, &why) != STATUS_CANCELLED;
+    if (!is_due || send_function_errors(s, &why) != STATUS_CANCELLED) {
+        return true;
+    }
+    enum objects_failure failure = objects_last_failure(sink_objects(s->sink));
+    if (failure != OBJECTS_UNKNOWN && failure != OBJECTS_NOT_SENT) {
+        note_failure(t, OBJECTS_REJECTED); /* the window can move if the store lacks its data */
+    }
+    return false;
 }
 
 static bool send_part(struct transfer *t)

@@ -124,9 +124,10 @@ struct object object_of(const struct sending *s, enum place_role role,
 /* ---- earlier.c ---- */
 
 /* Appends the name under which an earlier worker has stored this group of data, if a function's results
- * can have changed it. False: there is none, or the target does not list it. Blocks. */
-bool find_earlier_object(const struct sending *s, const struct target *target,
-                         const struct group *group, struct buf *out);
+ * can have changed it. `out` stays empty if there is none. Blocks. Errors as objects_each(). */
+NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
+                                          const struct group *group, struct buf *out,
+                                          struct error *error);
 
 /* ---- counts.c; any thread of the transfer ---- */
 
