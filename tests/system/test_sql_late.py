@@ -142,7 +142,9 @@ def test_over(replay, frame, length, count):
     for r in PASSED:
         if r.t + length >= r.watermark and all(other.t <= r.t for other in seen[r.k]):
             seen[r.k].append(r)
-            rows.append((r.id, sum(other.v for other in seen[r.k][-count:] if other.t >= r.t - length)))
+            peers = [other for other in PASSED if (other.k, other.t) == (r.k, r.t) and other.t >= other.watermark
+                     and other not in seen[r.k] and not frame.startswith("ROWS")]
+            rows.append((r.id, sum(other.v for other in seen[r.k][-count:] + peers if other.t >= r.t - length)))
     check(replay(f"SELECT id, SUM(v) OVER (PARTITION BY k ORDER BY t {frame}) FROM e"), rows, len(ROWS) - len(rows))
 
 

@@ -123,6 +123,9 @@ struct operator_kind {
     bool takes_any_order;  /* what a row gives depends on no other row */
     bool is_row_by_row;    /* and is at most one row, of the same time */
     bool takes_stragglers; /* although it holds rows back; the other kinds must take them */
+    /* It emits the rows of one millisecond in the next. So it is told that time before the others, whose
+     * results would overtake them, unless op.follows_holder. */
+    bool is_told_first;
     bool is_clock; /* the rows that it gives do not follow the clock of those that it gets */
     /* Runs all its expressions, then operator_settle(), and only then changes its state: the rows of
      * a void trial come again. */
@@ -182,6 +185,7 @@ struct op {
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
+    bool follows_holder; /* some operator before it emits rows by time, and is not told first */
     /* The planner's, of a stream: */
     bool has_row_times;       /* not all of its rows have the end of a window as their time */
     const struct op *clock;   /* who set the times of its rows; NULL: they are times of arrival */
@@ -308,6 +312,7 @@ struct aggregate {
     struct expression *argument; /* NULL: COUNT(*) */
     struct type type;            /* of the result */
     bool distinct, ignores_nulls;
+    bool has_peers;               /* of sliding ones: see peers_new() */
     size_t window;                /* of sliding ones: which */
     int64_t parameter;            /* NTH, LAG: n; EXP_AVG: half-life in ms */
     struct expression *otherwise; /* LAG: where there is no such row */

@@ -69,6 +69,18 @@ struct delay_options {
  * So rows come in the order of `time`, and still follow the watermark. */
 struct op *delay_new(struct arena *arena, const struct delay_options *options);
 
+/* As given to slide_new(). */
+struct peers_options {
+    const struct type *types; /* of the `width` columns of its input, and its `count` results */
+    size_t width, count;
+    const struct slide_window *windows;
+    const struct aggregate *aggregates;
+};
+/* Follows a sliding window. A RANGE includes a row's peers: all rows of its key and time. So this holds
+ * each row until its time has passed, and gives it the results of its last peer for the aggregates with
+ * `has_peers`. Stragglers pass at once. */
+struct op *peers_new(struct arena *arena, const struct peers_options *options);
+
 /* ---- windows ---- */
 
 /* Both emit [time, key, keys…, aggregates…]; the time is the end of the window. All `keys` are

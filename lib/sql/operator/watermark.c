@@ -28,7 +28,7 @@ struct watermark {
     struct reorder reorder; /* a value: the side, the row */
     int64_t now;            /* arrival time */
     int64_t raised_since;   /* arrival of the oldest row on which the watermark rests */
-    struct op **followers;  /* that time alone can make emit, in the order of the plan */
+    struct op **followers;  /* that time alone can make emit, each after those that feed it */
     size_t follower_count;
     int64_t told;       /* event time, to them */
     struct source *run; /* whose `out` has rows, all of one time; or NULL */
@@ -573,9 +573,13 @@ struct op *watermark_connect(struct arena *arena, struct op *const *operators, s
         return NULL;
     }
     w->follower_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (operators[i]->follows_watermark && operators[i]->kind->next_time) {
-            w->followers[w->follower_count++] = operators[i];
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < count; i++) {
+            struct op *op = operators[i];
+            bool is_first = op->kind->is_told_first && !op->follows_holder;
+            if (op->follows_watermark && op->kind->next_time && is_first == (pass == 0)) {
+                w->followers[w->follower_count++] = op;
+            }
         }
     }
     return &w->op;

@@ -299,6 +299,14 @@ static bool await_table(struct planner *planner, size_t index)
     return plan_add(planner, input->sorted, true);
 }
 
+static void mark_follows_holder(struct op *op, void *context)
+{
+    if (!op->follows_holder) {
+        op->follows_holder = true;
+        operator_each_reader(op, mark_follows_holder, context);
+    }
+}
+
 void connect_watermark(struct planner *planner)
 {
     unsigned count = 0;
@@ -307,6 +315,12 @@ void connect_watermark(struct planner *planner)
         if (planner->inputs[i].sorted) {
             planner->failed |= !add_side(planner, i, count++, is_table);
             follow(planner->inputs[i].sorted, planner->watermark);
+        }
+    }
+    for (size_t i = 0; i < planner->plan->operator_count; i++) {
+        struct op *op = planner->plan->operators[i];
+        if (op->follows_watermark && op->kind->next_time && !op->kind->is_told_first) {
+            operator_each_reader(op, mark_follows_holder, NULL);
         }
     }
     for (size_t i = 0; i < planner->plan->input_count && planner->plan->rules >= SQL_RULES_2; i++) {

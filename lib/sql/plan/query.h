@@ -30,6 +30,7 @@ struct query {
     const struct node *order_nodes[GROUP_KEYS_MAX];
     struct expression *order_values[GROUP_KEYS_MAX];
     struct op *grouped; /* groups or slides before the projection; NULL: nothing does */
+    struct op *peers;   /* between those two; NULL: no RANGE frame needs it */
     struct op *last;    /* behind the projection */
     const struct time_window *window; /* that groups the rows, in terms of ROWTIME; NULL: none */
     bool is_running;                  /* it groups without a window */

@@ -227,6 +227,30 @@ static const struct type *types_behind(struct query *query, size_t *out_width)
     return types;
 }
 
+/* Adds the operator that RANGE frames need behind the sliding windows, if there are any. */
+static bool await_peers(struct query *query)
+{
+    const struct sliding *s = &query->sliding;
+    size_t i = 0, width;
+    while (i < s->count && !s->aggregates[i].has_peers) {
+        i++;
+    }
+    if (i == s->count) {
+        return true;
+    }
+    const struct peers_options options = {types_behind(query, &width), query->rows.width, s->count,
+                                          s->windows, s->aggregates};
+    struct op *op = options.types ? peers_new(&query->planner->plan->arena, &options) : NULL;
+    if (!op || !plan_add(query->planner, op, query->rows.own_time)) {
+        return false;
+    }
+    op->types = options.types;
+    op->width = width;
+    op->clock = query->rows.clock;
+    query->grouped->next = query->peers = op;
+    return true;
+}
+
 /* All columns of the target, those that the SELECT does not fill as NULL. */
 static bool compute(struct query *query, struct expression **columns, struct type *types,
                     size_t width, bool retimed)
@@ -277,7 +301,7 @@ static bool project(struct query *query, struct expression **columns, size_t cou
     if (!query->grouped) {
         return relation_connect(planner, &query->rows, op, 0);
     }
-    query->grouped->next = op;
+    (query->peers ? query->peers : query->grouped)->next = op;
     op->types = types_behind(query, &op->width);
     op->shown = NULL;
     op->retraction = query->retraction;
@@ -407,7 +431,7 @@ static struct rising *find_rising(struct query *query)
 /* What the SELECT is called from outside. */
 bool query_result(struct query *query, struct relation *out)
 {
-    if (!result_rows(query, out)) {
+    if (!await_peers(query) || !result_rows(query, out)) {
         return false;
     }
     const struct rising *rising = find_rising(query);

@@ -368,23 +368,20 @@ static size_t window_number(struct binder *rows, struct sliding *sliding,
     return slide->keys ? sliding->window_count++ : SIZE_MAX;
 }
 
-/* Event times are often equal. Only an unbounded RANGE can be written with ROWS instead. */
-static void warn_of_peers(const struct binder *rows, const struct window *window)
+/* Whether the call's frame includes later rows of the same time. Rows in the order of their arrival have
+ * no peers, and neither has a window of Kinesis Data Analytics. */
+static bool has_peers(struct binder *rows, const struct node *call, const struct window *window)
 {
-    plan_note_difference(rows->planner, window->place, DIFFERENCE_PEERS);
-    const struct planner *planner = rows->planner;
-    bool is_told =
-        follows_flink(planner) && planner->script->is_flink && !planner->script->is_ksqldb;
-    bool is_by_event = (planner->is_standard && rows->relation->own_time) ||
-                       (window->order && mentions_event_time(rows, window->order->value));
-    if (is_by_event && !is_told) {
-        plan_warn(
-            planner->plan, window->place,
-            window->extent == EXTENT_UNBOUNDED
-                ? "write ROWS UNBOUNDED PRECEDING; to add up the rows of one time, GROUP BY it first"
-                : "if a key can have several rows of one time, use the last one's result, or GROUP BY the time first",
-            "this window leaves out later rows with the same time; other engines include them");
+    const struct node *order = window->order ? window->order->value : NULL;
+    const struct relation *from = rows->relation;
+    if (window->is_rows || is_call(call, "LAG") ||
+        bytes_equal(call->written, bytes_of_string("ROW_NUMBER")) ||
+        (order && is_call(order, "ARRIVAL TIME"))) {
+        return false;
     }
+    return (from->own_time || from->at_window_ends) &&
+           (rows->planner->is_standard || (order && mentions_event_time(rows, order))) &&
+           call_is_corrected(&(struct call){.binder = rows, .node = call});
 }
 
 struct expression *bind_sliding(struct binder *binder, const struct node *node)
@@ -402,10 +399,14 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
     }
     struct binder rows = *binder;
     rows.sliding = NULL;
-    size_t i = same_call(&rows, sliding->calls, sliding->count, node);
-    if (i == SIZE_MAX) {
-        const struct window *window = window_named(binder->planner, sliding->named, node->over);
-        i = sliding->count;
+    const struct window *window = window_named(binder->planner, sliding->named, node->over);
+    bool with_peers = window && has_peers(&rows, node, window);
+    size_t i = 0;
+    while (i < sliding->count && (sliding->aggregates[i].has_peers != with_peers ||
+                                  !node_same(&rows, sliding->calls[i], node))) {
+        i++;
+    }
+    if (i == sliding->count) {
         if (i == CALLS_MAX) {
             plan_error(binder->planner, node->place, NULL, "at most %d aggregates in a SELECT",
                        CALLS_MAX);
@@ -420,9 +421,7 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
         if (number == SIZE_MAX) {
             return NULL;
         }
-        if (!window->is_rows && !node->is_built_in && kind != AGGREGATE_LAG) {
-            warn_of_peers(&rows, window);
-        }
+        sliding->aggregates[i].has_peers = with_peers;
         sliding->aggregates[i].window = number;
         sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;
     }
@@ -446,5 +445,6 @@ struct expression *bind_row_number(struct binder *binder, const struct node *nod
     struct node *count = made_call(planner, node->place, "COUNT",
                                    made_literal(planner, node->place, TYPE_INTEGER, 1), NULL);
     count->over = node->over;
+    count->written = node->name;
     return bind_node(binder, count);
 }

@@ -74,7 +74,6 @@ SELECT n, COUNT(*) AS users FROM (SELECT userId, COUNT(*) n FROM orders GROUP BY
 --> n, users: 1, 1 | 1, 2 | 1, 1 | 2, 1 | 2, 0 | 3, 1 | 1, 2
 
 SELECT id, SUM(amount) OVER (PARTITION BY userId ORDER BY ts RANGE BETWEEN INTERVAL '1' MINUTE PRECEDING AND CURRENT ROW) s FROM orders;
---> warning: this window leaves out later rows with the same time; other engines include them
 --> id, s: 1, 10.0 | 3, 40.0 | 2, 40.0 | 4, 50.0 | 5, 5.0
 
 SELECT id, COUNT(*) OVER w AS n, MAX(amount) OVER w AS m FROM orders WINDOW w AS (ORDER BY ts ROWS BETWEEN 1 PRECEDING AND CURRENT ROW);

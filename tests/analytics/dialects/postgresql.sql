@@ -29,7 +29,6 @@ select string_agg(userId, ';') s, array_agg(id) filter (where id > 3) a from ord
 --> s, a: ann;ann;bob;ann;cy, [4,5]
 
 select id, sum(amount) over (partition by userId order by ts) s, lag(id) over (order by ts) l, row_number() over (order by ts) r from orders;
---> warning: this window leaves out later rows with the same time; other engines include them
 --> id, s, l, r: 1, 10.0, null, 1 | 3, 40.0, 1, 2 | 2, 40.0, 3, 3 | 4, 60.0, 2, 4 | 5, 5.0, 4, 5
 
 select id, count(distinct userId) over (order by ts rows between unbounded preceding and current row) n from orders;

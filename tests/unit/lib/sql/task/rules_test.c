@@ -340,24 +340,51 @@ TEST(a_format_may_be_grouped_by_in_another_case)
         "Mar");
 }
 
-#define TIMED "CREATE TABLE e (i INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts); SELECT"
+#define TIMED \
+    "CREATE TABLE e (k STRING, i INT, ms INT, ts AS TO_TIMESTAMP_LTZ(ms, 3), WATERMARK FOR ts AS ts); SELECT"
+#define AT(ms, k, i) "{\"ms\":" #ms ",\"k\":\"" #k "\",\"i\":" #i "}"
+#define TIES         AT(999, a, 1) AT(999, b, 2) AT(999, a, 4) AT(5000, a, 8) AT(5000, a, 16)
 
-TEST(a_running_sum_by_event_time_warns_of_equal_times)
+TEST(a_range_includes_later_rows_of_the_same_time)
 {
-    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts) FROM e", "with the same time");
-    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts ROWS UNBOUNDED PRECEDING) FROM e", NULL);
-    assert_warning(TIMED " LAG(i) OVER (ORDER BY ts) FROM e", NULL);
+    const char *sums =
+        TIMED " SUM(i) OVER (ORDER BY ts), SUM(i) OVER (PARTITION BY k || '.' ORDER BY ts"
+              " RANGE INTERVAL '1' SECOND PRECEDING) FROM e";
+    assert_string_equal(replayed(sums, TIES), "7,5\n7,2\n7,5\n31,24\n31,24");
+    assert_string_equal(replayed_with(&(struct plan_given){.rules = SQL_RULES_2}, sums, NULL,
+                                      bytes_of_string(TIES)),
+                        "1,1\n3,2\n7,5\n15,8\n31,24");
+    assert_warning(sums, NULL);
+    assert_string_equal(
+        replayed(
+            TIMED
+            " ROW_NUMBER() OVER w, COUNT(1) OVER w, LAG(i) OVER w, LISTAGG(k, '') OVER w,"
+            " SUM(i) OVER (ORDER BY ts ROWS 1 PRECEDING) FROM e WHERE i < 8 WINDOW w AS (ORDER BY ts)",
+            TIES),
+        "1,3,NULL,aba,1\n2,3,1,aba,3\n3,3,2,aba,6");
 }
 
-#define MINUTE_BEFORE " RANGE INTERVAL '1' MINUTE PRECEDING) FROM e"
+#define SECONDS "TUMBLE(ts, INTERVAL '1' SECOND)"
 
-TEST(a_bounded_range_by_event_time_warns_of_equal_times)
+TEST(rows_that_wait_for_their_peers_stay_in_order_with_windows)
 {
-    assert_warning(TIMED " SUM(i) OVER (ORDER BY ts" MINUTE_BEFORE, "with the same time");
-    assert_warning(TIMED " SUM(i) OVER (ORDER BY ROWTIME" MINUTE_BEFORE, "with the same time");
-    assert_warning(TIMED " SUM(i) OVER (" MINUTE_BEFORE, "with the same time");
-    assert_warning(TIMED " LAG(i) OVER (ORDER BY ts" MINUTE_BEFORE, NULL);
-    assert_warning(KINESIS " SUM(i) OVER (" MINUTE_BEFORE, NULL);
+    assert_string_equal(
+        replayed(
+            TIMED
+            " SUM(n) OVER (ORDER BY ROWTIME) FROM (SELECT SUM(i) AS n FROM e GROUP BY k, " SECONDS
+            ")",
+            TIES),
+        "7\n7\n31");
+    assert_string_equal(
+        replayed(
+            TIMED
+            " SUM(n) FROM (SELECT ts, COUNT(*) OVER (ORDER BY ts) AS n FROM e) GROUP BY " SECONDS,
+            TIES),
+        "9\n10");
+    assert_string_equal(replayed(TIMED " -SUM(i) FROM e GROUP BY " SECONDS
+                                       " UNION ALL SELECT SUM(i) OVER (ORDER BY ts) FROM e",
+                                 TIES),
+                        "7\n7\n7\n-7\n31\n31\n-24");
 }
 
 #define TOKYO " AT TIME ZONE 'Asia/Tokyo'"
