@@ -61,8 +61,11 @@ static bool bind_arguments(struct call *call, size_t from)
         (void)call_refuse(call, NULL, "there are too many arguments");
         return false;
     }
+    struct binder inner = *call->binder;
+    inner.caller = call->node;
+    inner.expects_seconds |= divides_by_hours(call->node);
     for (; from < nodes->count; from++) {
-        call->arguments[from] = bind_node(call->binder, nodes->list[from]);
+        call->arguments[from] = bind_node(&inner, nodes->list[from]);
         if (!call->arguments[from]) {
             return false;
         }
@@ -182,14 +185,9 @@ static struct expression *time_arithmetic(struct call *call, const char *sign, e
         return make(call, call_moved_type(call, 1, 0), run);
     }
     if (sign[0] == '-' && type_is_time(left) && type_is_time(right)) {
-        if (left.kind == TYPE_DATE && right.kind == TYPE_DATE &&
-            call->binder->planner->is_standard) {
-            plan_warn(
-                call->binder->planner->plan, call->node->place,
-                "TIMESTAMPDIFF(DAY, earlier, later) gives the number of days",
-                "the difference of two dates is an INTERVAL, which counts seconds by default");
-        }
-        return make(call, span, run);
+        struct expression *interval = make(call, span, run);
+        return left.kind == TYPE_DATE && right.kind == TYPE_DATE ? call_days(call, interval)
+                                                                 : interval;
     }
     if (is_sum && left.kind == TYPE_INTERVAL && right.kind == TYPE_INTERVAL) {
         return make(call, left, run);

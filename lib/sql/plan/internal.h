@@ -127,7 +127,12 @@ enum table_use {
 };
 
 /* Corrections of SQL_RULES_3 that can make a text of release 1.0 invalid, as bits. */
-enum correction { CORRECTION_USING = 1, CORRECTION_NAME_CASES = 2, CORRECTIONS_ALL = 3 };
+enum correction {
+    CORRECTION_USING = 1,
+    CORRECTION_NAME_CASES = 2,
+    CORRECTION_DAYS = 4,
+    CORRECTIONS_ALL = 7
+};
 
 /* One attempt to plan a text. The planner sets all but the first two fields. */
 struct plan_attempt {
@@ -191,6 +196,8 @@ struct binder {
     bool in_term;               /* s.ROWTIME is the time of the row, whichever side s is */
     const struct item *aliases; /* that names stand for which no column has; NULL: none */
     const struct node *time;    /* what becomes the time of the rows; NULL: they keep theirs */
+    const struct node *caller;  /* whose arguments are being bound; NULL: none */
+    bool expects_seconds;       /* some caller divides them by the seconds of whole hours */
     bool is_probe, lags;        /* of bind_probe() */
 };
 

@@ -10,6 +10,10 @@ bool correction_applies(struct planner *planner, enum correction which, struct p
     if (which == CORRECTION_USING) {
         plan_warn(planner->plan, place, "select the columns by name",
                   "this * leaves out the columns of USING, because the SQL is invalid with them");
+    } else if (which == CORRECTION_DAYS) {
+        plan_warn(
+            planner->plan, place, "TIMESTAMPDIFF(DAY, earlier, later) gives the number of days",
+            "the difference of two dates counts seconds, because the SQL uses one as an INTERVAL");
     } else {
         plan_warn(planner->plan, place, "write a format in the same case in SELECT and GROUP BY",
                   "names are printed as Mar, Sun and PM, because two formats differ only in case");

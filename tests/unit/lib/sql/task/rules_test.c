@@ -246,10 +246,36 @@ TEST(formats_in_different_cases_are_different_terms)
         "MAR,Mar");
 }
 
-TEST(a_difference_of_dates_has_a_warning)
+#define DAYS "(ts::DATE - DATE '2026-02-01')"
+
+TEST(a_difference_of_dates_counts_days)
 {
-    assert_warning(STANDARD " (ts::DATE - DATE '2026-02-01')::INT FROM e", "counts seconds");
-    assert_warning(STANDARD " TIMESTAMPDIFF(DAY, DATE '2026-02-01', ts::DATE) FROM e", NULL);
+    assert_string_equal(value(SQL_RULES_2, STANDARD, DAYS "::INT"), "2419200");
+    assert_string_equal(value(SQL_RULES_3, STANDARD,
+                              DAYS "::INT, " DAYS ", " DAYS " > 27, EXTRACT(DAY FROM " DAYS ")"),
+                        "28,28,true,28");
+    assert_warning(STANDARD DAYS " FROM e", NULL);
+}
+
+TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
+{
+    static const char *const uses[] = {
+        DAYS "::INT / 86400",
+        "MAX(" DAYS "::INT) / 60 / 60 / 24",
+        DAYS "::INT / (24 * 60 * 60.0)",
+        "CAST(" DAYS " DAY AS INT)",
+        "EXTRACT(EPOCH FROM " DAYS ")",
+        "DATE_PART('epoch', " DAYS " * 2)",
+        "EXTRACT(EPOCH FROM " DAYS " * 2)",
+        DAYS " > INTERVAL '27' DAY",
+        "ts + " DAYS,
+    };
+    for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
+        char released[256];
+        (void)snprintf(released, sizeof(released), "%s", value(SQL_RULES_2, STANDARD, uses[i]));
+        assert_string_equal(value(SQL_RULES_3, STANDARD, uses[i]), released);
+    }
+    assert_warning(STANDARD " ts + " DAYS " FROM e", "counts seconds");
 }
 
 TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
