@@ -144,16 +144,66 @@ enum fault scalar_exact_round(struct scalar *s, const union cell *arguments, uni
     return give_exact(s, units * unit, a.scale, out);
 }
 
+/* A fraction within `error` of the number that is too simple to be so near by chance; else `otherwise`.
+ * The candidates are the convergents of its continued fraction. */
+static double nearest_fraction(double number, double error, double otherwise)
+{
+    double top[2] = {0, 1}, bottom[2] = {1, 0};
+    for (double rest = fabs(number); error > 0;) {
+        double whole = floor(rest), p = whole * top[1] + top[0], q = whole * bottom[1] + bottom[0];
+        if (!isfinite(q) || q * q * error > 1e-2) {
+            break;
+        }
+        if (fabs(p / q - fabs(number)) <= error) {
+            return p == 0 ? 0 : copysign(p / q, number);
+        }
+        if (rest == whole) {
+            break;
+        }
+        top[0] = top[1];
+        top[1] = p;
+        bottom[0] = bottom[1];
+        bottom[1] = q;
+        rest = 1 / (rest - whole);
+    }
+    return otherwise;
+}
+
+/* Removes the binary rounding error of a number that was computed from operands of this size. */
+static double without_error(double number, double size)
+{
+    double unit = 1;
+    while (size * unit < 1e11 && unit < 1e22) { /* larger powers of ten are not exact */
+        unit *= 10;
+    }
+    double nearest = round(number * unit) / unit + 0.0; /* never -0 */
+    double error = size < 0x1p40 ? size * 0x1p-50 : 0;  /* see double_round() */
+    return nearest_fraction(number, error, fabs(nearest - number) <= error ? nearest : number);
+}
+
 enum fault scalar_exact_quotient(struct scalar *s, const union cell *arguments, union cell *out)
 {
     (void)s;
-    double number = arguments[0].number, unit = 1;
-    while (fabs(number) * unit < 1e11 && unit < 1e22) { /* larger powers of ten are not exact */
-        unit *= 10;
+    return give_double(without_error(arguments[0].number, fabs(arguments[0].number)), out);
+}
+
+enum fault scalar_quotient_arithmetic(struct scalar *s, const union cell *arguments,
+                                      union cell *out)
+{
+    double a = operand_of(s, arguments, 0).number, b = operand_of(s, arguments, 1).number;
+    int64_t sign = s->e->parameter;
+    if (sign == '+' || sign == '-') {
+        return give_double(without_error(calculate(sign, a, b), fmax(fabs(a), fabs(b))), out);
     }
-    double nearest = round(number * unit) / unit;
-    double error = fabs(number) < 0x1p40 ? fabs(number) * 0x1p-50 : 0; /* see double_round() */
-    return give_double(fabs(nearest - number) <= error ? nearest : number, out);
+    if (sign == '%' ? b == 0 : b <= 0) {
+        return sign == '%' ? FAULT_DIVIDE_BY_ZERO : FAULT_INVALID_ARGUMENT;
+    }
+    double times = without_error(a / b, fabs(a / b));
+    if (sign == 's') {
+        return give_double(without_error(floor(times) * b, fabs(floor(times) * b)), out);
+    }
+    bool is_multiple = times == trunc(times) && fabs(times) < 0x1p40;
+    return give_double(is_multiple ? 0 : without_error(fmod(a, b), fabs(a)), out);
 }
 
 enum fault scalar_scale_interval(struct scalar *s, const union cell *arguments, union cell *out)

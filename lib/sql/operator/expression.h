@@ -189,8 +189,11 @@ scalar_fn scalar_exact_unary;      /* parameter: '-', 'a' for ABS, 'f' for FLOOR
 scalar_fn scalar_exact_round;      /* not of NUMBER; parameter: whether it truncates */
 /* An INTERVAL and a DOUBLE, to the nearest millisecond. Parameter: '*' or '/'. */
 scalar_fn scalar_scale_interval;
-/* The number of 12 digits that a quotient misses only by binary rounding; else the quotient. */
+/* The simple fraction or number of 12 digits that a quotient misses only by binary rounding; else the
+ * quotient. */
 scalar_fn scalar_exact_quotient;
+/* The same for the result of the parameter: '+', '-', '%', or 's' for STEP. */
+scalar_fn scalar_quotient_arithmetic;
 
 /* GREATEST (parameter: 1) and LEAST (-1) of two values of the result's type. */
 scalar_fn scalar_extreme;

@@ -247,6 +247,9 @@ static struct expression *arithmetic(struct call *call, const char *sign, expres
     if (type.kind == TYPE_NUMBER || (has_number && sign[0] != '/')) {
         return call_with(call_scalar(call, type, scalar_exact_arithmetic), sign[0]);
     }
+    if (type_is_quotient(type) && (sign[0] == '+' || sign[0] == '-') && call_is_corrected(call)) {
+        return call_with(call_scalar(call, type, scalar_quotient_arithmetic), sign[0]);
+    }
     if (type.kind == TYPE_DECIMAL && sign[0] == '*') {
         return decimal_product(call);
     }

@@ -25,6 +25,8 @@ struct expression *call_exact(struct call *call, bool *out_is_one);
 /* Removes the binary rounding error from arguments that are quotients of exact numbers, for a call whose
  * result it would change: 0.3 / 0.1 is just below 3. False: out of memory. */
 bool call_correct_quotients(struct call *call);
+/* The same for a key, which may be NULL. */
+struct expression *quotient_key(struct planner *planner, struct expression *e);
 
 /* NULL, with an error that says what to write instead. */
 struct expression *call_unknown(struct call *call);

@@ -37,7 +37,8 @@ struct expression *call_cast(struct call *call, int64_t tries)
     struct type from = call->arguments[0]->type;
     struct type to = type_as_declared(call->binder->planner, call->node->type);
     call->arguments[0] = keep_written_date(call->binder, call->node, call->arguments[0], to);
-    if (!call->arguments[0]) {
+    bool rounds = type_is_integer(to) && from.length == FRACTION_ROUNDED;
+    if (!call->arguments[0] || (rounds && !call_correct_quotients(call))) {
         return NULL;
     }
     if (tries && type_is_nested(to) && call->binder->planner->plan->rules >= SQL_RULES_2) {

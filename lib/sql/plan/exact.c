@@ -43,6 +43,11 @@ static struct expression *of_two(struct call *call, bool *out_is_one)
 {
     struct type a = call->arguments[0]->type, b = call->arguments[1]->type, type;
     int what = is_call(call->node, "MOD") ? '%' : is_call(call->node, "STEP") ? 's' : 0;
+    if (what != 0 && type_is_number(a) && type_is_number(b) && type_common(a, b, &type) &&
+        type_is_quotient(type) && call_is_corrected(call)) {
+        *out_is_one = true;
+        return call_with(call_scalar(call, type, scalar_quotient_arithmetic), what);
+    }
     *out_is_one = what != 0 && (type_is_exact(a) || a.kind == TYPE_NUMBER) &&
                   (type_is_exact(b) || b.kind == TYPE_NUMBER) && type_common(a, b, &type) &&
                   !type_is_integer(type);
@@ -69,7 +74,7 @@ struct expression *call_exact(struct call *call, bool *out_is_one)
 
 bool call_correct_quotients(struct call *call)
 {
-    for (size_t i = 0; i < call->count && follows_flink(call->binder->planner); i++) {
+    for (size_t i = 0; i < call->count; i++) {
         struct expression **argument = &call->arguments[i];
         if (type_is_quotient((*argument)->type) && call_is_corrected(call)) {
             *argument = scalar_new(call->binder, call->node, (*argument)->type,
@@ -80,4 +85,14 @@ bool call_correct_quotients(struct call *call)
         }
     }
     return true;
+}
+
+struct expression *quotient_key(struct planner *planner, struct expression *e)
+{
+    const struct node node = {.place = {.line = planner->line, .column = 1}};
+    struct call call = {.binder = &(struct binder){.planner = planner},
+                        .node = &node,
+                        .arguments = {e},
+                        .count = 1};
+    return e && call_correct_quotients(&call) ? call.arguments[0] : NULL;
 }

@@ -86,7 +86,11 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
             plan_table_note_key(join->planner->plan, join->right.table, b->index - COLUMN_FIRST,
                                 a->type);
         }
-        if (is_key) {
+        if (is_key && type_is_quotient(common)) {
+            a = quotient_key(join->planner, a);
+            b = quotient_key(join->planner, b);
+        }
+        if (is_key && a && b) {
             join->keys[0][join->key_count] = plan_convert(join->planner, a, common);
             join->keys[1][join->key_count++] = plan_convert(join->planner, b, common);
             return;

@@ -175,7 +175,7 @@ struct expression *nested_key(struct planner *planner, struct expression *e)
 {
     return e && is_typed(planner) && type_is_any_json(e->type)
                ? nested_convert(planner, e, e->type, MISMATCH_UNCHANGED)
-               : e;
+               : quotient_key(planner, e);
 }
 
 bool nested_align(struct planner *planner, struct expression **a, struct expression **b)

@@ -194,6 +194,9 @@ static bool bind_results(struct query *query)
         struct result *result = &query->results[i];
         result->value = query_is_read(query, result) ? bind_node(&query->binder, result->node)
                                                      : bind_unread(query, result->node);
+        if (query->select->distinct) {
+            result->value = quotient_key(query->planner, result->value);
+        }
         if (result->value && query->target) {
             const struct target *target = query->target;
             const struct record_column *column =

@@ -195,6 +195,10 @@ static bool describe(struct binder *binder, const struct node *node, struct aggr
             expression_convert(&binder->planner->plan->arena, out->argument, type_of(TYPE_DOUBLE));
     }
     out->type = out->argument ? result_type(out->kind, out->argument->type) : type;
+    if (out->kind == AGGREGATE_SUM && type_is_quotient(type) &&
+        call_is_corrected(&(struct call){.binder = binder, .node = node})) {
+        out->type.precision = QUOTIENT_DIGITS;
+    }
     if (is_percentile(out->kind) || out->kind == AGGREGATE_LISTAGG) {
         return out->argument && take_constant(binder, node->arguments.list[1], out);
     }

@@ -73,6 +73,9 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
         {"DATE_TRUNC('hour', TIMESTAMP '2026-10-25 01:40:00', 'Europe/Berlin')",
          "2026-10-25 00:00:00.000", "2026-10-25 01:00:00.000"},
         {"FLOOR(0.3 / 0.1), TRUNCATE(-0.3 / 0.1), CEIL(i / 100.0 * 100)", "2,-2,8", "3,-3,7"},
+        {"100.1 / 100 - 1 >= 0.001, 0.1 / 0.3 = 1.0 / 3", "false,false", "true,true"},
+        {"STEP(0.3 / 0.1 BY 1), MOD(0.3 / 0.1, 1) = 0, (0.35 / 0.1)::INT", "2,false,3", "3,true,4"},
+        {"SUM(0.3 / 0.1) >= 3", "false", "true"},
         {"0.3 / 3 >= 0.1, 3 = 0.3 / 0.1", "false,false", "true,true"},
         {"FLOOR(2.9999999999999 / 1), 1.0 / 3 > 0.333333333333, FLOOR(0.3e0 / 0.1)", "2,true,2",
          "2,true,2"},
@@ -89,6 +92,18 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
         assert_int_equal(chosen_rules(cases[i].expression), SQL_RULES_3);
     }
     assert_int_equal(chosen_rules("(i > 0) IS TRUE, DATE_TRUNC('hour', ts, 'UTC')"), SQL_RULES_2);
+}
+
+#define PRICES "CREATE TABLE e (p DECIMAL(9,2), q DECIMAL(9,2)); SELECT"
+
+TEST(equal_quotients_are_one_key)
+{
+    const char *thirds = "{\"p\":0.1,\"q\":0.3}{\"p\":1,\"q\":3}";
+    assert_string_equal(replayed(PRICES " COUNT(*) FROM e GROUP BY p / q", thirds), "1\n2");
+    assert_string_equal(replayed(PRICES " DISTINCT q / p FROM e", thirds), "3");
+    assert_string_equal(replayed(PRICES " a.p FROM e a JOIN e b ON a.q / a.p = b.q", thirds),
+                        "0.10\n1.00");
+    assert_string_equal(value(SQL_RULES_3, KINESIS, "FLOOR(0.3 / 0.1)"), "3");
 }
 
 TEST(syntax_of_other_engines_gets_no_other_meaning)
