@@ -392,7 +392,8 @@ bool node_same(const struct binder *binder, const struct node *a, const struct n
     }
     if (a->kind == NODE_LITERAL) {
         return a->type.scale == b->type.scale && cell_compare(a->type, a->value, b->value) == 0 &&
-               (a->name_cases == b->name_cases || binder->planner->plan->rules < SQL_RULES_3 ||
+               (bytes_equal(a->letter_cases, b->letter_cases) ||
+                binder->planner->plan->rules < SQL_RULES_3 ||
                 !correction_applies(binder->planner, CORRECTION_NAME_CASES, b->place));
     }
     if (!bytes_equal(a->name, b->name) || !same_window(binder, a->over, b->over)) {

@@ -57,7 +57,8 @@ static const struct node *local_zone(const struct binder *binder, const struct n
 /* Whether the call may return a local time that it was given. */
 static bool passes_local_time(const struct binder *binder, const struct node *node)
 {
-    if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME")) {
+    if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME") ||
+        is_call(node, "EXTRACT")) {
         return false;
     }
     size_t count = node->arguments.count;
@@ -70,20 +71,19 @@ static bool passes_local_time(const struct binder *binder, const struct node *no
     return false;
 }
 
-/* Whether it calls a function of the file whose body has AT TIME ZONE. */
-static bool makes_local_time(const struct planner *planner, const struct node *node)
+/* Whether it calls a function of the file that returns a local time. */
+static bool makes_local_time(struct planner *planner, const struct node *node)
 {
-    for (const struct statement *s = planner->statements; s && node->kind == NODE_CALL;
-         s = s->next) {
-        if (s->body && bytes_equal(s->name, node->name)) {
-            return mentions_name(s->body, bytes_of_string("AT TIME ZONE"));
-        }
+    const struct statement *s =
+        node->kind == NODE_CALL && !node->is_built_in ? planner->statements : NULL;
+    while (s && !(s->body && bytes_equal(s->name, node->name))) {
+        s = s->next;
     }
-    return false;
+    return s && local_zone(&(struct binder){.planner = planner, .relation = &(struct relation){0}},
+                           s->body);
 }
 
-/* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
-static const struct node *local_zone(const struct binder *binder, const struct node *node)
+static const struct node *find_local_zone(const struct binder *binder, const struct node *node)
 {
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
            (is_among(node->name, " FLOOR CEIL CEILING STEP CAST MIN MAX + - ") ||
@@ -114,6 +114,20 @@ static const struct node *local_zone(const struct binder *binder, const struct n
     return is_utc || (inner && node_same(binder, inner, zone)) ? NULL : zone;
 }
 
+/* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
+static const struct node *local_zone(const struct binder *binder, const struct node *node)
+{
+    struct planner *planner = binder->planner;
+    if (planner->depth >
+        2 * SQL_CHAIN_MAX) { /* a function that is never expanded may name itself */
+        return NULL;
+    }
+    planner->depth++;
+    const struct node *zone = find_local_zone(binder, node);
+    planner->depth--;
+    return zone;
+}
+
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type)
 {
@@ -129,37 +143,71 @@ const struct node *common_zone(struct planner *planner, const struct node *a, co
 }
 
 /* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the
- * meaning there depends on whether the column has a zone. */
+ * meaning there depends on whether the column has a zone, so that is an error. */
 static bool converts_back(const struct call *call)
 {
     const struct node *zone = local_zone(call->binder, call->node->arguments.list[0]);
     if (zone && !node_same(call->binder, zone, call->node->arguments.list[1])) {
-        plan_warn(call->binder->planner->plan, call->node->place,
-                  "write CONVERT_TZ(t, 'from zone', 'to zone')",
-                  "AT TIME ZONE converts from UTC, but this is already a local time");
+        if (call_is_corrected(call)) {
+            plan_error(call->binder->planner, call->node->place,
+                       "write CONVERT_TZ(t, 'from zone', 'to zone')",
+                       "AT TIME ZONE converts from UTC, but this is already a local time");
+        }
         return false;
     }
     return zone && call_is_corrected(call);
 }
 
-/* In TO_CHAR, MON prints MAR and mon prints mar, which Java's letters cannot express. */
-static struct expression *in_case_of_format(struct call *call, struct expression *text)
+static struct expression *text_call(struct call *call, const char *name, struct expression *a,
+                                    struct expression *b)
+{
+    return scalar_new(call->binder, call->node, type_of(TYPE_VARCHAR),
+                      function_find(bytes_of_string(name), NULL)->run,
+                      (struct expression *[]){a, b}, b ? 2 : 1);
+}
+
+/* As `whole`, but for a part of its format, whose names have this case. */
+static struct expression *format_part(struct call *call, const struct expression *whole,
+                                      struct bytes format, uint8_t name_case)
+{
+    call->arguments[0] =
+        expression_constant(call->arena, type_of(TYPE_VARCHAR), (union cell){.text = format});
+    struct expression *e =
+        call_with(call_scalar(call, whole->type, whole->scalar), whole->parameter);
+    if (!e || !plan_has_budget(call->binder->planner)) {
+        return NULL;
+    }
+    e->memory = whole->memory;
+    e->subject = whole->subject;
+    return name_case == NAMES_UPPER   ? text_call(call, "UPPER", e, NULL)
+           : name_case == NAMES_LOWER ? text_call(call, "LOWER", e, NULL)
+                                      : e;
+}
+
+/* In TO_CHAR, MON prints MAR and mon prints mar, which Java's letters cannot express. So the format is
+ * split where the case changes. */
+static struct expression *in_case_of_format(struct call *call, struct expression *whole)
 {
     const struct node *format = call->node->arguments.list[0];
-    if ((format->name_cases & (NAMES_UPPER | NAMES_LOWER)) == 0) {
-        return text;
+    if ((format->name_cases & (NAMES_UPPER | NAMES_LOWER)) == 0 || !call_is_corrected(call) ||
+        !correction_applies(call->binder->planner, CORRECTION_NAME_CASES, format->place)) {
+        return whole;
     }
-    bool is_upper = (format->name_cases & ~NAMES_NOT_LOWER) == NAMES_UPPER;
-    if (!is_upper && format->name_cases != NAMES_LOWER) {
-        plan_warn(call->binder->planner->plan, format->place, "join several TO_CHAR with ||",
-                  "with mixed cases or quoted text, names are printed as Mar, Sun and PM");
-        return text;
+    const struct bytes cases = format->letter_cases;
+    struct expression *text = NULL;
+    for (size_t from = 0, to = 0; from < cases.size; from = to) {
+        uint8_t own = 0;
+        while (to < cases.size && (own == 0 || cases.data[to] == 0 || cases.data[to] == own)) {
+            own |= cases.data[to++];
+        }
+        struct expression *part =
+            format_part(call, whole, bytes_of(format->value.text.data + from, to - from), own);
+        text = text && part ? text_call(call, "||", text, part) : part;
+        if (!text) {
+            return NULL;
+        }
     }
-    scalar_fn *run = function_find(bytes_of_string(is_upper ? "UPPER" : "LOWER"), NULL)->run;
-    return call_is_corrected(call) &&
-                   correction_applies(call->binder->planner, CORRECTION_NAME_CASES, format->place)
-               ? scalar_new(call->binder, call->node, text->type, run, &text, 1)
-               : text;
+    return text;
 }
 
 struct expression *call_time_zone(struct call *call, int64_t function)

@@ -310,14 +310,16 @@ static void translate_format(struct parser *parser, struct node *format)
     enum { PAIRS = sizeof(pairs) / sizeof(pairs[0]) };
     const char *from = (const char *)arena_copy(parser->arena, format->value.text).data;
     char *text = parser_allocate(parser, 2 * format->value.text.size + 1), *to = text;
-    for (bool is_quoted = false; from && text && *from != '\0';) {
+    uint8_t *cases = parser_allocate(parser, 2 * format->value.text.size + 1);
+    for (bool is_quoted = false; from && text && cases && *from != '\0';) {
         size_t i = is_quoted ? PAIRS - 1 : 0;
         while (i < PAIRS && strncasecmp(from, pairs[i][0], strlen(pairs[i][0])) != 0) {
             i++;
         }
         is_quoted ^= *from == '"';
         if (i < PAIRS) {
-            format->name_cases |= name_case(from, pairs[i][1]);
+            cases[to - text] = name_case(from, pairs[i][1]);
+            format->name_cases |= cases[to - text];
             to = stpcpy(to, pairs[i][1]);
             from += strlen(pairs[i][0]);
         } else {
@@ -325,6 +327,7 @@ static void translate_format(struct parser *parser, struct node *format)
         }
     }
     format->value.text = bytes_of_string(text ? text : "");
+    format->letter_cases = bytes_of(cases, format->name_cases != 0 ? format->value.text.size : 0);
 }
 
 /* In a file for Flink, a constant first argument without \, ( or [ is the text to search. */

@@ -85,18 +85,19 @@ struct node {
     struct type type;
     union cell value;
     struct nodes arguments;
-    uint32_t depth;         /* of the tree below, at most SQL_CHAIN_MAX */
-    uint32_t size;          /* nodes below it, shared ones each time */
-    enum unit unit;         /* of FLOOR(x TO unit), EXTRACT, (a - b) unit */
-    bool distinct, negated; /* COUNT(DISTINCT x); NOT LIKE … */
-    bool ignores_nulls;     /* FIRST_VALUE(x) IGNORE NULLS */
-    bool respects_nulls;    /* RESPECT NULLS */
-    bool is_built_in;       /* even if the application has a function of this name */
-    bool has_filter;        /* FILTER (WHERE …) has become a CASE around the first argument */
-    uint8_t name_cases;     /* of a translated time format: NAMES_UPPER and the like */
-    struct window *over;    /* NULL: none */
-    struct select *query;   /* of NODE_QUERY */
-    struct bytes written;   /* the function whose definition this is; empty: none */
+    uint32_t depth;            /* of the tree below, at most SQL_CHAIN_MAX */
+    uint32_t size;             /* nodes below it, shared ones each time */
+    enum unit unit;            /* of FLOOR(x TO unit), EXTRACT, (a - b) unit */
+    bool distinct, negated;    /* COUNT(DISTINCT x); NOT LIKE … */
+    bool ignores_nulls;        /* FIRST_VALUE(x) IGNORE NULLS */
+    bool respects_nulls;       /* RESPECT NULLS */
+    bool is_built_in;          /* even if the application has a function of this name */
+    bool has_filter;           /* FILTER (WHERE …) has become a CASE around the first argument */
+    struct bytes letter_cases; /* name_cases for each byte at which a field starts, else 0 */
+    uint8_t name_cases;        /* of a translated time format: NAMES_UPPER and the like */
+    struct window *over;       /* NULL: none */
+    struct select *query;      /* of NODE_QUERY */
+    struct bytes written;      /* the function whose definition this is; empty: none */
     const struct node *in_flink; /* takes its place where values are Flink's; NULL: it stays */
 };
 

@@ -240,16 +240,25 @@ TEST(a_local_time_of_a_subquery_converts_back)
     assert_string_equal(rows(SQL_RULES_3, sql), "2026-02-28 15:00:00.000");
 }
 
-TEST(a_local_time_in_another_zone_has_a_warning)
+static void assert_rejected_as_local(const char *sql)
 {
-    assert_warning(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e",
-                   "already a local time");
+    assert_has(rows(SQL_RULES_3, sql), "already a local time (write CONVERT_TZ");
+    assert_null(strstr(rows(SQL_RULES_2, sql), "already a local time"));
+}
+
+TEST(a_local_time_in_another_zone_is_rejected)
+{
+    assert_rejected_as_local(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e");
+    assert_string_equal(value(SQL_RULES_3, STANDARD,
+                              "CONVERT_TZ(ts AT TIME ZONE 'Asia/Tokyo', 'Asia/Tokyo', 'UTC')"),
+                        "2026-03-01 10:00:05.678");
     assert_warning(STANDARD " ts AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo' FROM e", NULL);
 }
 
-TEST(mixed_cases_in_to_char_have_a_warning)
+TEST(each_name_in_to_char_has_its_own_case)
 {
-    assert_warning(STANDARD " TO_CHAR(ts, 'Dy MON') FROM e", "mixed cases");
+    assert_string_equal(value(SQL_RULES_3, STANDARD, "TO_CHAR(ts, 'Dy DD-MON \"At\" HH12am')"),
+                        "Sun 01-MAR At 10am");
     assert_warning(STANDARD " TO_CHAR(ts, 'MonDDYYYY') FROM e", NULL);
     assert_int_equal(chosen_rules("TO_CHAR(ts, 'MMDDYYYY')"), SQL_RULES_2);
 }
@@ -430,20 +439,17 @@ TEST(rows_that_wait_for_their_peers_stay_in_order_with_windows)
 
 #define TOKYO " AT TIME ZONE 'Asia/Tokyo'"
 
-TEST(a_time_that_may_be_local_has_a_warning)
+TEST(a_time_that_may_be_local_is_rejected)
 {
-    const char *warning = "already a local time";
-    assert_warning(STANDARD " COALESCE(ts" TOKYO ", ts)" TOKYO " FROM e", warning);
-    assert_warning(STANDARD " (CASE WHEN i > 0 THEN ts" TOKYO " END)" TOKYO " FROM e", warning);
-    assert_warning(STANDARD " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v",
-                   warning);
-    assert_warning(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
-                            " AS l FROM e UNION ALL SELECT ts FROM e) v",
-                   warning);
-    assert_warning("CREATE TABLE e " COLUMNS
-                   "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
-                   " FROM e; SELECT l" TOKYO " FROM m",
-                   warning);
+    assert_rejected_as_local(STANDARD " COALESCE(ts" TOKYO ", ts)" TOKYO " FROM e");
+    assert_rejected_as_local(STANDARD " (CASE WHEN i > 0 THEN ts" TOKYO " END)" TOKYO " FROM e");
+    assert_rejected_as_local(STANDARD
+                             " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v");
+    assert_rejected_as_local(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
+                                      " AS l FROM e UNION ALL SELECT ts FROM e) v");
+    assert_rejected_as_local("CREATE TABLE e " COLUMNS
+                             "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
+                             " FROM e; SELECT l" TOKYO " FROM m");
     assert_warning(STANDARD " (CASE WHEN ts" TOKYO " > ts THEN ts END)" TOKYO " FROM e", NULL);
     assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
 }
@@ -475,5 +481,8 @@ TEST(a_local_time_is_followed_through_text_and_functions)
     assert_string_equal(rows(SQL_RULES_3, text), "2026-03-01 10:00:05.678");
     assert_string_equal(value(SQL_RULES_3, IN_TOKYO STANDARD, "f(ts" TOKYO ")"),
                         "2026-03-01 10:00:05.678");
-    assert_warning(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e", "already a local time");
+    assert_rejected_as_local(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e");
+    assert_rejected_as_local(
+        IN_TOKYO "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" STANDARD
+                 " g(ts)" TOKYO " FROM e");
 }
