@@ -75,7 +75,7 @@ static const struct definition *fields_of(const struct planner *planner,
 
 /* The fields of an input's ROW columns become hidden columns, "row.field", so that one pass over a
  * record finds them all. Elsewhere each use of a field scans the row's text. */
-static void add_fields(struct planner *planner, struct plan_stream *stream)
+static void add_fields(struct planner *planner, struct plan_stream *stream, bool is_debezium)
 {
     size_t declared = stream->count, count = declared;
     for (size_t i = 0; i < declared; i++) {
@@ -98,6 +98,7 @@ static void add_fields(struct planner *planner, struct plan_stream *stream)
                 .type = d->type,
                 .any_case = d->is_unquoted,
                 .takes_epoch = d->type.kind == TYPE_TIMESTAMP,
+                .is_debezium_time = is_debezium && d->type.kind == TYPE_TIMESTAMP,
                 .reading = row->reading,
                 .shapes = row->shapes,
                 .row = row};
@@ -140,7 +141,7 @@ static struct plan_stream *add_stream(struct planner *planner, const struct stat
     stream->columns = columns_of(planner, s, &stream->count);
     if (stream->columns && kind == STREAM_INPUT && stream->is_standard &&
         s->format.kind == RECORD_JSON && !statement_find(planner, STATEMENT_OUTPUT, name)) {
-        add_fields(planner, stream);
+        add_fields(planner, stream, s->format.is_debezium);
     }
     stream->types =
         stream->columns ? types_of(planner, stream->columns, stream->count, hidden) : NULL;

@@ -89,6 +89,16 @@ TEST(microseconds_are_kept)
     assert_time("253402300799999", false, 253402300799999000);
 }
 
+TEST(eleven_digits_are_milliseconds_unless_they_are_a_placeholder)
+{
+    assert_time("31536000000", false, 31536000000000);  /* 1971 */
+    assert_time("-63158400123", true, -63158400123000); /* 1967 */
+    assert_time("9999999999", false, 9999999999000000);
+    assert_time("99999999999", false, 99999999999000000);
+    assert_time("-62135596800", false, -62135596800000000); /* the year 1 */
+    assert_time("32503679999", false, 32503679999000000);   /* the end of 2999 */
+}
+
 TEST(an_ambiguous_spelling_is_rejected_as_such)
 {
     assert_rejected((const char *[]){"01-02-26", "01-02-26 10:00:00", "01/02/2026", "13.02.2026",
