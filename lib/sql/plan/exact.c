@@ -89,7 +89,8 @@ bool call_correct_quotients(struct call *call)
 
 struct expression *quotient_key(struct planner *planner, struct expression *e)
 {
-    const struct node node = {.place = {.line = planner->line, .column = 1}};
+    const struct node node = {.place = planner->outermost ? planner->outermost->place
+                                                          : (struct place){1, 1, 0, 1}};
     struct call call = {.binder = &(struct binder){.planner = planner},
                         .node = &node,
                         .arguments = {e},

@@ -217,6 +217,7 @@ static void take_key_part(struct table_join *join, const struct node *name,
     if (key && nested_align(&quiet, &value, &key) &&
         plan_common(&quiet, value->type, key->type, &common)) {
         struct join_side *sides = join->options.sides;
+        value = type_is_quotient(common) ? quotient_key(&quiet, value) : value;
         sides[TEMPORAL_STREAM].keys[column->key_part - 1] = plan_convert(&quiet, value, common);
         sides[TEMPORAL_TABLE].keys[column->key_part - 1] = plan_convert(&quiet, key, common);
     }

@@ -336,6 +336,10 @@ TEST(an_output_whose_key_an_update_changes_writes_deletions)
     assert_true(writes_deletions(SQL_RULES_3, KEYED_BY("s") " i::TEXT ||" BEST));
     assert_false(writes_deletions(SQL_RULES_3, KEYED_BY("s") " '!' ||" BEST));
     assert_warning(KEYED_BY("i") BEST, NULL);
+    assert_false(writes_deletions(
+        SQL_RULES_3,
+        KEYED_BY(
+            "s, i") " s, ROW_NUMBER() OVER (PARTITION BY s ORDER BY d) AS n FROM e QUALIFY n <= 3"));
     assert_warning(
         "CREATE TABLE e " COLUMNS "; CREATE TABLE m (s STRING, i BIGINT);"
         "CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (i) NOT ENFORCED) WITH ('stream' = 'o');"

@@ -134,6 +134,8 @@ TEST(state_is_kept_however_its_operator_is_written)
                  "3,100 3,20 1,7");
     check_update(E O "x.v" LATEST, INPUT("z INT, ", 5) O "-x.v" LATEST " WHERE e.v > 1", "-100");
     check_update(E O "k" FIRSTS, E O "k, v" FIRSTS, "");
+    check_update(INPUT("", 0) O "v, SUM(v) OVER (ORDER BY t) FROM e",
+                 INPUT("z INT, ", 0) O "v, -SUM(v) OVER (ORDER BY t) FROM e", "20,-127 3,-130");
     const char *by_name = E O "name, SUM(v) FROM e JOIN r ON e.k = r.k GROUP BY name";
     check_update(by_name, by_name, "x,130 y,1");
 }
