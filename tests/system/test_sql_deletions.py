@@ -212,3 +212,11 @@ def test_another_key_needs_a_new_stream_or_consent(own_cluster):
     assert "would keep stale rows" in own_cluster.run("weirctl", "sql", "update", "app", "-", stdin=rekeyed, check=False).stderr
     assert own_cluster.json("weirctl", "sql", "describe", "app")["version"] == 1
     own_cluster.run("weirctl", "sql", "update", "app", "-", "--accept-loss", stdin=rekeyed)
+
+
+@pytest.mark.parametrize("query", ["SELECT SUM(v) * 10 + g, g FROM t GROUP BY g", "SELECT v * 10 + id, id FROM t", f"SELECT v * 10 + id, place FROM {RANKED}"])
+def test_a_changed_key_is_deleted_without_the_option(replay, query):
+    records, output = changes(60), OUTPUT.replace(", 'deletions' = 'true'", "")
+    caused, said = replay(f"{INPUT}{output} INSERT INTO o {query}", records)
+    assert table_of([row for rows in caused for row in rows]) == result_of(query, records)
+    assert "warning" not in said

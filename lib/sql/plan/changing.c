@@ -208,6 +208,7 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
     rows->count = count;
     for (size_t i = 0; i < count; i++) {
         column_set_offset(planner, &rows->columns[i], (struct time_offset){0});
+        rows->columns[i].may_change = rows->columns[i].key_part == 0;
     }
     planner->loses_rows = rows->retraction != 0;
     if (rows->retraction && !selects_deletions(planner, table) &&

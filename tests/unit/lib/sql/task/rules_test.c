@@ -292,7 +292,7 @@ TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
         "DATE_PART('epoch', " DAYS " * 2)",
         "EXTRACT(EPOCH FROM " DAYS " * 2)",
         DAYS " > INTERVAL '27' DAY",
-        "ts + " DAYS,
+        ("ts + " DAYS),
     };
     for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
         char released[256];
