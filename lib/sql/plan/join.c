@@ -37,6 +37,7 @@ bool join_columns(struct planner *planner, const struct source *source, const st
         bool is_left = i < left->count;
         struct visible column = is_left ? left->columns[i] : right->columns[i - left->count];
         column.offset.is_known |= column.index == COLUMN_TIME;
+        column.may_change |= !is_left && left->is_updating;
         for (size_t k = 0; !is_left && k < source->using.count; k++) {
             if (!column.is_hidden && mentions_name(source->using.list[k], column.name)) {
                 column.is_hidden = column.is_using = true;
