@@ -35,6 +35,7 @@ def sql_of(text, name):
     inner = f"(SELECT k, w, SUM(n) AS n, SUM(id) AS id, TUMBLE_ROWTIME{bounds} AS ts FROM e GROUP BY k, w, TUMBLE{bounds})"
     by_w = f"SELECT SUM(n) AS n, SUM(id) AS id FROM e GROUP BY k, w, TUMBLE(ts, INTERVAL '%d' MINUTE) HAVING %s ({text.split})"
     query = {"rows": rows("TRUE"), "window": window(text.first), "chain": window(text.second, inner),
+             "frame": f"SELECT COUNT(*) OVER (PARTITION BY {text.keys} ORDER BY ts ROWS 1 PRECEDING) AS c, n, id FROM e",
              "range": f"SELECT COUNT(*) OVER (PARTITION BY {text.keys} ORDER BY ts RANGE INTERVAL '{text.first}' SECOND PRECEDING) AS c, n, id FROM e",
              "union": f"{window(text.first, where=text.split)} UNION ALL {window(text.second, where=f'NOT ({text.split})')}",
              "having": f"{by_w % (text.first, '')} UNION ALL {by_w % (text.second, 'NOT')}",
@@ -127,6 +128,6 @@ def test_records_move_to_other_windows(own_cluster):
 
 def test_rows_wait_for_their_peers_during_an_update(own_cluster):
     over = Text("range", 1, 1, "w < 2", "k", 5, False)
-    rows, window = over._replace(kind="rows"), over._replace(kind="window")
-    run_chains(own_cluster, random.Random(1), [[over, rows, over], [rows, over, rows], [window, over, window], [over, window, over],
+    rows, window, frame = (over._replace(kind=kind) for kind in ("rows", "window", "frame"))
+    run_chains(own_cluster, random.Random(1), [[over, frame, over], [frame, over, rows], [window, over, window], [over, window, over],
                                                [over, over._replace(keys="w"), over._replace(first=2)], [over, over._replace(delay=20), over]])
