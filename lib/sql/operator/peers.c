@@ -173,6 +173,7 @@ static void peers_describe(struct op *op, struct lineage *l)
     }
     lineage_store(l, 0, p->queued, p->width);
     lineage_pass(l, 0, p->width);
+    lineage_mark_keys(l, 0, 1);
 }
 
 static void peers_recode(struct op *op, const struct recoding *sides)
