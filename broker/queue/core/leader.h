@@ -214,6 +214,8 @@ void scan_end(struct scan *scan);
 
 /* Whether its newest receive was tentative, and has not been confirmed. */
 bool receive_is_tentative(const struct message *message);
+/* Moves an open message to the dead letters. false: the dead-letter queue does not exist. */
+bool emit_dead_letter(const struct run *run, const struct source *source);
 /* Makes built-in dead letters of all visible messages that have used up their receives. */
 void bury_spent(struct part *part, const Weir__QueueRow *row);
 

@@ -60,31 +60,52 @@ void bury_spent(struct part *part, const Weir__QueueRow *row)
     part->may_have_spent = false;
 }
 
-/* false: the client lacks the key, or the dead-letter queue does not exist. */
-static bool aim_dead_letter(struct receive *r, const struct ref *ref, struct aim *out)
+static bool aim_dead_letter(const struct run *run, const struct ref *ref, struct aim *out)
 {
-    const struct run *run = r->run;
     const struct ledger_hooks *hooks = &run->ledger->hooks;
-    return keys_allow_stored(&r->keys, 0) &&
-           aim_at(run->part,
+    return aim_at(run->part,
                   hooks->row_named(hooks->context, run->row->settings->dead_letter_queue), ref, 0,
                   out);
 }
 
-/* Of a message that was just received: whether it is a dead letter but for its confirmation. */
-static bool awaits_confirmation(struct receive *r, const struct message *message)
+bool emit_dead_letter(const struct run *run, const struct source *source)
 {
-    uint32_t limit = r->run->row->settings->max_receives;
-    return limit != 0 && message->ref.receives > limit && receive_is_tentative(message) &&
-           (is_over_stream(r->run->part) || aim_dead_letter(r, &message->ref, &(struct aim){0}));
+    struct aim aim;
+    if (is_over_stream(run->part)) {
+        emit_aside(run->part, source, PLACE_DEAD);
+    } else if (aim_dead_letter(run, &source->ref, &aim)) {
+        emit_leave(run->part, source, &aim);
+    } else {
+        return false;
+    }
+    return true;
 }
 
-static bool deliver(struct receive *r, const struct message *message, const struct content *content)
+/* Of a message that was just received: whether it is a dead letter but for its confirmation. One
+ * that has used up its receives in another queue gets one in this queue too. */
+static bool needs_confirmation(struct receive *r, const struct message *message,
+                               const struct content *content)
+{
+    uint32_t limit = r->run->row->settings->max_receives;
+    if (limit == 0 || message->ref.receives <= limit || !receive_is_tentative(message)) {
+        return false;
+    }
+    if (is_over_stream(r->run->part)) {
+        return true;
+    }
+    Weir__QueueOrigin origin;
+    origin_decode(content->origin, &origin, &(struct bytes){0});
+    return message->ref.receives != origin.receive_count + 1 && keys_allow_stored(&r->keys, 0) &&
+           aim_dead_letter(r->run, &message->ref, &(struct aim){0});
+}
+
+static bool deliver(struct receive *r, struct message *message, const struct content *content)
 {
     Weir__QueueMessage *copy = harvest_add(r->run, &r->harvest, &message->ref, message, content);
+    message->awaits_confirmation = needs_confirmation(r, message, content);
     if (copy != NULL) {
         copy->receipt = message->receipt;
-        copy->receive_count = awaits_confirmation(r, message) ? 0 : copy->receive_count;
+        copy->receive_count = message->awaits_confirmation ? 0 : copy->receive_count;
     }
     return copy != NULL;
 }
@@ -112,7 +133,7 @@ NODISCARD static enum status repeat(struct receive *r, struct holder *attempt)
         }
     }
     for (size_t i = 0; status == STATUS_OK && i < count && i < r->harvest.max; i++) {
-        const struct message *message = messages[i];
+        struct message *message = messages[i];
         status = fetch_content(part, r->run->row->stream, &message->ref, &content);
         if (status == STATUS_OK && !deliver(r, message, &content)) {
             status = STATUS_NO_MEMORY;
@@ -125,23 +146,31 @@ NODISCARD static enum status repeat(struct receive *r, struct holder *attempt)
     return status;
 }
 
-/* false: it has receives left, is not confirmed, or cannot leave. */
+static bool source_is_spent(const struct receive *r, const struct source *source)
+{
+    return source->place == PLACE_OPEN && !r->scan.dead && ref_is_spent(r->run->row, &source->ref);
+}
+
+/* Whether a poller has used its last receive, and this receive can tell one. */
+static bool is_to_be_confirmed(const struct receive *r, const struct source *source)
+{
+    return (r->attempt & ATTEMPT_KIND_MASK) == ATTEMPT_TENTATIVE && source_is_spent(r, source) &&
+           receive_is_tentative(message_find(r->run->part, source->ref.id));
+}
+
+/* false: it has receives left, is to be confirmed first, or cannot leave. */
 static bool make_dead_letter(struct receive *r, const struct source *source)
 {
     struct run *run = r->run;
-    if (source->place != PLACE_OPEN || r->scan.dead || !ref_is_spent(run->row, &source->ref) ||
-        receive_is_tentative(message_find(run->part, source->ref.id))) {
+    if (!source_is_spent(r, source) || is_to_be_confirmed(r, source)) {
         return false;
     }
     if (is_over_stream(run->part)) {
-        emit_aside(run->part, source, PLACE_DEAD);
-        return true;
+        return emit_dead_letter(run, source);
     }
-    struct aim aim;
-    if (!aim_dead_letter(r, &source->ref, &aim)) {
+    if (!keys_allow_stored(&r->keys, 0) || !emit_dead_letter(run, source)) {
         return false;
     }
-    emit_leave(run->part, source, &aim);
     scan_taken(&r->scan, source);
     run->call->awaits_transfer = true;
     return true;
@@ -158,6 +187,11 @@ static void take_messages(struct receive *r)
     struct source source;
     struct content content;
     while (r->harvest.count < r->harvest.max && scan_next(scan, &source)) {
+        if (scan->last != NULL && scan->last->state != MESSAGE_LEAVING &&
+            scan->last->awaits_confirmation && !is_to_be_confirmed(r, &source)) {
+            scan->last = NULL; /* M12: the one before it goes to no handler, and may yet stay */
+            continue;
+        }
         if (make_dead_letter(r, &source)) {
             continue;
         }
@@ -172,13 +206,13 @@ static void take_messages(struct receive *r)
             return;
         }
         emit_source(part, KIND_RECEIVE, &head, &source);
-        const struct message *message = message_find(part, source.ref.id);
+        struct message *message = message_find(part, source.ref.id);
         if (message == NULL || !deliver(r, message, &content)) {
             return;
         }
         scan_taken(scan, &source);
         fair_on_receive(part, &source.ref);
-        part->counters.received += r->harvest.messages[r->harvest.count - 1]->receive_count > 0;
+        part->counters.received += !message->awaits_confirmation;
     }
 }
 

@@ -84,6 +84,11 @@ static enum status settle_one(const struct run *run, const Weir__QueueSettle *se
         uint64_t at_once_ms = receive_is_tentative(message) && !settle->confirms ? LONG_AGO_MS : 0;
         emit_visible(part, message->ref.id,
                      hides ? part->ledger->now_ms + entry->visibility_ms : at_once_ms, true);
+        /* At once, since the limit may change. A new leader leaves it to the next receive. */
+        if (settle->confirms && message->awaits_confirmation) {
+            source = source_open(message);
+            (void)emit_dead_letter(run, &source);
+        }
     }
     return STATUS_OK;
 }

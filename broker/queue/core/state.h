@@ -84,9 +84,10 @@ struct message {
     struct list holder_node, group_node;
     struct heap_item item; /* in part.timeouts or part.visible */
     enum message_state state;
-    uint16_t rank;        /* its place in a transfer; in an attempt it is derived */
-    bool dead;            /* a built-in dead letter */
-    bool has_own_timeout; /* its consumer has changed it. Only the leader of that time knows */
+    uint16_t rank;            /* its place in a transfer; in an attempt it is derived */
+    bool dead;                /* a built-in dead letter */
+    bool has_own_timeout;     /* its consumer has changed it. Only the leader of that time knows */
+    bool awaits_confirmation; /* it was delivered with a receive count of 0. Likewise */
 };
 
 enum { DEDUP_BLOCK = 16 }; /* entries that are allocated together */

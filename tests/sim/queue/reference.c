@@ -165,16 +165,26 @@ static bool is_tentative(const struct copy *c)
     return c->attempt % 4 == 3;
 }
 
+/* Only a plain receive moves what a poller has not confirmed. One that was parked has no cause. */
+static bool may_become_dead(const struct entry *e, const struct copy *c)
+{
+    const struct request *cause = e->record->cause;
+    return !is_tentative(c) || cause == NULL ||
+           (cause->method == LEDGER_RECEIVE &&
+            !((const Weir__QueueReceive *)cause->message)->is_tentative);
+}
+
 static void on_receive(struct entry *e)
 {
     struct copy *c = take_source(e);
     uint64_t clock_ms = e->record->clock_ms;
     check_due(e, c);
     RULE(e, c->until_ms <= clock_ms && c->transfer == 0, "M3: two consumers have one message");
-    RULE(e, c->is_dead || !is_spent(e, c) || is_tentative(c),
-         "dead-letters: a message is received too often");
+    bool was_tentative = is_tentative(c);
     c->attempt = take(&e->head, U64);
-    c->awaits_confirmation = is_spent(e, c) && is_tentative(c);
+    c->awaits_confirmation = is_spent(e, c) && was_tentative && is_tentative(c);
+    RULE(e, c->is_dead || !is_spent(e, c) || c->awaits_confirmation,
+         "dead-letters: a message is received too often");
     c->received_ms = take(&e->head, U48);
     c->until_ms = take(&e->head, U48);
     c->receipt = e->offset;
@@ -218,7 +228,7 @@ static void on_aside(struct entry *e)
         return;
     }
     if (to == PLACE_DEAD) {
-        RULE(e, is_spent(e, c) && !is_tentative(c) && c->until_ms <= e->record->clock_ms,
+        RULE(e, is_spent(e, c) && may_become_dead(e, c) && c->until_ms <= e->record->clock_ms,
              "dead-letters: a record becomes one too early");
     } else {
         RULE(e, c->is_dead && given_receipt(e, c) != 0, "dead-letters: nobody restored it");
@@ -237,7 +247,7 @@ static void on_leave(struct entry *e)
     aim_decode(&e->head, &aim);
     RULE(e, (aim.redrive || is_spent(e, c)) && c->until_ms <= e->record->clock_ms,
          "dead-letters: a message leaves too early");
-    RULE(e, aim.redrive || !is_tentative(c), "dead-letters: a tentative receive makes one");
+    RULE(e, aim.redrive || may_become_dead(e, c), "dead-letters: a tentative receive makes one");
     RULE(e, c->transfer == 0 || (!c->has_arrived && e->sim->parts[c->transfer_to].is_closed),
          "M10: a message gets a new target while the old one may store it");
     cover(COVERED_REDIRECTED, c->transfer != 0);

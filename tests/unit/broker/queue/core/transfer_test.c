@@ -36,10 +36,11 @@ static void confirm_one_of_two(uint64_t part, uint64_t dead)
     assert_settles(OK, UNDO_RECEIVE, spent, 0, part, .confirms = true);
     assert_settles(OK, UNDO_RECEIVE, spent, 1, part);
     rig_fail_over(rig.end);
-    const struct rig_call *plain = RECEIVE(part);
-    assert_string_equal(rig_bodies(plain), "b");
-    assert_int_equal(plain->receive->messages[0]->receive_count, 2);
     assert_string_equal(rig_drain(dead), "a");
+    assert_receives("b", part, .is_tentative = true);
+    rig_pass(MINUTE);
+    assert_receives("", part); /* no consumer gets it beyond the limit */
+    assert_string_equal(rig_drain(dead), "b");
 }
 
 RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
@@ -48,18 +49,61 @@ RIG_TEST(a_tentative_receive_makes_a_dead_letter_only_when_it_is_confirmed)
     confirm_one_of_two(ORDERS, DEAD_ORDERS);
 }
 
-RIG_TEST(a_repeated_last_receive_keeps_its_place_in_the_attempt)
+RIG_TEST(another_consumer_moves_a_message_whose_poller_is_gone)
 {
-    rig_queue(ORDERS)->settings.max_receives = 2;
+    rig_queue(JOBS)->settings.max_receives = 1;
+    SEND(JOBS, "a");
+    assert_receives("a", JOBS, .is_tentative = true);
+    rig_pass(MINUTE);
+    assert_receives("", JOBS);
+    assert_string_equal(rig_drain(DEAD_JOBS), "a");
+}
+
+RIG_TEST(a_group_waits_for_its_unconfirmed_dead_letters)
+{
+    rig_queue(ORDERS)->settings.max_receives = 1;
     SEND(ORDERS, "a1 a2 a3 a4");
-    assert_receives("a1 a2", ORDERS, .max = 2);
+    assert_receives("a1 a2", ORDERS, .max = 2, .is_tentative = true);
     for (int round = 0; round < 2; round++) {
         rig_pass(MINUTE);
-        assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
+        assert_receives("a1 a2", ORDERS, .attempt = 7777, .is_tentative = true);
     }
-    assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
     rig_fail_over(rig.end);
-    assert_receives("a1 a2 a3 a4", ORDERS, .attempt = 7, .is_tentative = true);
+    struct rig_call *spent = RECEIVE(ORDERS, .attempt = 7777, .is_tentative = true);
+    assert_string_equal(rig_bodies(spent), "a1 a2");
+    assert_settles(OK, UNDO_RECEIVE, spent, 0, ORDERS, .confirms = true);
+    assert_settles(OK, UNDO_RECEIVE, spent, 1, ORDERS, .confirms = true);
+    assert_receives("a3 a4", ORDERS, .is_tentative = true);
+    assert_string_equal(rig_drain(DEAD_ORDERS), "a1 a2");
+}
+
+RIG_TEST(a_counted_dead_letter_leaves_although_the_limit_is_raised)
+{
+    rig_queue(JOBS)->settings.max_receives = 1;
+    SEND(JOBS, "a");
+    assert_receives("a", JOBS, .is_tentative = true);
+    rig_pass(MINUTE);
+    struct rig_call *spent = RECEIVE(JOBS, .is_tentative = true);
+    rig_queue(JOBS)->settings.max_receives = 5;
+    assert_settles(OK, UNDO_RECEIVE, spent, 0, JOBS, .confirms = true);
+    assert_receives("", JOBS);
+    assert_string_equal(rig_drain(DEAD_JOBS), "a");
+}
+
+RIG_TEST(a_dead_letter_gets_one_attempt_in_a_queue_with_a_limit_of_its_own)
+{
+    spend(JOBS, "a");
+    assert_receives("", JOBS);
+    rig_queue(DEAD_JOBS)->settings.max_receives = 1;
+    rig_queue(DEAD_JOBS)->settings.dead_letter_queue = rig_queue(JOBS)->row.name;
+    struct rig_call *untried = RECEIVE(DEAD_JOBS, .is_tentative = true);
+    assert_int_equal(untried->receive->messages[0]->receive_count, 2);
+    assert_settles(OK, UNDO_RECEIVE, untried, 0, DEAD_JOBS);
+    for (int tries = 0; tries < 2; tries++) {
+        const struct rig_call *got = RECEIVE(DEAD_JOBS, .is_tentative = true);
+        assert_int_equal(got->receive->messages[0]->receive_count, tries == 0 ? 2 : 0);
+        rig_pass(MINUTE);
+    }
 }
 
 RIG_TEST(a_lowered_limit_makes_no_dead_letter_without_a_confirmation)
