@@ -4,15 +4,13 @@
  * the word of the worker that may be stuck. */
 #pragma once
 
-#include "base/metrics.h"
 #include "controller/active/duty.h"
 #include "controller/core/lag/lag.h"
-#include "lib/flow/counts.h"
 #include "lib/flow/tracker.h"
 
 #define FLOWS_KEY_RING "key ring" /* the role in which the controller itself is a worker */
 
-enum { FLOWS_IN_METRICS = METRICS_SERIES_MAX / FLOW_OUTCOMES };
+enum { SUBSCRIPTIONS_IN_METRICS = 500 };
 
 /* The duty's state. */
 struct flows {
@@ -26,8 +24,8 @@ struct flows {
     struct {
         uint64_t streams, queues, topics;
     } searched; /* flows_keys.c */
-    /* The first flows of the round with counts, for which the metric has room, and the number of all. */
-    const struct flow *counted[FLOWS_IN_METRICS];
+    /* The first subscriptions of the round with counts, which the metric shows, and the number of all. */
+    const struct flow *counted[SUBSCRIPTIONS_IN_METRICS];
     size_t counted_count;
 };
 

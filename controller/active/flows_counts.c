@@ -60,10 +60,12 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     if (flow == NULL || totals == NULL || flow->facts.counts != NULL || !is_counting(all->c)) {
         return;
     }
-    if (all->counted_count < FLOWS_IN_METRICS) {
-        all->counted[all->counted_count] = flow;
+    if (flow->facts.kind == FLOW_KIND(SUBSCRIPTION)) {
+        if (all->counted_count < SUBSCRIPTIONS_IN_METRICS) {
+            all->counted[all->counted_count] = flow;
+        }
+        all->counted_count++;
     }
-    all->counted_count++;
     Weir__Flow *facts = &flow->facts;
     totals->pending = facts->waiting;
     facts->counts = totals;
@@ -77,19 +79,30 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     }
 }
 
+static void write_outcomes(const struct flow *flow, struct metrics *m)
+{
+    const struct flow_counts counts = flow_totals_counts(flow->facts.counts);
+    m->series = 0; /* the limits on definitions and shown subscriptions bound this family instead */
+    for (enum flow_outcome i = 0; counts.is_known && i < FLOW_OUTCOMES; i++) {
+        metrics_put(m, (double)counts.of[i], "flow", flow->id, "kind",
+                    flow_kind_name(flow->facts.kind), "outcome", flow_outcome_name(i), NULL);
+    }
+}
+
 void flows_write_counts(const struct flows *all, struct metrics *m)
 {
     metrics_family(m, "weir_flow_records_total", METRIC_COUNTER,
                    "Records of a delivery, SQL application or subscription, by their outcome.");
-    size_t shown = min_u64(all->counted_count, FLOWS_IN_METRICS);
-    m->left_out += (all->counted_count - shown) * FLOW_OUTCOMES;
-    for (size_t at = 0; at < shown; at++) {
-        const struct flow *flow = all->counted[at];
-        const struct flow_counts counts = flow_totals_counts(flow->facts.counts);
-        for (enum flow_outcome i = 0; counts.is_known && i < FLOW_OUTCOMES; i++) {
-            metrics_put(m, (double)counts.of[i], "flow", flow->id, "kind",
-                        flow_kind_name(flow->facts.kind), "outcome", flow_outcome_name(i), NULL);
+    IDMAP_FOR_EACH (node, &all->tracker.flows) {
+        const struct flow *flow = CONTAINER_OF(node, struct flow, node);
+        if (flow->facts.kind != FLOW_KIND(SUBSCRIPTION)) {
+            write_outcomes(flow, m);
         }
+    }
+    size_t shown = min_u64(all->counted_count, SUBSCRIPTIONS_IN_METRICS);
+    m->left_out += (all->counted_count - shown) * FLOW_OUTCOMES;
+    for (size_t i = 0; i < shown; i++) {
+        write_outcomes(all->counted[i], m);
     }
 }
 

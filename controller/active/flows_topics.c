@@ -141,7 +141,7 @@ static void add_counts_by_priority(struct flows *all)
     db_flow_subscriptions(all->c->db, &all->arena, &smallest);
     db_flow_troubled_subscriptions(all->c->db, all->clock_ms - FLOW_REMEMBERED_MS, &all->arena,
                                    &troubled);
-    size_t first = min_u64(smallest.count, FLOWS_IN_METRICS / 2);
+    size_t first = min_u64(smallest.count, SUBSCRIPTIONS_IN_METRICS / 2);
     add_subscribers_counts(all, smallest.row, first);
     add_subscribers_counts(all, troubled.row, troubled.count);
     add_subscribers_counts(all, smallest.row + first, smallest.count - first);

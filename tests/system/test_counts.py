@@ -245,7 +245,12 @@ def test_no_checkpoint_passes_the_filtered_counts_of_many_subscriptions(cluster,
                               Attributes={"FilterPolicy": '{"n": [1]}'})["SubscriptionArn"]
     admin.sns.publish(TopicArn=small, Message="m")
     expect_counts(cluster, f"subscription/{name}-small/{arn.split(':')[-1]}", filtered=1)
-    assert cluster.run("weirctl", "metrics", "all").stdout.count(f'weir_flow_records_total{{flow="subscription/{name}/') > 400 * len(OUTCOMES)
+    cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--target", name)  # it takes none of their room
+    expect_counts(cluster, f"delivery/{name}")
+    page = cluster.run("weirctl", "metrics", "all").stdout
+    assert page.count('weir_flow_records_total{flow="subscription/') == 500 * len(OUTCOMES)
+    assert page.count(f'weir_flow_records_total{{flow="subscription/{name}/') > 400 * len(OUTCOMES)
+    assert re.search(r"^weir_metrics_left_out\S* [1-9]", page, re.MULTILINE)
     admin.sns.delete_topic(TopicArn=topic)
 
 
