@@ -28,8 +28,11 @@ uint64_t controller_clock_ms(const struct controller *c)
         }
     }
     if (count == 1) { /* nobody has told yet: what is not far from what was is believed */
-        bool is_near = clock[0] >= applied_ms && clock[0] - applied_ms < alone_ms;
-        return applied_ms == 0 || is_near ? clock[0] : applied_ms;
+        /* A backup may have any age. The first entry after it dates the restore and gives it unused
+         * epochs and IDs, before a broker can register. */
+        bool is_first = applied_ms == 0 || db_is_to_be_renewed(c->db);
+        bool is_believed = clock[0] >= applied_ms && (is_first || clock[0] - applied_ms < alone_ms);
+        return is_believed ? clock[0] : applied_ms;
     }
     qsort(clock, count, sizeof(*clock), compare);
     return clock[(count - 1) / 2]; /* of two the earlier one */

@@ -579,6 +579,24 @@ def test_a_failed_mount_soon_after_a_restore_is_no_retry(c):
     wait_whole(c)
 
 
+@pytest.mark.cluster(controllers=1)
+def test_a_backup_that_is_days_old_is_restored_twice(c, monkeypatch):
+    one = CONTROLLERS[:1]
+    restore(c, one)
+    wait_whole(c)
+    each(c, "term", one + BROKERS)
+    for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+        monkeypatch.setenv(key, value)
+    each(c, "start", one + BROKERS)
+    for aside in "first", "second":
+        c.wait_in_sync("kept")
+        epoch = max(shard["epoch"] for shard in c.shards("kept"))
+        Path(c.dir, "backup").touch()
+        swap(c, one, aside)
+        wait_for("it is healthy", 60, lambda: c.run("weirctl", "health", check=False).stdout.startswith("healthy"))
+        assert min(shard["epoch"] for shard in c.shards("kept")) > epoch
+
+
 @pytest.mark.cluster(controllers=1, analysts=1)
 def test_a_leftover_restore_file_is_not_restored_unasked(c, monkeypatch):
     one = CONTROLLERS[:1]
