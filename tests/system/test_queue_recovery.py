@@ -363,6 +363,8 @@ def test_a_restore_passes_shards_that_have_expired_since(site, monkeypatch):
         site.ctl("shard", "split", "clicks", shard)
     site.restart_later(monkeypatch, 2, *site.cluster.names())
     wait_for("the parents are deleted", 120, lambda: len(site.cluster.paths("broker-1", "shards/[0-9]*")) == 3)
+    for action in "term", "start":  # one whose clock jumped before the controller's would be unfit for five minutes
+        site.each(action, *BROKERS)
     lines = [str(number) for number in range(10, 60)]
     site.cluster.run("weir", "put", "clicks", stdin="\n".join(lines))
     site.restore()
