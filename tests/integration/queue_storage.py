@@ -184,7 +184,15 @@ def damaged_pages_and_bodies_wait_for_their_repair(bin_dir):
         c.drain("other")
         for number, at in enumerate(places):  # no replica is whole, but each piece is somewhere
             flip(c.segments(BROKERS[number % 3])[0], at)
-        c.drain("long")
+
+        def is_drained():
+            try:
+                c.drain("long")
+            except Rejected as problem:  # until the next attempt at a repair
+                expect(problem.status == 503 and "fail their check" in problem.text, str(problem))
+                return False
+            return True
+        wait_until(is_drained, 120, "the damage is not repaired")
         order = [[event.key for event in events if event.queue == "long"] for events in (c.load.sends, c.load.receipts)]
         expect(sorted(order[0]) == sorted(order[1]), "messages were skipped")
         expect(sum(metric(c, "weir_damage_found_total")) > 0, "no damage was found")
