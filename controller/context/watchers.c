@@ -3,10 +3,15 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
 
 enum { AHEAD_MS = 2000 /* one that knows more than we do waits so long for us to catch up */ };
+enum {
+    RECHECK_MS = 5000,   /* of what a user sees, at most so often */
+    RECHECK_SHARE = 200, /* all rechecks together take one part in so many of the time */
+};
 
 /* An update, packed once for all watchers that have the same version and see the same. */
 struct packed_update {
@@ -39,6 +44,7 @@ struct watcher {
     struct packed_update *next; /* what it is sent next; may be NULL */
 
     struct withheld_streams withheld;
+    uint64_t recheck_ms;                    /* when `withheld` is checked next */
     const Weir__MetadataUpdate *unfiltered; /* of the part that is being packed */
 };
 
@@ -266,11 +272,44 @@ static enum status watcher_update(struct controller *c, struct watcher *watcher)
     return status;
 }
 
+static bool sees_other_streams(struct controller *c, const struct watcher *watcher)
+{
+    size_t count;
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count && streams[i]->id <= watcher->withheld.newest; i++) {
+        uint32_t id = streams[i]->id;
+        if (rights_see(c, watcher->call, streams[i]->name, watch_attributes(c->watch, id)) !=
+            (find_withheld(&watcher->withheld, id) == NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A condition on the time can show or hide a stream although nothing has changed. */
+static void recheck_user(struct controller *c, struct watcher *watcher, size_t users)
+{
+    if (controller_now(c) >= watcher->recheck_ms) {
+        uint64_t start_us = net_clock_us();
+        if (watcher->begun && sees_other_streams(c, watcher)) {
+            watcher->version = 0;
+        }
+        uint64_t pause_ms = (net_clock_us() - start_us) * users * RECHECK_SHARE / 1000;
+        /* Rounded, so that one flush serves many. */
+        watcher->recheck_ms = (controller_now(c) + max_u64(pause_ms, RECHECK_MS)) / 1000 * 1000;
+    }
+    flush_by(c, watcher->recheck_ms);
+}
+
 void watchers_flush(struct controller *c)
 {
     struct list *all = &c->engine->watchers;
     uint64_t until_us = net_clock_us() + CONTROLLER_SLICE_US;
     c->engine->image_changed = false;
+    size_t users = 0;
+    LIST_FOR_EACH (node, all) {
+        users += CONTAINER_OF(node, struct watcher, node)->call->caller.role == RPC_ROLE_USER;
+    }
     LIST_FOR_EACH_SAFE (node, all) {
         struct watcher *watcher = CONTAINER_OF(node, struct watcher, node);
         if (net_clock_us() > until_us) { /* the next flush begins with this one */
@@ -278,6 +317,9 @@ void watchers_flush(struct controller *c)
             list_push(node, all);
             flush_by(c, controller_now(c) + 1);
             return;
+        }
+        if (watcher->call->caller.role == RPC_ROLE_USER) {
+            recheck_user(c, watcher, users);
         }
         enum status status = watcher_update(c, watcher);
         if (status != STATUS_OK) {

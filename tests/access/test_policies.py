@@ -2,6 +2,7 @@
 import contextlib
 import json
 import re
+import time
 
 import pytest
 from bad_input import certificate
@@ -386,6 +387,13 @@ def test_an_open_session_gains_and_loses_a_stream(site, scene, way):
             browser("POST /streams/:stream/records", stream=stream.name, id=turn, partition_key="k", data="x")
             give_to(site.admin)
             wait_for("the stream is hidden", 5, lambda: not is_listed())
+
+
+def test_an_open_session_gains_a_stream_with_time(site, scene):
+    site.grant([{"Effect": "Allow", "Action": "kinesis:*", "Resource": scene.stream.arn,
+                 "Condition": {"NumericGreaterThan": {"aws:EpochTime": str(int(time.time()) + 8)}}}])
+    with site.browser() as browser:
+        wait_for("the stream is listed", 20, lambda: scene.stream.name in [row["name"] for row in browser("GET /streams")["streams"]])
 
 
 @contextlib.contextmanager
