@@ -167,6 +167,7 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
         assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
         sqs.delete_queue(QueueUrl="source")
+        assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
         assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED
         wait_for("others get it", 20, lambda: receive(fenced, "dead"))
 

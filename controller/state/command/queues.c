@@ -281,10 +281,58 @@ static void note_expiry(const struct queue_change *c, Weir__QueueRow *row, uint3
     }
 }
 
+static void list_context(struct queue_change *c, Weir__QueueRow *row, uint64_t part,
+                         const char *label)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < row->n_foreign_keys; i++) {
+        count += row->foreign_keys[i]->part == part;
+    }
+    if (count < FOREIGN_KEYS_MAX && queue_foreign_key(row, part, label) == NULL) {
+        Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
+        key->part = part;
+        key->label = queue_text(c, label);
+        key->version = row->version;
+        queue_list_insert(c, &row->foreign_keys, &row->n_foreign_keys, row->n_foreign_keys, key);
+    }
+}
+
+/* No leader lists the context of dead letters that release 1.0 moved. So a source that leaves its
+ * dead-letter queue stays listed there, until each part has been empty. */
+static void keep_context(struct queue_change *c, const char *source, const char *target)
+{
+    Weir__QueueRow *row = target[0] != '\0' && command_has_reached(c->db, COMMAND_VERSION_6)
+                              ? db_queue_find(c->db, 0, target, &c->arena)
+                              : NULL;
+    if (row == NULL) {
+        return;
+    }
+    size_t before = row->n_foreign_keys;
+    for (size_t l = 0; l < row->n_layouts; l++) {
+        const Weir__QueueLayout *layout = row->layouts[l];
+        const char *name = layout->key_name[0] != '\0' ? layout->key_name : row->settings->key;
+        const char *alias = strstr(name, "alias/");
+        for (size_t i = 0; i < layout->n_parts && strstr(name, "alias/aws/") == NULL; i++) {
+            struct db_ledger ledger;
+            char label[KEY_LABEL_BYTES];
+            if (!queue_part_is_emptied(layout, i) &&
+                db_ledger_get(c->db, (uint32_t)(layout->parts[i]->ledger >> 32), &ledger) &&
+                ledger.key[0] != '\0') {
+                (void)snprintf(label, sizeof(label), "%s =%.300s %.128s", ledger.key,
+                               alias == NULL ? "" : alias, source);
+                list_context(c, row, layout->parts[i]->id, label);
+            }
+        }
+    }
+    if (row->n_foreign_keys > before) {
+        queue_store(c, row);
+    }
+}
+
 static bool set(struct queue_change *c, Weir__QueueRow *row)
 {
     size_t bytes = weir__queue_row__get_packed_size(row);
-    const char *key = row->settings->key;
+    const char *key = row->settings->key, *target = row->settings->dead_letter_queue;
     uint32_t retention_s = row->settings->retention_s;
     if (!queue_settings_set(c, row) || !has_room(c, row, bytes)) {
         return false;
@@ -295,6 +343,9 @@ static bool set(struct queue_change *c, Weir__QueueRow *row)
     }
     if (!queue_layout_fit(c, row, has_new_key)) {
         return false;
+    }
+    if (key[0] != '\0' && (has_new_key || strcmp(target, row->settings->dead_letter_queue) != 0)) {
+        keep_context(c, row->name, target);
     }
     note_expiry(c, row, retention_s);
     row->changed_ms = c->now_ms;
@@ -360,6 +411,9 @@ static bool change(struct queue_change *c, Weir__QueueRow *row)
         return queue_task_cancel(c, row);
     case WEIR__QUEUE_CONTROL__ACTION__DELETE:
         queue_event(c, row, "was deleted");
+        if (row->settings->key[0] != '\0') {
+            keep_context(c, row->name, row->settings->dead_letter_queue);
+        }
         queue_delete(c, row);
         return true;
     default:
