@@ -106,10 +106,11 @@ static void search_log(const struct search *search, struct shard *shard);
 static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset)
 {
     Weir__Position position = WEIR__POSITION__INIT;
-    position.offset = position.records_end = offset;
+    position.offset = offset;
+    position.records_end = min_u64(offset, shard_log_dropped_end(shard->log));
     if (offset >= shard->log_start) {
         const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
-        position.records_end = below.count > 0 ? below.end : shard_log_dropped_end(shard->log);
+        position.records_end = below.count > 0 ? below.end : position.records_end;
     }
     session_reply(call, (struct session_payload){.body = &position.base});
 }
