@@ -16,6 +16,8 @@ certificates:
   issuer: job
   # More DNS names under which clients reach the brokers.
   extraNames: []
+  # Lets the Job replace a lost CA, which locks out clients until they have the new one. The failed Job's log gives the value.
+  replaceCa: ""
 
 # true: a broker's zone is the label topology.kubernetes.io/zone of its node, pods must spread over zones, and no two brokers or
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.

@@ -104,6 +104,7 @@
   {{- $job := last . }}
   {{- $settings := dict "controller-count" $root.Values.controller.replicas "broker-count" (max 6 $root.Values.broker.replicas) }}
   {{- with $root.Values.clusterId }}{{ $_ := set $settings "cluster-uuid" . }}{{ end }}
+  {{- with $root.Values.certificates.replaceCa }}{{ $_ := set $settings "replace-ca" . }}{{ end }}
   {{- include "weir.env" (list (first $job.spec.template.spec.containers) $settings) }}
   {{- $_ := set $job.metadata "name" (printf "certificates-%v-%s" $root.Release.Revision (toJson $job.spec | sha256sum | trunc 8)) }}
 {{- end }}

@@ -62,8 +62,10 @@
   {{- $isGuess := not (or $values.replicas (get $counts .)) }}
   {{- $key := printf "weir/%ss" . }}
   {{- $_ := set $values "replicas" (coalesce $values.replicas (get $counts .) (max $values.initialReplicas (get $formerSize $key | atoi))) }}
-  {{- $_ := set $size $key (gt (int $values.replicas) (int $values.initialReplicas) | ternary (toString $values.replicas) "initial") }}
-  {{- /* That note can be missing or outdated, and removed servers leave claims too. A first installation need not list claims. */}}
+  {{- /* That note can be missing or outdated, so claims count too, except those of servers that the chart has seen go.
+         A first installation need not list claims. */}}
+  {{- $mostKey := printf "weir/most-%ss" . }}
+  {{- $most := get $formerSize $mostKey | atoi }}
   {{- if and $isGuess (or (lookup "v1" "Secret" $.Release.Namespace "weir-authority") (lookup "v1" "Secret" $.Release.Namespace "weir-controller")) }}
     {{- $claims := 0 }}
     {{- range (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "").items }}
@@ -71,11 +73,15 @@
         {{- $claims = max $claims (splitList "-" .metadata.name | last | atoi) }}
       {{- end }}
     {{- end }}
-    {{- if or (gt (int $claims) (int $values.replicas)) (and (eq $name "controller") $claims (ne (int $claims) (int $values.replicas))) }}
-      {{- fail (printf "the volumes of %ss go up to data-%s-%d, but %d would start: set %s.replicas to the number that the cluster has"
-            $name $name $claims (int $values.replicas) $name) }}
+    {{- $isSingle := and (eq $name "controller") (eq $claims 1) (le $most 1) }}
+    {{- if and (eq $name "controller") (gt $claims 1) }}{{ $claims = gt $claims 3 | ternary 5 3 }}{{ end }}
+    {{- if or $isSingle (gt $claims (max $most $values.replicas)) }}
+      {{- $_ := set $values "replicas" $claims }}
+      {{- $_ := set $values "isFromClaims" true }}
     {{- end }}
   {{- end }}
+  {{- $_ := set $size $key (gt (int $values.replicas) (int $values.initialReplicas) | ternary (toString $values.replicas) "initial") }}
+  {{- $_ := set $size $mostKey (max $most $values.replicas (get $counts . | default 0) | toString) }}
 {{- end }}
 
 {{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
