@@ -11,7 +11,7 @@
 enum { TEXT_BYTES = 128, OFFSET_HOURS_MAX = 18 };
 
 #define DAY_US ((int64_t)DAY_S * SECOND_US)
-static const int64_t SECONDS_BELOW = 10000000000; /* the year 2286; as milliseconds April 1970 */
+static const int64_t SECONDS_BELOW = 100000000000; /* as milliseconds that is in 1973 */
 static const int64_t YEAR_10000_MS = 253402300800000;
 
 static const char unknown[] = "it is not a time such as 2026-02-01T10:00:00Z or a Unix time";
@@ -373,19 +373,6 @@ static bool spells_time(const struct numeral *n, int64_t *out_us)
     return true;
 }
 
-/* Whether these seconds stand for "never" or "unknown": eleven nines, or a time around New Year of a year
- * such as 1, 1601, 2999 or 3000. Whole days of milliseconds are dates. */
-static bool is_placeholder(int64_t seconds)
-{
-    const int64_t nines = 10 * SECONDS_BELOW - 1;
-    if (seconds >= nines || seconds <= -nines) {
-        return seconds == nines || seconds == -nines;
-    }
-    struct date next = date_of_days(times_floor(seconds, DAY_S) + 1);
-    return next.year >= 0 && (next.year + 1) % 100 <= 2 && next.month == 1 && next.day <= 2 &&
-           seconds % (DAY_US / 1000) != 0;
-}
-
 /* The unit follows from the magnitude. A fraction is rounded: it may have been a double. */
 static const char *read_unix(const struct numeral *n, int64_t *out_us)
 {
@@ -400,9 +387,7 @@ static const char *read_unix(const struct numeral *n, int64_t *out_us)
         *out_us = times_floor((int64_t)value, 1000);
         return NULL;
     }
-    int scale = size < SECONDS_BELOW || is_placeholder((int64_t)value) ? 6
-                : size < YEAR_10000_MS                                 ? 3
-                                                                       : 0;
+    int scale = size < SECONDS_BELOW ? 6 : size < YEAR_10000_MS ? 3 : 0;
     if (!numeral_scale(n, scale + 1, &value, &is_exact)) {
         return too_large;
     }

@@ -89,10 +89,10 @@ TEST(microseconds_are_kept)
     assert_time("253402300799999", false, 253402300799999000);
 }
 
-TEST(eleven_digits_are_milliseconds_unless_they_are_a_placeholder)
+TEST(eleven_digits_are_seconds)
 {
-    assert_time("31536000000", false, 31536000000000);  /* 1971 */
-    assert_time("-63158400123", true, -63158400123000); /* 1967 */
+    assert_time("-11676000000", false, -11676000000000000);
+    assert_time("20000000000", false, 20000000000000000);
     assert_time("9999999999", false, 9999999999000000);
     assert_time("99999999999", false, 99999999999000000);
     assert_time("-62135596800", false, -62135596800000000); /* the year 1 */
