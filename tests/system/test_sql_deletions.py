@@ -111,7 +111,7 @@ def test_other_forms(replay, sql, last):
 
 
 @pytest.mark.main
-@pytest.mark.parametrize("name", [name for name in QUERIES if name != "shared keys"])  # its key changes
+@pytest.mark.parametrize("name", QUERIES)
 def test_an_output_without_the_option_warns(replay, name):
     sql = f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {QUERIES[name]}"
     caused, said = replay(sql.replace(", 'deletions' = 'true'", ""), changes(50))
@@ -215,10 +215,9 @@ def test_another_key_needs_a_new_stream_or_consent(own_cluster):
 
 
 @pytest.mark.parametrize("query", ["SELECT SUM(v) * 10 + g, g FROM t GROUP BY g", "SELECT v * 10 + id, id FROM t", f"SELECT v * 10 + id, place FROM {RANKED}",
-                                   QUERIES["shared keys"], "SELECT n + id, id FROM t JOIN names ON t.g = names.g"])
-def test_a_changed_key_is_deleted_without_the_option(replay, query):
-    records, output = changes(60), OUTPUT.replace(", 'deletions' = 'true'", "")
-    caused, said = replay(f"{INPUT}{NAMES}{output} INSERT INTO o {query}", records)
-    assert table_of([row for rows in caused for row in rows]) == result_of(query, records)
-    assert "warning" not in said
-    assert "__deleted" not in str(replay(f"{INPUT}{NAMES}{OUTPUT.replace('true', 'false')} INSERT INTO o {query}", records))
+                                   "SELECT n + id, id FROM t JOIN names ON t.g = names.g"])
+def test_a_changed_key_is_deleted_only_with_the_option(replay, query):
+    records, sql = changes(60), f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {query}"
+    assert table_of([row for rows in replay(sql, records)[0] for row in rows]) == result_of(query, records)
+    caused, said = replay(sql.replace(", 'deletions' = 'true'", ""), records)
+    assert caused == replay(sql.replace("'true'", "'false'"), records)[0] and "stays in" in said

@@ -2,7 +2,7 @@
 #include "base/crc32c.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/upsert.h"
-#include "lib/sql/plan/call.h"
+#include "lib/sql/plan/internal.h"
 
 const struct statement *deleting_table_find(const struct planner *planner, struct bytes name)
 {
@@ -169,25 +169,6 @@ void connect_upserts(struct planner *planner)
     }
 }
 
-void imply_deletions(struct planner *planner, struct statement *statements)
-{
-    uint32_t outputs = planner->attempt->deleting;
-    for (const struct statement *output = statements; output && outputs != 0;
-         output = output->next) {
-        if (output->kind != STATEMENT_OUTPUT) {
-            continue;
-        }
-        for (struct statement *s = statements; s && (outputs & 1) != 0; s = s->next) {
-            if (s == output ||
-                (s->has_primary_key && is_same_name(planner, s->name, output->name))) {
-                s->deletions = DELETIONS_WRITTEN;
-                planner->plan->corrected = output->name_place;
-            }
-        }
-        outputs >>= 1;
-    }
-}
-
 /* A column called DELETED_FIELD carries the deletions that the query computes itself. */
 void warn_of_stale_rows(struct planner *planner, const struct statement *output,
                         const struct plan_stream *stream)
@@ -198,12 +179,6 @@ void warn_of_stale_rows(struct planner *planner, const struct statement *output,
                   (stream->has_key && statement_find(planner, STATEMENT_VIEW, output->name)));
     for (size_t i = 0; i < stream->count; i++) {
         warns &= !bytes_equal(stream->columns[i].name, bytes_of_string(DELETED_FIELD));
-    }
-    const struct call call = {.binder = &(struct binder){.planner = planner},
-                              .node = &(struct node){.place = output->name_place}};
-    if (warns && stream->changes_key && output->format.kind == RECORD_JSON &&
-        call_is_corrected(&call)) {
-        planner->attempt->rekeyed |= 1U << planner->plan->output_count;
     }
     if (warns) {
         plan_warn(planner->plan, output->name_place,

@@ -134,12 +134,10 @@ enum correction {
     CORRECTIONS_ALL = 7
 };
 
-/* One attempt to plan a text. The planner sets all but the first three fields. */
+/* One attempt to plan a text. The planner sets all but the first two fields. */
 struct plan_attempt {
     enum sql_rules rules;
-    uint32_t deleting;        /* outputs that write deletions without the option, as bits */
     unsigned omitted, needed; /* corrections */
-    uint32_t rekeyed;         /* outputs that should do so, because the key of a row can change */
     bool wants_newer;         /* the newest rules would correct its result */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
 };
@@ -413,8 +411,6 @@ bool stream_allow_deletions(struct planner *planner, const struct statement *tab
 bool stream_has_key_column(const struct plan_stream *stream, size_t place);
 /* Connects a query's result to its stream, with or without deletions. */
 bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream);
-/* Applies attempt.deleting, before any stream exists. */
-void imply_deletions(struct planner *planner, struct statement *statements);
 /* Once all operators exist. */
 void connect_upserts(struct planner *planner);
 void warn_of_stale_rows(struct planner *planner, const struct statement *output,

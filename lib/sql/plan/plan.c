@@ -518,7 +518,6 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
         plan->shapes = planner.script->shapes;
         plan->lacks_correction |= planner.script->has_misread_join;
         resolve_connectors(&planner, statements);
-        imply_deletions(&planner, statements);
     }
     if (!planner.failed && errors->count == 0) {
         build(&planner);

@@ -29,7 +29,6 @@ struct plan_stream {
     bool has_key;      /* those with the same COLUMN_KEY */
     size_t retraction; /* a further column, true where a row is withdrawn; 0: none */
     bool loses_rows;   /* a key may leave the result of its query */
-    bool changes_key;  /* an update of a row may give it another PRIMARY KEY */
     struct inserted_column {
         bool is_local_time, may_change;
     } * inserted; /* what queries insert into its `count` columns; NULL: none does */

@@ -23,45 +23,23 @@ bool correction_applies(struct planner *planner, enum correction which, struct p
 
 /* A text that a correction makes invalid is planned without it. That depends only on the text and the
  * rules, so every worker gets the same plan. The errors are those with all corrections. */
-static struct plan *plan_corrected(struct plan_attempt *attempt, struct bytes code,
-                                   const struct plan_given *given, struct sql_errors *errors)
-{
-    struct plan *plan = plan_try(attempt, code, given, errors);
-    while (!plan && errors->count > 0 && !attempt->is_aborted &&
-           ++attempt->omitted <= CORRECTIONS_ALL) {
-        if ((attempt->omitted & ~attempt->needed) == 0) {
-            struct sql_errors others = {0};
-            attempt->rekeyed = 0;
-            plan = plan_try(attempt, code, given, &others);
-            if (plan || attempt->is_aborted) {
-                *errors = others;
-            }
-        }
-    }
-    return plan;
-}
-
-/* Only a plan shows which outputs need deletions. Each gets them if the text stays valid. */
 static struct plan *plan_under(enum sql_rules rules, struct bytes code,
                                const struct plan_given *given, struct sql_errors *errors,
                                bool *out_wants_newer)
 {
     struct plan_attempt attempt = {.rules = rules};
-    struct plan *plan = plan_corrected(&attempt, code, given, errors);
-    *out_wants_newer = attempt.wants_newer;
-    for (uint32_t output = 1; plan && output <= attempt.rekeyed; output <<= 1) {
-        struct plan_attempt next = {
-            .rules = rules, .deleting = attempt.deleting | output, .omitted = attempt.omitted};
-        struct sql_errors others = {0};
-        struct plan *deleting =
-            (attempt.rekeyed & output) != 0 ? plan_try(&next, code, given, &others) : NULL;
-        if (deleting || next.is_aborted) {
-            plan_free(plan);
-            plan = deleting;
-            attempt.deleting = next.deleting;
-            *errors = others;
+    struct plan *plan = plan_try(&attempt, code, given, errors);
+    while (!plan && errors->count > 0 && !attempt.is_aborted &&
+           ++attempt.omitted <= CORRECTIONS_ALL) {
+        if ((attempt.omitted & ~attempt.needed) == 0) {
+            struct sql_errors others = {0};
+            plan = plan_try(&attempt, code, given, &others);
+            if (plan || attempt.is_aborted) {
+                *errors = others;
+            }
         }
     }
+    *out_wants_newer = attempt.wants_newer;
     return plan;
 }
 

@@ -218,8 +218,8 @@ static void add_writer(struct planner *planner, const struct statement *s,
     struct relation rows;
     if (plan_statement(planner, s, target, &rows)) {
         stream->is_updating |= rows.is_updating;
-        stream->changes_key |= rows.is_updating && changes_target_key(planner, target, &rows);
-        stream->loses_rows |= stream->changes_key || (rows.is_updating && planner->loses_rows);
+        stream->loses_rows |=
+            rows.is_updating && (planner->loses_rows || changes_target_key(planner, target, &rows));
         stream->own_time |= rows.own_time;
         stream->has_key = rows.has_key && stream->writers == 0;
         stream->writers++;

@@ -317,38 +317,20 @@ TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
     ") NOT ENFORCED) WITH ('stream' = 'o'); INSERT INTO o SELECT"
 #define BEST " s, i FROM e QUALIFY ROW_NUMBER() OVER (PARTITION BY s ORDER BY d DESC) = 1"
 
-static bool writes_deletions(enum sql_rules rules, const char *sql)
+TEST(an_output_whose_key_an_update_changes_has_a_warning)
 {
-    struct plan *plan = plan_new(bytes_of_string(sql), &(struct plan_given){.rules = rules},
-                                 &(struct sql_errors){0});
-    assert_non_null(plan);
-    bool writes = plan->streams[plan->outputs[0].stream].upsert != NULL;
-    assert_int_equal(plan->rules, writes ? SQL_RULES_3 : SQL_RULES_2);
-    plan_free(plan);
-    return writes;
-}
-
-TEST(an_output_whose_key_an_update_changes_writes_deletions)
-{
-    assert_true(writes_deletions(SQL_RULES_3, KEYED_BY("i") BEST));
-    assert_false(writes_deletions(SQL_RULES_2, KEYED_BY("i") BEST));
-    assert_false(writes_deletions(SQL_RULES_3, KEYED_BY("s") BEST));
-    assert_true(writes_deletions(SQL_RULES_3, KEYED_BY("s") " i::TEXT ||" BEST));
-    assert_false(writes_deletions(SQL_RULES_3, KEYED_BY("s") " '!' ||" BEST));
-    assert_warning(KEYED_BY("i") BEST, NULL);
-    assert_false(writes_deletions(
-        SQL_RULES_3,
-        KEYED_BY(
-            "s, i") " s, ROW_NUMBER() OVER (PARTITION BY s ORDER BY d) AS n FROM e QUALIFY n <= 3"));
+    assert_warning(KEYED_BY("i") BEST, "stays in");
+    assert_warning(KEYED_BY("s") BEST, NULL);
+    assert_warning(KEYED_BY("s") " i::TEXT ||" BEST, "stays in");
+    assert_warning(KEYED_BY("s") " '!' ||" BEST, NULL);
     assert_warning(
         "CREATE TABLE e " COLUMNS "; CREATE TABLE m (s STRING, i BIGINT);"
         "CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (i) NOT ENFORCED) WITH ('stream' = 'o');"
         "INSERT INTO m SELECT s, MAX(i) FROM e GROUP BY s; INSERT INTO o SELECT * FROM m",
         "stays in");
-    assert_true(writes_deletions(SQL_RULES_3, KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s"));
-    assert_false(
-        writes_deletions(SQL_RULES_3, KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s"));
-    assert_false(writes_deletions(SQL_RULES_3, KEYED_BY("s") " 'all', COUNT(*) FROM e"));
+    assert_warning(KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s", "stays in");
+    assert_warning(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s", NULL);
+    assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
 }
 
 #define USING_I " FROM e JOIN (SELECT i, s FROM e) r WITHIN 1 HOUR USING (i)"
