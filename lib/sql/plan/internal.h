@@ -263,7 +263,7 @@ bool mentions_name(const struct node *node, struct bytes name);
 const struct node *member_access(const struct binder *binder, const struct node *node);
 /* An expression reads this column, so an input must not skip it. */
 void column_note_read(struct planner *planner, const struct visible *column);
-/* The zone of a value that may be a local time. It equals no zone, so AT TIME ZONE rejects it. */
+/* The zone of a value that may be a local time. It equals no zone, so AT TIME ZONE warns. */
 extern const struct node uncertain_zone;
 /* visible.zone for a column that has the values of two others. */
 const struct node *common_zone(struct planner *planner, const struct node *a, const struct node *b);

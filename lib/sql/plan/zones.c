@@ -54,21 +54,30 @@ const struct node uncertain_zone = {.kind = NODE_STAR};
 
 static const struct node *local_zone(const struct binder *binder, const struct node *node);
 
-/* Whether the call may return a local time that it was given. */
-static bool passes_local_time(const struct binder *binder, const struct node *node)
+/* The zone of a local time that the call was given and may return. It is certain only in a choice among
+ * times of one zone. */
+static const struct node *passed_zone(const struct binder *binder, const struct node *node)
 {
     if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME") ||
         is_call(node, "EXTRACT")) {
-        return false;
+        return NULL;
     }
-    size_t count = node->arguments.count;
+    const struct node *zone = NULL;
+    size_t count = node->arguments.count, values = 0;
     for (size_t i = 0; i < count && plan_spend(binder->planner, 1); i++) {
+        const struct node *argument = node->arguments.list[i];
         bool is_condition = is_call(node, "CASE") && i % 2 == 0 && i + 1 < count;
-        if (!is_condition && local_zone(binder, node->arguments.list[i])) {
-            return true;
+        if (is_condition || (argument->kind == NODE_LITERAL && argument->type.kind == TYPE_NULL)) {
+            continue;
         }
+        const struct node *own = local_zone(binder, argument);
+        if (own && (own->kind != NODE_LITERAL ||
+                    !is_among(node->name, " CASE COALESCE GREATEST LEAST "))) {
+            return &uncertain_zone;
+        }
+        zone = values++ == 0 ? own : common_zone(binder->planner, zone, own);
     }
-    return false;
+    return zone;
 }
 
 /* Whether it calls a function of the file that returns a local time. */
@@ -103,14 +112,13 @@ static const struct node *find_local_zone(const struct binder *binder, const str
         return column ? column->zone : NULL;
     }
     if (!is_call(node, "AT TIME ZONE")) {
-        return makes_local_time(binder->planner, node) || passes_local_time(binder, node)
-                   ? &uncertain_zone
-                   : NULL;
+        return makes_local_time(binder->planner, node) ? &uncertain_zone
+                                                       : passed_zone(binder, node);
     }
     const struct node *zone = node->arguments.list[1];
     const struct node *inner = local_zone(binder, node->arguments.list[0]);
     bool is_utc = zone->kind == NODE_LITERAL && type_is_text(zone->type) &&
-                  is_among(zone->value.text, " UTC GMT Z ");
+                  is_among(zone->value.text, " UTC GMT Z ETC/UTC ETC/GMT +00:00 ");
     return is_utc || (inner && node_same(binder, inner, zone)) ? NULL : zone;
 }
 
@@ -143,16 +151,14 @@ const struct node *common_zone(struct planner *planner, const struct node *a, co
 }
 
 /* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the
- * meaning there depends on whether the column has a zone, so that is an error. */
+ * meaning there depends on whether the column has a zone. */
 static bool converts_back(const struct call *call)
 {
     const struct node *zone = local_zone(call->binder, call->node->arguments.list[0]);
     if (zone && !node_same(call->binder, zone, call->node->arguments.list[1])) {
-        if (call_is_corrected(call)) {
-            plan_error(call->binder->planner, call->node->place,
-                       "write CONVERT_TZ(t, 'from zone', 'to zone')",
-                       "AT TIME ZONE converts from UTC, but this is already a local time");
-        }
+        plan_warn(call->binder->planner->plan, call->node->place,
+                  "write CONVERT_TZ(t, 'from zone', 'to zone')",
+                  "AT TIME ZONE converts from UTC, but this is already a local time");
         return false;
     }
     return zone && call_is_corrected(call);

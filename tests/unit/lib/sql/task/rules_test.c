@@ -240,15 +240,14 @@ TEST(a_local_time_of_a_subquery_converts_back)
     assert_string_equal(rows(SQL_RULES_3, sql), "2026-02-28 15:00:00.000");
 }
 
-static void assert_rejected_as_local(const char *sql)
+static void assert_warned_as_local(const char *sql)
 {
-    assert_has(rows(SQL_RULES_3, sql), "already a local time (write CONVERT_TZ");
-    assert_null(strstr(rows(SQL_RULES_2, sql), "already a local time"));
+    assert_warning(sql, "already a local time");
 }
 
-TEST(a_local_time_in_another_zone_is_rejected)
+TEST(a_local_time_in_another_zone_has_a_warning)
 {
-    assert_rejected_as_local(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e");
+    assert_warned_as_local(STANDARD " ts AT TIME ZONE 'Asia/Tokyo' AT TIME ZONE 'UTC' FROM e");
     assert_string_equal(value(SQL_RULES_3, STANDARD,
                               "CONVERT_TZ(ts AT TIME ZONE 'Asia/Tokyo', 'Asia/Tokyo', 'UTC')"),
                         "2026-03-01 10:00:05.678");
@@ -439,17 +438,23 @@ TEST(rows_that_wait_for_their_peers_stay_in_order_with_windows)
 
 #define TOKYO " AT TIME ZONE 'Asia/Tokyo'"
 
-TEST(a_time_that_may_be_local_is_rejected)
+TEST(a_time_that_may_be_local_has_a_warning)
 {
-    assert_rejected_as_local(STANDARD " COALESCE(ts" TOKYO ", ts)" TOKYO " FROM e");
-    assert_rejected_as_local(STANDARD " (CASE WHEN i > 0 THEN ts" TOKYO " END)" TOKYO " FROM e");
-    assert_rejected_as_local(STANDARD
-                             " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v");
-    assert_rejected_as_local(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
-                                      " AS l FROM e UNION ALL SELECT ts FROM e) v");
-    assert_rejected_as_local("CREATE TABLE e " COLUMNS
-                             "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
-                             " FROM e; SELECT l" TOKYO " FROM m");
+    assert_warned_as_local(STANDARD " COALESCE(ts" TOKYO ", ts)" TOKYO " FROM e");
+    assert_string_equal(value(SQL_RULES_3, STANDARD,
+                              "COALESCE(CASE WHEN i > 0 THEN ts" TOKYO " END, ts" TOKYO ")" TOKYO),
+                        "2026-03-01 10:00:05.678");
+    assert_string_equal(
+        value(SQL_RULES_3, STANDARD, "(ts" TOKYO " - INTERVAL '9' HOUR) AT TIME ZONE '+01:00'"),
+        "2026-03-01 11:00:05.678");
+    assert_warning(STANDARD " CONVERT_TZ(ts, '+01:00', '+00:00')" TOKYO " FROM e", NULL);
+    assert_warned_as_local(STANDARD
+                           " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v");
+    assert_warned_as_local(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
+                                    " AS l FROM e UNION ALL SELECT ts FROM e) v");
+    assert_warned_as_local("CREATE TABLE e " COLUMNS
+                           "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
+                           " FROM e; SELECT l" TOKYO " FROM m");
     assert_warning(STANDARD " (CASE WHEN ts" TOKYO " > ts THEN ts END)" TOKYO " FROM e", NULL);
     assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
 }
@@ -481,8 +486,8 @@ TEST(a_local_time_is_followed_through_text_and_functions)
     assert_string_equal(rows(SQL_RULES_3, text), "2026-03-01 10:00:05.678");
     assert_string_equal(value(SQL_RULES_3, IN_TOKYO STANDARD, "f(ts" TOKYO ")"),
                         "2026-03-01 10:00:05.678");
-    assert_rejected_as_local(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e");
-    assert_rejected_as_local(
-        IN_TOKYO "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" STANDARD
-                 " g(ts)" TOKYO " FROM e");
+    assert_warned_as_local(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e");
+    assert_warned_as_local(IN_TOKYO
+                           "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" STANDARD
+                           " g(ts)" TOKYO " FROM e");
 }
