@@ -63,7 +63,6 @@ static bool bind_arguments(struct call *call, size_t from)
     }
     struct binder inner = *call->binder;
     inner.caller = call->node;
-    inner.expects_seconds |= divides_by_hours(call->node);
     for (; from < nodes->count; from++) {
         call->arguments[from] = bind_node(&inner, nodes->list[from]);
         if (!call->arguments[from]) {

@@ -74,8 +74,6 @@ struct expression *call_extract(struct call *call);
 struct expression *call_span(struct call *call);
 /* The difference of two dates as a number of days, unless the text expects the `interval`. */
 struct expression *call_days(struct call *call, struct expression *interval);
-/* Whether it is x / 86400, x / 60 / 60 or the like. */
-bool divides_by_hours(const struct node *node);
 
 /* Functions whose last argument is a time zone. */
 enum zone_function { ZONE_TO_LOCAL, ZONE_FROM_LOCAL, ZONE_FORMAT, ZONE_PARSE };

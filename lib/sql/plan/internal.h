@@ -138,6 +138,8 @@ enum correction {
 struct plan_attempt {
     enum sql_rules rules;
     unsigned omitted, needed; /* corrections */
+    struct place days;        /* of a difference of dates that counts days; line 0: none */
+    bool counts_seconds;      /* with `days`: script.counts_seconds */
     bool wants_newer;         /* the newest rules would correct its result */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
 };
@@ -197,7 +199,6 @@ struct binder {
     const struct item *aliases; /* that names stand for which no column has; NULL: none */
     const struct node *time;    /* what becomes the time of the rows; NULL: they keep theirs */
     const struct node *caller;  /* whose arguments are being bound; NULL: none */
-    bool expects_seconds;       /* some caller divides them by the seconds of whole hours */
     bool is_probe, lags;        /* of bind_probe() */
 };
 

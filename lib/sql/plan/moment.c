@@ -1,6 +1,4 @@
 /* FLOOR, CEIL, STEP, EXTRACT and spans of time. */
-#include <math.h>
-
 #include "lib/sql/plan/call.h"
 
 struct expression *call_with(struct expression *e, int64_t parameter)
@@ -104,35 +102,6 @@ struct expression *call_span(struct call *call)
     return e;
 }
 
-/* The product of the numbers that are written in a, a * b or a * b * c. */
-static double literal_factors(const struct node *node)
-{
-    double product = 1;
-    while (node) {
-        bool is_product = is_call(node, "*") && node->arguments.count == 2;
-        const struct node *factor = is_product ? node->arguments.list[1] : node;
-        union cell value;
-        if (factor->kind == NODE_LITERAL && type_is_number(factor->type) &&
-            cell_convert(factor->type, factor->value, type_of(TYPE_DOUBLE), NULL, &value) ==
-                CONVERT_OK) {
-            product *= value.number;
-        }
-        node = is_product ? node->arguments.list[0] : NULL;
-    }
-    return product;
-}
-
-bool divides_by_hours(const struct node *node)
-{
-    double divisor = 1;
-    for (int i = 0; i < 2 && is_call(node, "/") && !node->is_built_in && node->arguments.count == 2;
-         i++) {
-        divisor *= literal_factors(node->arguments.list[1]);
-        node = node->arguments.list[0];
-    }
-    return fmod(divisor, 3600) == 0;
-}
-
 /* Whether the call is only valid if its argument is an interval. `node` may be NULL. */
 static bool takes_interval(const struct node *node)
 {
@@ -155,16 +124,12 @@ struct expression *call_days(struct call *call, struct expression *interval)
         takes_interval(binder->caller)) {
         return interval;
     }
-    if (binder->expects_seconds) {
-        plan_warn(
-            binder->planner->plan, call->node->place, "without the division, it counts days",
-            "this difference of two dates counts seconds, because it is divided by a multiple of 3600");
-        return interval;
-    }
     if (!call_is_corrected(call) ||
         !correction_applies(binder->planner, CORRECTION_DAYS, call->node->place)) {
         return interval;
     }
+    binder->planner->attempt->days = call->node->place;
+    binder->planner->attempt->counts_seconds = binder->planner->script->counts_seconds;
     struct type whole = type_of(TYPE_BIGINT);
     interval->type = whole; /* milliseconds */
     struct expression *sides[] = {

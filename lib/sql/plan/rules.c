@@ -13,12 +13,35 @@ bool correction_applies(struct planner *planner, enum correction which, struct p
     } else if (which == CORRECTION_DAYS) {
         plan_warn(
             planner->plan, place, "TIMESTAMPDIFF(DAY, earlier, later) gives the number of days",
-            "the difference of two dates counts seconds, because the SQL uses one as an INTERVAL");
+            "the difference of two dates counts seconds, because the SQL uses one as an INTERVAL or has a number such as 86400");
     } else {
         plan_warn(planner->plan, place, "write a format in the same case in SELECT and GROUP BY",
                   "names are printed as Mar, Sun and PM, because two formats differ only in case");
     }
     return false;
+}
+
+/* A text that is also valid if differences of dates count seconds may have been written for release 1.0.
+ * It keeps them if it computes with seconds anywhere. Its readers may do so too, hence the warning. */
+static struct plan *choose_date_unit(struct plan *in_days, const struct plan_attempt *attempt,
+                                     struct bytes code, const struct plan_given *given,
+                                     struct sql_errors *errors)
+{
+    struct plan_attempt released = {.rules = attempt->rules,
+                                    .omitted = attempt->omitted | CORRECTION_DAYS};
+    struct sql_errors others = {0};
+    struct plan *in_seconds = plan_try(&released, code, given, &others);
+    if (attempt->counts_seconds && (in_seconds || released.is_aborted)) {
+        plan_free(in_days);
+        *errors = others;
+        return in_seconds;
+    }
+    if (in_seconds) {
+        plan_warn(in_days, attempt->days, "write TIMESTAMPDIFF(DAY, earlier, later), or SECOND",
+                  "the difference of two dates counts days; in release 1.0 it counted seconds");
+    }
+    plan_free(in_seconds);
+    return in_days;
 }
 
 /* A text that a correction makes invalid is planned without it. That depends only on the text and the
@@ -40,7 +63,8 @@ static struct plan *plan_under(enum sql_rules rules, struct bytes code,
         }
     }
     *out_wants_newer = attempt.wants_newer;
-    return plan;
+    bool has_days = plan && attempt.days.line > 0 && (attempt.omitted & CORRECTION_DAYS) == 0;
+    return has_days ? choose_date_unit(plan, &attempt, code, given, errors) : plan;
 }
 
 /* A text that was written for the whole ROW keeps working: it takes the field itself, or is invalid under

@@ -132,6 +132,20 @@ static struct node *placeholder(struct parser *parser)
     return number > 0 ? arguments->list[number - 1] : &parser->spare;
 }
 
+/* As number(), and sets script.counts_seconds. */
+static struct node *written_number(struct parser *parser)
+{
+    bool is_factor = is_among(parser->before.text, " * / ") || parser_is_next(parser, "*");
+    struct node *node = number(parser);
+    union cell whole;
+    if (!parser->failed &&
+        cell_convert(node->type, node->value, type_of(TYPE_BIGINT), NULL, &whole) == CONVERT_OK) {
+        parser->script->counts_seconds |=
+            (whole.integer != 0 && whole.integer % 3600 == 0) || (whole.integer == 60 && is_factor);
+    }
+    return node;
+}
+
 static struct node *primary(struct parser *parser)
 {
     struct place place = parser->token.place;
@@ -139,7 +153,7 @@ static struct node *primary(struct parser *parser)
         return placeholder(parser);
     }
     if (parser->token.kind == TOKEN_NUMBER) {
-        return number(parser);
+        return parser->script && !parser->rewritten ? written_number(parser) : number(parser);
     }
     if (parser->token.kind == TOKEN_TEXT) {
         union cell value = {.text = parser->token.text};

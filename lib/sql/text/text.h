@@ -326,6 +326,7 @@ struct script {
     struct place ttl_place;       /* where a TTL was last set; line 0: nowhere */
     bool is_flink;                /* it has the option 'connector' */
     bool has_other_time_digits;   /* a TIMESTAMP is not TIMESTAMP(3) */
+    bool counts_seconds;          /* it has a multiple of 3600, or multiplies or divides by 60 */
     bool has_misread_join;        /* before SQL_RULES_3: ANTI or a similar word became an alias */
     struct place first_float;     /* line 0: no type is FLOAT or REAL */
     bool has_grace;

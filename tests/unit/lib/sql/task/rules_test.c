@@ -277,13 +277,17 @@ TEST(a_difference_of_dates_counts_days)
     assert_string_equal(value(SQL_RULES_3, STANDARD,
                               DAYS "::INT, " DAYS ", " DAYS " > 27, EXTRACT(DAY FROM " DAYS ")"),
                         "28,28,true,28");
-    assert_warning(STANDARD DAYS " FROM e", NULL);
+    assert_warning(STANDARD DAYS " FROM e", "in release 1.0 it counted seconds");
+    assert_warning(STANDARD DAYS " > 27, i / 3600 FROM e", NULL);
+    assert_string_equal(value(SQL_RULES_3, STANDARD, DAYS ", TIMESTAMPDIFF(HOUR, ts, ts)"), "28,0");
 }
 
 TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
 {
     static const char *const uses[] = {
         DAYS "::INT / 86400",
+        DAYS "::INT > 604800",
+        DAYS "::INT / 60",
         "MAX(" DAYS "::INT) / 60 / 60 / 24",
         DAYS "::INT / (24 * 60 * 60.0)",
         "CAST(" DAYS " DAY AS INT)",
@@ -298,6 +302,8 @@ TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
         (void)snprintf(released, sizeof(released), "%s", value(SQL_RULES_2, STANDARD, uses[i]));
         assert_string_equal(value(SQL_RULES_3, STANDARD, uses[i]), released);
     }
+    assert_string_equal(
+        rows(SQL_RULES_3, STANDARD " n / 86400 FROM (SELECT " DAYS "::INT AS n FROM e) v"), "28");
     assert_warning(STANDARD " ts + " DAYS " FROM e", "counts seconds");
 }
 
