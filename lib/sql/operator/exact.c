@@ -144,14 +144,14 @@ enum fault scalar_exact_round(struct scalar *s, const union cell *arguments, uni
     return give_exact(s, units * unit, a.scale, out);
 }
 
-/* A fraction within `error` of the number that is too simple to be so near by chance; else `otherwise`.
- * The candidates are the convergents of its continued fraction. */
-static double nearest_fraction(double number, double error, double otherwise)
+/* A fraction within `error` of the number, so simple that it has at most this `chance` of being there by
+ * accident; else the number. The candidates are the convergents of its continued fraction. */
+static double nearest_fraction(double number, double error, double chance)
 {
     double top[2] = {0, 1}, bottom[2] = {1, 0};
     for (double rest = fabs(number); error > 0;) {
         double whole = floor(rest), p = whole * top[1] + top[0], q = whole * bottom[1] + bottom[0];
-        if (!isfinite(q) || q * q * error > 1e-2) {
+        if (!isfinite(q) || q * q * error > chance) {
             break;
         }
         if (fabs(p / q - fabs(number)) <= error) {
@@ -166,7 +166,7 @@ static double nearest_fraction(double number, double error, double otherwise)
         bottom[1] = q;
         rest = 1 / (rest - whole);
     }
-    return otherwise;
+    return number;
 }
 
 /* Removes the binary rounding error of a number that was computed from operands of this size. */
@@ -177,8 +177,14 @@ static double without_error(double number, double size)
         unit *= 10;
     }
     double nearest = round(number * unit) / unit + 0.0; /* never -0 */
-    double error = size < 0x1p40 ? size * 0x1p-50 : 0;  /* see double_round() */
-    return nearest_fraction(number, error, fabs(nearest - number) <= error ? nearest : number);
+    /* See double_round(). Unix seconds need a narrower bound to keep their microseconds. */
+    double error = size * (size < 1e9 ? 0x1p-50 : size < 0x1p40 ? 0x1.8p-52 : 0);
+    if (fabs(nearest - number) <= error) {
+        return nearest;
+    }
+    bool has_15_digits =
+        round(number * unit * 1000) / (unit * 1000) == number; /* it may be exact */
+    return nearest_fraction(number, error, has_15_digits || size >= 1e9 ? 1e-7 : 1e-2);
 }
 
 enum fault scalar_exact_quotient(struct scalar *s, const union cell *arguments, union cell *out)
