@@ -314,11 +314,13 @@ def test_a_debezium_time_in_a_doubtful_unit_is_an_error(stream):
     assert rows == [(0, 2023), (1, 2023), (2, 1970), (3, 9999)] and "unit is unknown" in said
 
 
-def test_a_doubtful_unit_in_a_field_of_a_row_is_an_error(stream):
-    stream.put_records(json.dumps(event("c", after={"id": 1, "r": {"t": 365 * 86400000000}})))
-    rows, said = stream.sql("""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, r ROW<t TIMESTAMP>) WITH ('format' = 'debezium-json');
-        SELECT r.t FROM $s""")
-    assert not rows and "unit is unknown" in said
+@pytest.mark.parametrize("value", ["r.t", "r", "a[1]", "r.a", "m['k']"])
+def test_a_doubtful_unit_in_a_nested_value_is_an_error(stream, value):
+    for t in (365 * 86400000000, 1700000000000000):
+        stream.put_records(json.dumps(event("c", after={"id": 1, "r": {"t": t, "a": [t]}, "a": [t], "m": {"k": t}})))
+    rows, said = stream.sql(f"""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, r ROW<t TIMESTAMP, a ARRAY<TIMESTAMP>>, a ARRAY<TIMESTAMP>,
+        m MAP<STRING, TIMESTAMP>) WITH ('format' = 'debezium-json'); SELECT {value} FROM $s""")
+    assert len(rows) == 1 and "2023-11-14" in str(rows) and "unit is unknown" in said
 
 
 def test_a_file_of_changes_stays_in_order(stream):

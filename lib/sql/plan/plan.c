@@ -50,7 +50,8 @@ static struct record_column *columns_of(struct planner *planner, const struct st
             .shapes = planner->script->shapes,
             .not_null = d->not_null,
             .is_instant = d->is_instant,
-            .is_debezium_time = s->format.is_debezium && d->type.kind == TYPE_TIMESTAMP,
+            .is_debezium_time = s->format.is_debezium &&
+                                (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
             .path = d->mapping,
             .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
@@ -98,7 +99,8 @@ static void add_fields(struct planner *planner, struct plan_stream *stream, bool
                 .type = d->type,
                 .any_case = d->is_unquoted,
                 .takes_epoch = d->type.kind == TYPE_TIMESTAMP,
-                .is_debezium_time = is_debezium && d->type.kind == TYPE_TIMESTAMP,
+                .is_debezium_time =
+                    is_debezium && (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
                 .reading = row->reading,
                 .shapes = row->shapes,
                 .row = row};

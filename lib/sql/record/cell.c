@@ -84,10 +84,17 @@ static bool read_strictly(const struct record_column *column, struct bytes text,
 bool cell_from_nested(const struct record_column *column, struct json_reader *json, union cell *out,
                       struct record_error *error)
 {
-    const struct nested_conversion conversion = {.shapes = column->shapes, .to = column->type};
+    const struct nested_conversion conversion = {.shapes = column->shapes,
+                                                 .to = column->type,
+                                                 .has_debezium_times = column->is_debezium_time};
     struct nested_mismatch mismatch;
     enum convert result = nested_read(&conversion, json, &out->text, &mismatch);
-    if (result != CONVERT_OK) {
+    if (result == CONVERT_INVALID && column->is_debezium_time &&
+        mismatch.type.kind == TYPE_TIMESTAMP && debezium_check_time(mismatch.value)) {
+        struct record_column element = *column;
+        element.type = mismatch.type;
+        coercion_with(&element, mismatch.value, ": " DEBEZIUM_UNKNOWN_UNIT, error);
+    } else if (result != CONVERT_OK) {
         nested_coercion(column, result == CONVERT_INVALID ? &mismatch : NULL, error);
     }
     return result == CONVERT_OK;

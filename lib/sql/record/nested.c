@@ -3,6 +3,7 @@
 #include "lib/sql/record/nested.h"
 
 #include "base/array.h"
+#include "lib/record/debezium.h"
 #include "lib/record/names.h"
 #include "lib/record/numeral.h"
 
@@ -59,6 +60,10 @@ static bool convert(const struct rewriter *w, struct type from, struct type to, 
                     bool is_quoted, union cell *out)
 {
     struct arena *arena = w->json->arena;
+    if (w->conversion->has_debezium_times && to.kind == TYPE_TIMESTAMP && !is_quoted &&
+        debezium_check_time(text)) {
+        return false;
+    }
     if (from.kind == TYPE_NULL || type_is_json(from)) {
         return record_read_cell(to, text, is_quoted, arena, out);
     }

@@ -8,8 +8,9 @@
 
 struct nested_conversion {
     const struct json_shape *shapes;
-    struct type from; /* unless it is nested, the JSON is read as a record's */
-    struct type to;   /* JSON without a declaration is taken as maps, arrays and scalars */
+    struct type from;        /* unless it is nested, the JSON is read as a record's */
+    struct type to;          /* JSON without a declaration is taken as maps, arrays and scalars */
+    bool has_debezium_times; /* a number for a TIMESTAMP must pass debezium_check_time() */
     /* For an output with its own format of timestamps; else NULL. */
     void (*write_time)(struct json *out, int64_t ms, bool is_instant);
 };
