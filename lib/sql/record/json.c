@@ -387,7 +387,7 @@ static inline bool take_guessed(struct scan *scan, const struct member *member, 
         scan->reader->twins[member->column] != SIZE_MAX) {
         return take_member(scan, member);
     }
-    return take_value(scan, member->column) || scan->error.name[0] != 'M';
+    return take_or_skip(scan, member->column) || scan->error.name[0] != 'M';
 }
 
 static bool take_object(struct scan *scan, const struct member *members)

@@ -500,3 +500,11 @@ TEST(a_local_time_is_followed_through_text_and_functions)
                            "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" STANDARD
                            " g(ts)" TOKYO " FROM e");
 }
+
+TEST(an_unread_column_of_a_table_fails_no_row_in_any_order_of_fields)
+{
+    assert_string_equal(
+        replayed("CREATE TABLE e (id INT PRIMARY KEY NOT ENFORCED, a INT); SELECT id FROM e",
+                 "{\"id\":1,\"a\":\"x\"}{\"id\":2,\"a\":[1]}{\"a\":\"x\",\"id\":3}"),
+        "1\n2\n3");
+}
