@@ -414,9 +414,9 @@ def test_update_promises_no_drain_on_workers_of_1_0(bin_dir):
         warnings = subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-", "--dry-run"], input=sql.replace("TUMBLE", "SESSION"),
                                   env=c.env, capture_output=True, text=True, check=True).stderr
         assert "both versions" in warnings and "drains" not in warnings
-        refusal = subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-"], input=sql.replace("TUMBLE", "SESSION"),
-                                 env=c.env, capture_output=True, text=True, check=False).stderr
-        assert "upgrade them first" in refusal and describe(c)["version"] == 1
+        subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-"], input=sql.replace("TUMBLE", "SESSION"),
+                       env=c.env, capture_output=True, text=True, check=True)
+        assert describe(c)["version"] == 2
 
 
 def test_an_open_session_of_1_0_loses_no_rows(bin_dir):

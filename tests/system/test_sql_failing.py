@@ -3,6 +3,7 @@ import itertools
 from collections import Counter
 
 import pytest
+from botocore.exceptions import ClientError
 from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 from test_sql_update import FAKETIME
 
@@ -109,6 +110,26 @@ def test_an_output_gets_new_marks_after_a_crash(own_cluster, texts):
     assert sums_of(c, "o") == Counter(range(131))
 
 
+@pytest.mark.parametrize("event", ["crash", "scale"])
+def test_the_recovery_of_a_rollback_is_interrupted(own_cluster, event):
+    c = own_cluster
+    crash_beyond_the_checkpoint(c)
+    for sql in SESSIONS, WINDOWS:
+        c.run("weirctl", "sql", "update", "a", "-", stdin=sql + beside("p"))
+    c.run("weirctl", "stream", "delete", "p")
+    c.local("start", "analyst-1")
+    wait_for_hold(c, "the old version fails")
+    c.local("kill", "analyst-1")
+    c.create("p", 1)
+    if event == "scale":
+        c.run("weirctl", "sql", "scale", "a", "1+2")
+    c.local("start", "analyst-1")
+    feed(c, [130, 9000])
+    wait_for("the last rows", 90, lambda: sums_of(c, "o").keys() >= set(range(131)))
+    assert sums_of(c, "o") == Counter(range(131))
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == (3 if event == "scale" else 1))
+
+
 @pytest.mark.parametrize("cause", ["snapshot", "former compute tasks"])
 def test_an_update_of_compute_tasks_waits(own_cluster, cause):
     c, union = own_cluster, WINDOWS.replace(minutes(1), f"{minutes(1, 'k < 70')} UNION ALL {minutes('%d', 'k >= 70')}")
@@ -132,15 +153,46 @@ def test_an_update_of_compute_tasks_waits(own_cluster, cause):
     wait_for("every record", 90, lambda: sums_of(c, "o").keys() >= set(range(90)))
 
 
-def test_an_output_cannot_adopt_a_window_that_must_stay_full(own_cluster):
+SHARED = f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+    INSERT INTO x {minutes(1)}; INSERT INTO y {minutes(1).replace('TUMBLE', 'SESSION')};
+    CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
+    CREATE STREAM q WITH ('stream' = 'q') AS SELECT k, n FROM x;
+    CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, n FROM %s;"""
+
+
+def update_by_api(admin, sql):
+    admin.client("kinesisanalytics").update_application(ApplicationName="a", CurrentApplicationVersionId=1,
+                                                        ApplicationUpdate={"ApplicationCodeUpdate": sql})
+
+
+def test_an_update_before_the_first_result_needs_no_consent(own_cluster, own_admin):
     c = own_cluster
-    sql = f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
-        INSERT INTO x {minutes(1)}; INSERT INTO y {minutes(1).replace('TUMBLE', 'SESSION')};
-        CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
-        CREATE STREAM q WITH ('stream' = 'q') AS SELECT k, n FROM x;
-        CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, n FROM %s;"""
+    for name in "eopq":
+        c.create(name, 1)
+    feed(c, range(30))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=SHARED % "x")
+    wait_for("open windows", 60, lambda: sum(task["records"] for task in describe(c)["tasks"]) == 30)
+    update_by_api(own_admin, SHARED % "y")
+    assert not finish(c, 30)
+    assert "both versions" not in c.log("analyst-1")
+
+
+def test_one_filter_in_two_branches_leaves_their_windows_whole(own_cluster):
+    c = own_cluster
+    sql = f"""{TABLES.splitlines()[0]}
+        CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1, 'k < 70 @')} UNION ALL {minutes(3, 'k >= 70 @')};
+        CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM o GROUP BY k;"""
+    start(c, sql.replace("@", ""))
+    assert "warning" not in c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("@", "AND k <> 500")).stderr
+    assert not finish(c, 90)
+
+
+def test_an_output_cannot_adopt_a_window_that_must_stay_full(own_cluster, own_admin):
+    c, sql = own_cluster, SHARED
     start(c, sql % "x")
     assert "--accept-repeats" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y", check=False).stderr
+    with pytest.raises(ClientError, match=r"InvalidArgumentException.*write it to a new stream"):
+        update_by_api(own_admin, sql % "y")
     assert describe(c)["version"] == 1
     c.run("weirctl", "sql", "stop", "a")
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y")

@@ -195,7 +195,7 @@ static void add_branches(struct shape *shape, const struct lineage *lineage, uin
     }
     for (const struct union_part *part = lineage->in[0].parts; part; part = part->next) {
         if (shape->part_count++ < SHAPE_PARTS_MAX) {
-            shape->parts[shape->part_count - 1] = part->hash;
+            shape->parts[shape->part_count - 1] = part;
         }
     }
 }
@@ -297,17 +297,25 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
     return false;
 }
 
-/* A record can only move if one branch loses it and another gains it. */
-static bool changes_one_part(const struct shape *before, const struct shape *after)
+/* A record can only move if one branch loses it and another gains it. That cannot happen if only one
+ * changes, or if all that change get and lose the same conditions. */
+static bool keeps_branches(const struct shape *before, const struct shape *after)
 {
     size_t changed = 0;
+    uint64_t common = 0;
+    bool is_alike = true;
     if (before->part_count != after->part_count || before->part_count > SHAPE_PARTS_MAX) {
         return false;
     }
     for (size_t i = 0; i < before->part_count; i++) {
-        changed += before->parts[i] != after->parts[i];
+        const struct union_part *a = before->parts[i], *b = after->parts[i];
+        if (a->hash != b->hash) {
+            uint64_t difference = b->selection.conditions - a->selection.conditions;
+            common = changed++ == 0 ? difference : common;
+            is_alike &= a->selection.source == b->selection.source && difference == common;
+        }
     }
-    return changed == 1;
+    return changed == 1 || (is_alike && common != 0);
 }
 
 bool shape_moves_results(const struct shape *before, const struct shape *after)
@@ -316,8 +324,7 @@ bool shape_moves_results(const struct shape *before, const struct shape *after)
     bool may_switch = (before->tag_filters != 0 && after->tag_filters != 0) ||
                       before->branches != after->branches;
     bool has_new_tags = before->tag_filters != after->tag_filters && may_switch;
-    bool has_new_keys =
-        before->key_filters != after->key_filters && !changes_one_part(before, after);
+    bool has_new_keys = before->key_filters != after->key_filters && !keeps_branches(before, after);
     return before->windows > 0 && (before->branches != 0 || after->branches != 0) &&
            (has_new_tags || has_new_keys);
 }
@@ -326,7 +333,7 @@ bool shape_changes_branches(const struct shape *before, const struct shape *afte
 {
     return shape_moves_results(before, after) ||
            (before->windows > 0 && before->branches != after->branches &&
-            before->holder_states != after->holder_states && !changes_one_part(before, after));
+            before->holder_states != after->holder_states && !keeps_branches(before, after));
 }
 
 bool shape_shortens_within(const struct shape *before, const struct shape *after)

@@ -27,8 +27,8 @@ struct shape {
     uint64_t branches; /* of each of `holders` before a union, with its rows; 0: there is none */
     uint64_t key_filters,
         tag_filters; /* of conditions before and behind a union: see column_lineage.key */
-    uint64_t parts[SHAPE_PARTS_MAX]; /* the rows of each part of its unions, by lineage */
-    size_t part_count;               /* may exceed the array */
+    const struct union_part *parts[SHAPE_PARTS_MAX]; /* of its unions, in the lineages */
+    size_t part_count;                               /* may exceed the array */
     int64_t within_ms, window_ms;
     int64_t first_end_ms; /* the sum of operator_kind.first_end, which shows a window's offset */
     size_t clock_count;

@@ -49,31 +49,39 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
     return status;
 }
 
-/* Of the records in some of the shards; TIME_NEVER: none was found. */
-static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream)
+/* The first records of a shard, which the caller frees; NULL: it cannot be read. */
+static struct weir_records *read_oldest(const struct preparation *p, const char *stream,
+                                        uint32_t shard)
 {
     const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
                                              .timestamp_ms = 1,
                                              .confirm_tip = true,
                                              .read_bytes = 65536,
                                              .uncounted = true};
+    struct weir_reader *reader = NULL;
+    struct weir_records *records = NULL;
+    struct weir_error ignored;
+    bool is_read = weir_reader_open(p->client, stream, shard, &from, p->timeout_ms, &reader,
+                                    &ignored) == WEIR_OK &&
+                   weir_reader_get(reader, p->timeout_ms, &records, &ignored) == WEIR_OK;
+    weir_reader_close(reader);
+    return is_read ? records : NULL;
+}
+
+/* Of the records in some of the shards; TIME_NEVER: none was found. */
+static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream)
+{
     uint64_t first = TIME_NEVER;
     for (uint32_t i = 0, probed = 0; i < stream->shard_count && probed < PROBED_SHARDS_MAX; i++) {
-        struct weir_reader *reader = NULL;
-        struct weir_records *records = NULL;
-        struct weir_error ignored;
         if (!stream->shards[i].status_known) {
             continue;
         }
         probed++;
-        if (weir_reader_open(p->client, stream->name, i, &from, p->timeout_ms, &reader, &ignored) ==
-                WEIR_OK &&
-            weir_reader_get(reader, p->timeout_ms, &records, &ignored) == WEIR_OK &&
-            records->count > 0) {
+        struct weir_records *records = read_oldest(p, stream->name, i);
+        if (records && records->count > 0) {
             first = min_u64(first, records->records[0].position.arrival_ms);
         }
         weir_records_free(records);
-        weir_reader_close(reader);
     }
     return (int64_t)first;
 }
@@ -354,15 +362,44 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     return status;
 }
 
+static bool was_never_written(const struct preparation *p, const struct weir_stream *stream)
+{
+    bool is_empty =
+        p->now_ms - (int64_t)stream->created_ms < (int64_t)stream->retention_hours * MS_HOUR;
+    for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
+        bool is_whole = stream->shards[i].status_known && stream->shards[i].log_start == 0;
+        struct weir_records *records = is_whole ? read_oldest(p, stream->name, i) : NULL;
+        is_empty = records && records->count == 0 && (records->at_tip || records->ended) &&
+                   !records->skipped && !records->lost;
+        weir_records_free(records);
+    }
+    return is_empty;
+}
+
+bool forecast_outputs_are_empty(const struct preparation *p)
+{
+    bool is_empty = true;
+    for (size_t i = 0; is_empty && i < p->plan->output_count; i++) {
+        struct weir_stream *stream = NULL;
+        char name[WEIR_STREAM_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(p->plan->outputs[i].target));
+        is_empty = weir_stream_describe(p->client, name, true, p->timeout_ms, &stream,
+                                        &(struct weir_error){0}) == WEIR_OK &&
+                   was_never_written(p, stream);
+        weir_stream_free(stream);
+    }
+    return is_empty;
+}
+
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error)
 {
-    if (forecast->repeats && !p->accepts_repeats) {
-        (void)snprintf(
-            error->text, sizeof(error->text),
-            "the update could write results again, because %s, or confirm with weirctl sql update --accept-repeats",
-            forecast->repeats);
-        return error->status = WEIR_INVALID;
+    if (forecast->repeats && !p->accepts_repeats && !forecast_outputs_are_empty(p)) {
+        *error = (struct weir_error){
+            .status = WEIR_INVALID,
+            .text =
+                "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
+        return WEIR_INVALID;
     }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         *error = (struct weir_error){

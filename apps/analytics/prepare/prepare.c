@@ -175,12 +175,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
         struct transition transition = {0};
         bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
         out->keeps_all &= !transition.reroutes;
-        if (transition.repeating != 0 && !has_new_workers) {
-            out->repeats = "some workers are of an earlier release: upgrade them first";
-        } else if (transition.repeating != 0 && out->is_running) {
-            out->repeats =
-                "an output shares state that cannot be drained: write it to a new stream";
-        }
+        out->repeats = transition.repeating != 0 && has_new_workers && out->is_running;
         out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
                                  live_compare_outputs(before, p->old->handover.generations, after,
                                                       body->handover.generations)

@@ -38,8 +38,7 @@ struct forecast {
     bool keeps_all;
     bool is_running;        /* the old version is; else workers may continue from an earlier one */
     bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
-    const char
-        *repeats; /* why it could repeat results, and how to avoid that; NULL: not foreseen */
+    bool repeats;           /* an output shares state that cannot be drained */
     bool needs_old_version; /* it may have to recover or drain */
     const char *old_rules;  /* why it does not get the newest rules; NULL: it does */
     bool
@@ -52,6 +51,9 @@ struct forecast {
  * INVALID: the plan is no application, or cannot continue. NOT_FOUND: one of its streams. */
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
+
+/* Whether no output stream of p->plan has ever had a record, so that none can be repeated. In doubt, false. */
+bool forecast_outputs_are_empty(const struct preparation *p);
 
 /* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,

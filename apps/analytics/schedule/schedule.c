@@ -166,6 +166,17 @@ static uint32_t next_interruptions(const struct scheduled_app *app)
     return app_migrates_after_drain(app) ? bits | INTERRUPTED_DRAIN : bits;
 }
 
+static uint32_t next_ahead_version(const struct scheduled_app *app)
+{
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        if (app->tasks[i].status.ahead_version != 0) {
+            return app->tasks[i].status.ahead_version;
+        }
+    }
+    bool is_ahead = app->crashed_ms != 0 || next_interruptions(app) != 0;
+    return is_ahead && app->next.version != app->layout.version ? app->layout.version : 0;
+}
+
 /* A writer whose drain has failed still holds its rows, so a replay for all keys would lose them. */
 static struct past_drains common_drains(const struct scheduled_app *app)
 {
@@ -198,6 +209,7 @@ static bool switch_layout(struct scheduled_app *app)
                                  : last;
         status->time_ms = status->checkpoint.time_ms;
         status->interruptions = next_interruptions(app);
+        status->ahead_version = next_ahead_version(app);
     }
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         tasks[0].status.may_repeat |= app->tasks[i].status.may_repeat;

@@ -139,6 +139,9 @@ struct task_status {
      * reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;
     uint32_t interruptions; /* bits that pass on likewise, until the writer has judged them */
+    /* Likewise the replaced version that may have put rows beyond the checkpoint; 0: none. Later versions
+     * may have the same text, but other marks. */
+    uint32_t ahead_version;
     struct task_tally tally;
     char trouble[DEFINITION_TROUBLE_BYTES];
 };

@@ -183,7 +183,8 @@ static bool can_rebuild(const struct scheduled_app *app)
 static bool is_migrating(const struct scheduled_app *app)
 {
     uint32_t text_sum = app_checkpoint(app).text_sum;
-    return text_sum != 0 && text_sum != app->profile.text_sum;
+    return text_sum != 0 &&
+           (text_sum != app->profile.text_sum || app->tasks[0].status.ahead_version != 0);
 }
 
 /* Other writers would refill the windows that an update has drained, or is about to. */

@@ -124,6 +124,7 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                                  .millicores = last->millicores,
                                                  .may_repeat = last->may_repeat,
                                                  .interruptions = last->interruptions,
+                                                 .ahead_version = last->ahead_version,
                                                  .tally = last->tally},
                                  .former_count = app->counts.former_count};
     if (former_bytes > 0) {

@@ -15,12 +15,12 @@
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
 
-/* The version that has stored the checkpoint. NOT_FOUND: the controllers no longer have it. */
-static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct weir_error *error)
+static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
+                                     struct weir_error *error)
 {
     const struct runner *runner = run->runner;
     struct app_text *old = &run->migration.old;
-    for (uint32_t version = runner->view.app.layout.version - 1; version > 0; version--) {
+    for (uint32_t version = newest; version > 0; version--) {
         text_release(old);
         *old = (struct app_text){0};
         run->migration.old_version = version;
@@ -31,6 +31,27 @@ static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct wei
         }
     }
     return WEIR_NOT_FOUND;
+}
+
+/* The version that has stored the checkpoint, or else a later one with its text. NOT_FOUND: the controllers
+ * have neither. */
+static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    enum weir_status status = search_texts(run, runner->news.status.ahead_version, sum, error);
+    return status == WEIR_NOT_FOUND
+               ? search_texts(run, runner->view.app.layout.version - 1, sum, error)
+               : status;
+}
+
+/* Whether an output has got new marks after that version. */
+static bool renews_after(const struct app_text *text, uint32_t version)
+{
+    bool renews = false;
+    for (size_t i = 0; i < text->plan->output_count; i++) {
+        renews |= handover_generation(text->body.handover.generations, i) > version;
+    }
+    return renews;
 }
 
 static struct handover_update update_of(const struct run *run, int64_t time_ms)
@@ -138,11 +159,7 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {
         return 0;
     }
-    bool renews = false;
-    for (size_t i = 0; i < run->text.plan->output_count; i++) {
-        renews |= handover_generation(run->text.body.handover.generations, i) >
-                  run->migration.old_version;
-    }
+    bool renews = renews_after(&run->text, run->migration.old_version);
     if (must_catch_up(runner) &&
         (rewinds || renews || needs_snapshot || checkpoint->time_ms == 0)) {
         return app->crashed_ms;
@@ -183,6 +200,16 @@ static const char *find_repeat_cause(const struct run *run)
     return transition->repeating != 0
                ? "an output shares state that cannot be drained; or write it to a new stream"
                : NULL;
+}
+
+/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead.
+ * False: as repeats_allowed(). */
+static bool check_ahead_version(struct run *run)
+{
+    uint32_t version = run->runner->news.status.ahead_version;
+    const struct app_text *found = run->migration.old.plan ? &run->migration.old : &run->text;
+    return version == 0 || !renews_after(found, version) ||
+           repeats_allowed(run, "the version that wrote the last rows is gone");
 }
 
 /* Makes the next run the old version's, up to this position. */
@@ -233,7 +260,8 @@ bool migration_plan(struct run *run, struct position *position)
         !compare_texts(run, checkpoint)) {
         return false;
     }
-    if (!repeats_check_interruptions(run, common_outputs_of(run))) {
+    if ((m->old.plan && !check_ahead_version(run)) ||
+        !repeats_check_interruptions(run, common_outputs_of(run))) {
         return false;
     }
     if (!has_state && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
@@ -257,6 +285,9 @@ bool migration_plan(struct run *run, struct position *position)
     const char *cause = find_repeat_cause(run);
     if (cause && !repeats_allowed(run, cause)) {
         return false;
+    }
+    if (cause && run->has_empty_outputs) { /* only a drain could cause repeats */
+        *transition = (struct transition){0};
     }
     if (transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
@@ -287,8 +318,12 @@ bool migration_plan_same_text(struct run *run)
 {
     struct runner *runner = run->runner;
     struct common_outputs common = {.exist = true};
-    bool is_ahead = runner->is_new_version && layout_tasks(&runner->view.app.layout) == 1 &&
-                    must_catch_up(runner);
+    if (runner->is_rolling_back &&
+        runner->view.stored.time_ms < runner->news.status.checkpoint.time_ms) {
+        return false; /* else another worker would let the old version write this one's rows again */
+    }
+    bool is_ahead = runner->news.status.ahead_version != 0 &&
+                    layout_tasks(&runner->view.app.layout) == 1 && must_catch_up(runner);
     if (is_ahead || runner->news.status.interruptions != 0) {
         struct weir_error error = {0};
         enum weir_status status = fetch_old_text(run, run->text.sum, &error);
@@ -298,17 +333,25 @@ bool migration_plan_same_text(struct run *run)
             run->error = error;
             return false;
         }
+        if (!check_ahead_version(run)) {
+            return false;
+        }
     }
     if (is_ahead && common.lose_marks) {
+        runner->is_rolling_back = true;
         begin_recovery(run, runner->view.app.crashed_ms);
         return false;
     }
     migration_release(&run->migration);
-    if (runner->is_new_version && runner->stops_at_checkpoint &&
+    if (runner->is_rolling_back && runner->stops_at_checkpoint &&
         !repeats_allowed(run, runner->old_trouble)) {
         return false;
     }
-    return repeats_check_interruptions(run, common);
+    if (!repeats_check_interruptions(run, common)) {
+        return false;
+    }
+    runner->news.status.ahead_version = 0;
+    return true;
 }
 
 static enum status restore_old(struct run *run, struct snapshot_reader *reader)
@@ -450,6 +493,10 @@ static void finish_recovery(struct run *run, int64_t position_ms)
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     if (run_write_snapshot(run, run_save_course, &run->error)) {
         tally_store(run, position_ms);
+        if (run->runner
+                ->is_rolling_back) { /* the text cannot show that the next rows are not its own */
+            run->runner->news.status.ahead_version = 0;
+        }
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
         checkpoint->from_ms = migration_from_ms(run, position_ms);
         checkpoint->attempts = 0;

@@ -2,6 +2,7 @@
  * attempt starts from the stored checkpoint, so the wait also ends when its cause does. */
 #include <stdio.h>
 
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/trace.h"
@@ -27,6 +28,16 @@ static bool input_may_expire(const struct run *run)
 bool repeats_allowed(struct run *run, const char *cause)
 {
     struct runner *runner = run->runner;
+    const struct preparation p = {.client = runner->client,
+                                  .timeout_ms = RUN_CALL_MS,
+                                  .plan = run->text.plan,
+                                  .now_ms = runner->view.now_ms};
+    if (forecast_outputs_are_empty(&p)) {
+        runner->news.status.interruptions = 0;
+        runner->hold[0] = '\0';
+        run->has_empty_outputs = true;
+        return true;
+    }
     if (runner->accepts_repeats || input_may_expire(run)) {
         trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
               runner->label, cause);
@@ -75,7 +86,8 @@ void repeats_end_wait(struct runner *runner)
         runner->hold[0] = runner->news.status.trouble[0] = '\0';
         runner->news.status.is_stuck = false;
     }
-    runner->is_new_version = false;
+    runner->is_rolling_back = false;
+    runner->news.status.ahead_version = 0;
     runner->rejections = runner->old_trouble[0] != '\0' ? 0 : runner->rejections;
     runner->old_trouble[0] = '\0';
     runner->news.status.interruptions = 0;

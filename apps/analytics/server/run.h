@@ -64,7 +64,7 @@ struct runner {
     enum drain_state
         drain_state;      /* DRAIN_DUE: the old version's run drains instead of recovering */
     bool lacks_starts;    /* as in handover_update */
-    bool is_new_version;  /* no task of this version has run yet */
+    bool is_rolling_back; /* it has begun to recover an earlier version of the same text */
     bool accepts_repeats; /* the user does, for this version */
     char hold[DEFINITION_TROUBLE_BYTES];        /* why it waits for that; "": it does not */
     char old_trouble[DEFINITION_TROUBLE_BYTES]; /* why the last recovery or drain has failed */
@@ -109,7 +109,7 @@ struct run {
     struct app_text text;
     uint32_t version; /* of `text` */
     struct migration migration;
-    bool is_held;                           /* by repeats_allowed() */
+    bool is_held, has_empty_outputs;        /* by repeats_allowed() */
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
@@ -192,8 +192,8 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
-/* Before a step that could write results again. True sets task_status.may_repeat. False: the run must
- * end, with run.is_held. */
+/* Before a step that could write results again. True sets task_status.may_repeat, or
+ * run.has_empty_outputs. False: the run must end, with run.is_held. */
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
 const char *repeats_warning(struct runner *runner);

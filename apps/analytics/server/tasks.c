@@ -349,7 +349,6 @@ static enum weir_status announce(struct run *run)
         return run->error.status;
     }
     runner->news.profile = profile;
-    runner->is_new_version |= known->division == DIVISION_UNKNOWN;
     if (profile.begin != known->begin) {
         runner->news.status = (struct task_status){0};
     }

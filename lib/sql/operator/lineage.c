@@ -307,8 +307,8 @@ static void add_rows(struct arena *arena, struct row_lineage *to, const struct r
     if (!columns || !parts) {
         return;
     }
-    parts[1].hash = to->hash;
-    parts[0] = (struct union_part){to->parts ? to->parts : &parts[1], rows->hash};
+    parts[1] = (struct union_part){NULL, to->hash, to->selection};
+    parts[0] = (struct union_part){to->parts ? to->parts : &parts[1], rows->hash, rows->selection};
     uint64_t part = part_hash(parts);
     for (size_t i = 0; i < count; i++) {
         uint64_t others = lineage_read(to, i);
@@ -323,6 +323,7 @@ static void add_rows(struct arena *arena, struct row_lineage *to, const struct r
                                .states = to->states + rows->states,
                                .tables = to->tables + rows->tables,
                                .ttls = to->ttls + rows->ttls,
+                               .selection.source = to->hash + rows->hash,
                                .parts = parts,
                                .has_retractions = to->has_retractions || rows->has_retractions,
                                .columns = columns,
@@ -333,6 +334,7 @@ void lineage_forward(struct lineage *l, unsigned side, struct op *reader, unsign
 {
     struct row_lineage rows = l->in[side];
     rows.hash = rows.states = lineage_mix(l->signature, side);
+    rows.selection = (struct selection){.source = rows.hash};
     add_rows(l->plan->arena, &l->plan->operators[reader->number].in[reader_side], &rows);
     l->has_forwarded = true;
 }
@@ -343,12 +345,38 @@ static void on_reader(struct op *reader, unsigned side, void *context)
     add_rows(l->plan->arena, &l->plan->operators[reader->number].in[side], &l->out);
 }
 
+static uint64_t sum_conditions(const struct lineage *l, const struct expression *e)
+{
+    if (e->run != run_and) {
+        return lineage_mix(evaluate(l, &l->in[0], e).hash, 1);
+    }
+    uint64_t sum = 0;
+    for (size_t i = 0; i < e->argument_count; i++) {
+        sum += sum_conditions(l, e->arguments[i]);
+    }
+    return sum;
+}
+
+/* Only projections and windows cover exactly the records that reach them. */
+static struct selection selection_after(const struct lineage *l)
+{
+    const struct selection in = l->in[0].selection;
+    if (l->out.key_width > 0) {
+        return (struct selection){lineage_mix(in.source, l->out.window), in.conditions};
+    }
+    return l->signature == l->in[0].hash ? in : (struct selection){.source = l->signature};
+}
+
 void lineage_trace(const struct lineage_plan *plan, struct op *op)
 {
     struct lineage *l = &plan->operators[op->number];
     bool has_state = !op->kind->takes_any_order;
     l->plan = plan;
+    if (l->in[0].selection.source == 0) { /* an input */
+        l->in[0].selection.source = l->in[0].hash;
+    }
     if (op->where) {
+        l->in[0].selection.conditions += sum_conditions(l, op->where);
         l->filter = evaluate(l, &l->in[0], op->where);
         l->in[0].hash = lineage_mix(l->in[0].hash, l->filter.hash);
     }
@@ -373,6 +401,7 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
     }
     l->state = l->state != 0 ? l->state : l->signature;
     l->out.hash = l->out.maker = l->signature;
+    l->out.selection = selection_after(l);
     if (l->is_transparent) {
         l->out = l->in[0];
     } else if (has_state) {

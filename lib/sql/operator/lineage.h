@@ -25,9 +25,16 @@ struct stored_column {
     bool is_read; /* after it was stored */
 };
 
+/* Which records some rows cover, in a form that shows a change of single conditions. */
+struct selection {
+    uint64_t source;     /* of all else that decides it */
+    uint64_t conditions; /* the sum of the hashes of those that are joined by AND */
+};
+
 struct union_part {
     const struct union_part *next;
     uint64_t hash;
+    struct selection selection;
 };
 
 /* Of the rows that pass from one operator to another. */
@@ -36,6 +43,7 @@ struct row_lineage {
     uint64_t states; /* of the operators with state that they have passed */
     uint64_t tables; /* of the contents of the reference tables that they have met */
     uint64_t ttls;   /* of the TTLs of the operators that they have passed */
+    struct selection selection;
     bool has_retractions;
     struct column_lineage *columns; /* further ones are results of the operator with hash `maker` */
     size_t count;

@@ -331,6 +331,7 @@ TEST(closed_results_stay_closed)
         {TUMBLE("TRUE", 10), TUMBLE(MOST, 10), TUMBLE("id >= 0", 10)},
         {OUTER(5), OUTER(20), OUTER(40)},
         {ONE_BRANCH("TRUE"), ONE_BRANCH(MOST), ONE_BRANCH("id >= 0")},
+        {BOTH_BRANCHES(""), BOTH_BRANCHES(" AND " MOST), BOTH_BRANCHES(" AND id >= 0")},
         {BOTH_HAVING(0), BOTH_HAVING(-1), BOTH_HAVING(-2)},
     };
     for (size_t n = 0; n < 81 * sizeof(families) / sizeof(families[0]); n++) {

@@ -54,8 +54,13 @@ export function UpdateApplication({ name, sql }: { name: string; sql: string }) 
     <Action
       label={`Update ${name}`}
       route="PUT /sql/apps/:name"
-      initial={{ loss: "refuse" }}
-      args={({ loss }) => ({ name, sql, accept_loss: loss === "accept" })}
+      initial={{ loss: "refuse", repeats: "refuse" }}
+      args={({ loss, repeats }) => ({
+        name,
+        sql,
+        accept_loss: loss === "accept",
+        accept_repeats: repeats === "accept",
+      })}
       isCurrent={async () => (await read("GET /sql/apps/:name/text", { name })).sql === original.get()}
       outdated={`${name} does not have the SQL that you began with. Copy your changes, and choose its Edit again.`}
       onDone={() => navigate(pageOf("sql", name))}
@@ -68,6 +73,12 @@ export function UpdateApplication({ name, sql }: { name: string; sql: string }) 
             options={{ refuse: "Do not update", accept: "Accept the loss" }}
             hint="Totals and windows that change are rebuilt, without the records that have expired."
             {...bind("loss")}
+          />
+          <Field
+            label="If results could be repeated"
+            options={{ refuse: "Refuse or wait", accept: "Accept repeats" }}
+            hint="This is rare, and mostly follows a failure of the old version."
+            {...bind("repeats")}
           />
         </>
       )}
