@@ -260,14 +260,6 @@ def redirecting_a_native_delivery(a, user):
     a.run_as(user, "weirctl delivery rewind {delivery} --from trim-horizon")
 
 
-@sequence("records")
-def redirecting_to_another_iceberg_table(a, user):
-    with contextlib.suppress(a.admin.firehose.exceptions.ResourceInUseException):
-        a.create(a.admin, IcebergDestinationConfiguration=a.iceberg("private"), DeliveryStreamEncryptionConfigurationInput=a.encryption)
-    a.update(user, IcebergDestinationUpdate=a.iceberg(a.own))
-    wait_for("a record after the update", 60, lambda: a.feed(marked("records")) or marks_in(a.arrived()))
-
-
 @sequence("messages")
 def redirecting_a_mapping(a, user):
     assert a.inbox
@@ -357,6 +349,18 @@ def test_an_empty_stream_that_was_left_needs_no_permission(site, people):
             a.create(people["AmazonKinesisFirehoseFullAccess"], ExtendedS3DestinationConfiguration=s3("own", a.own))
             a.run("weirctl delivery delete {own}")
             assert site.streams(f"firehose.{a.own}")
+
+
+def test_another_iceberg_table_is_another_destination(site, people):
+    """As with a bucket, new records follow an update by anybody who manages Firehose streams and may use the key."""
+    with Attempt(site) as a:
+        a.create(a.admin, IcebergDestinationConfiguration=a.iceberg("private"), DeliveryStreamEncryptionConfigurationInput=a.encryption)
+        a.update(people["keyless"], IcebergDestinationUpdate=a.iceberg("private"))
+        for user in people.values():
+            if "-deliveries" not in user.may or user.name == "keyless":
+                assert is_denied(lambda who: a.update(who, IcebergDestinationUpdate=a.iceberg(a.own)), user), user.name
+        a.update(people["AmazonKinesisFirehoseFullAccess"], IcebergDestinationUpdate=a.iceberg(a.own))
+        wait_for("a record after the update", 60, lambda: a.feed(marked("records")) or marks_in(a.arrived()))
 
 
 def test_splunks_token_is_shown_only_to_those_who_may_set_it(site, people):
