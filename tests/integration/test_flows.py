@@ -13,6 +13,11 @@ from health import make_kcl_application
 from harness import ACCOUNT, policy, wait_for, wait_until
 
 
+def states_in(report):
+    """By "KIND/NAME", without the ids of hidden streams."""
+    return {f"{f['kind']}/{f['name']}".split("/_weir")[0]: "dropping" if f["dropping"] else f["state"] for f in report["flows"]}
+
+
 class Rig:
     def __init__(self, cluster, admin):
         self.cluster, self.admin = cluster, admin
@@ -61,11 +66,10 @@ class Rig:
         assert result.returncode == bool(report["findings"]) >= bool(report["flows"])
         return report
 
-    def states(self, caller=None):
-        """By "KIND/NAME", without the ids of hidden streams. None while no controller is active."""
-        report = self.health(caller)
-        states = {f"{f['kind']}/{f['name']}".split("/_weir")[0]: "dropping" if f["dropping"] else f["state"] for f in report["flows"]}
-        return states if report["flows_checked"] else None
+    def states(self):
+        """None while no controller is active."""
+        report = self.health()
+        return states_in(report) if report["flows_checked"] else None
 
     def wait_states(self, wanted, meanwhile=lambda: None):
         wait_until(lambda: (meanwhile(), self.states())[1] == wanted, 90, lambda: f"not {wanted}: {self.ctl('health', check=False)}", every=1)
@@ -122,8 +126,8 @@ def test_stuck_flows_are_named_to_those_who_may_see_them(rig, subscribers):
             rig.wait_states(wanted, lambda: sns.publish(TopicArn=typo, Message="lost"))
             user = rig.admin.user(policy("weir:DescribeCluster"), policy("firehose:Describe*", "arn:aws:firehose:*:*:deliverystream/files"))
             for caller, visible in ((rig.admin, set(wanted)), (user, {"delivery/files", "archive/"})):
-                assert set(rig.states(caller)) == visible
                 report, metrics = rig.health(caller), caller.run("weirctl", "metrics", "all").stdout
+                assert (set(states_in(report)), report["flows_checked"]) == (visible, caller is rig.admin)
                 assert set(re.findall(r'weir_flow_unhealthy\{flow="(.*?)"', metrics)) == {flow["id"] for flow in report["flows"]}
                 shown = sorted((f["code"], f["subject"]["name"]) for f in report["findings"])
                 Browser(cluster.env["WEIR_CONSOLE_URL"], caller.key).until(
