@@ -36,6 +36,7 @@ def prepare(world):
     sns = world.client("sns")
     arn = sns.create_topic(Name="alarms")["TopicArn"]
     sns.subscribe(TopicArn=arn, Protocol="sqs", Endpoint=arn.replace("sns", "sqs"))
+    world.admin.until(lambda reply: reply["applications"], "GET /apps")
 
 
 def wait_healthy(world):
@@ -211,4 +212,4 @@ def full_disk(world):
 
 if __name__ == "__main__":
     sys.exit(run_cases(__doc__, (one_broker, two_brokers, frozen_broker, all_controllers, started_without_controllers,
-                                 expired_certificate, a_move_shows_its_progress, full_disk), deliveries=0, analysts=0))
+                                 expired_certificate, a_move_shows_its_progress, full_disk), deliveries=1, analysts=0))
