@@ -118,6 +118,12 @@ def test_results_move_to_other_windows(own_cluster):
                                                *([window._replace(first=n), window._replace(kind="sorted")] for n in (1, 6, 7))])
 
 
+def test_a_window_equals_that_of_another_branch(own_cluster):
+    equal = Text("having", 6, 6, "w < 2", "k", 5, False)
+    others = equal._replace(first=1), equal._replace(second=1)
+    run_chains(own_cluster, random.Random(1), [chain for other in others for chain in ([equal, other], [other, equal], [other, equal, other])])
+
+
 def test_records_move_to_other_windows(own_cluster):
     union = Text("union", 6, 1, "w < 2", "k", 5, False)
     half, chain = union._replace(kind="half"), union._replace(kind="chain", first=1)

@@ -37,6 +37,45 @@ static void find_changes(struct drain_side *side, const struct drain_side *other
     }
 }
 
+/* How many operators with this state hold rows for the output. */
+static size_t count_holders(const struct drain_side *side, uint64_t state, uint16_t output)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        count += (side->feeds[i] & output) && side->diff->operators[i].op->kind->finish &&
+                 side->diff->lineages[i].state == state;
+    }
+    return count;
+}
+
+static void mark_recounted(struct drain_side *side, const struct drain_side *other, uint16_t output)
+{
+    for (size_t i = 0; i < side->diff->plan->operator_count; i++) {
+        const struct op *op = side->diff->operators[i].op;
+        uint64_t state = side->diff->lineages[i].state;
+        if ((side->feeds[i] & output) && op->kind->finish && !op->sets_time &&
+            count_holders(side, state, output) != count_holders(other, state, output)) {
+            side->changes[i] |= output;
+        }
+    }
+}
+
+/* Equal windows are matched whichever branch they are in. If their number changes, a branch could be
+ * drained and also inherit a full window, or get neither. So all of them count as changed. */
+static void find_ambiguous(struct drain_side *before, struct drain_side *after)
+{
+    uint32_t closing = 0;
+    for (size_t i = 0; i < before->diff->plan->operator_count; i++) {
+        closing |= before->changes[i];
+    }
+    for (size_t i = 0; i < after->diff->plan->output_count; i++) {
+        if (closing >> i & 1) {
+            mark_recounted(before, after, (uint16_t)(1U << i));
+            mark_recounted(after, before, (uint16_t)(1U << i));
+        }
+    }
+}
+
 void drain_mark_downstream(struct op *op, void *context)
 {
     bool *marks = context;
@@ -201,6 +240,7 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
     }
     find_changes(&before, &after, same_watermark, moving);
     find_changes(&after, &before, same_watermark, moving);
+    find_ambiguous(&before, &after);
     for (size_t i = 0; i < plan->operator_count; i++) { /* a new output follows the others */
         bool is_taken_over = (after.feeds[i] & ~after.changes[i]) != 0;
         after.changes[i] &= is_taken_over ? (uint16_t)existing : UINT16_MAX;
