@@ -184,7 +184,7 @@ def test_503_discards_nothing_and_holds_only_what_follows(cluster, admin, new_fl
 
 def test_health_names_the_command_that_frees_a_shard(cluster, new_flow):
     def advice():
-        return re.search(r"503 to (\S+), so its shard waits;[^;]*weirctl delivery reject (\S+) ID",
+        return re.search(rf"503 to (\S+), so its shard waits;[^;]*weirctl delivery reject (mapping\.{flow.mapping['UUID']}) ID",
                          cluster.run("weirctl", "health", "--json", check=False).stdout)
 
     done = []
