@@ -109,10 +109,14 @@ class S3(http.server.BaseHTTPRequestHandler):
     def respond(self, store, key, body):
         if not self.is_signed():
             return 403, "SignatureDoesNotMatch"
-        if key.split("/")[0] != "raw":
+        if re.split("[/?]", key)[0] != "raw":
             return (301, "PermanentRedirect") if key.startswith("far/") else (404, "NoSuchBucket")
+        if self.command == "GET" and "list-type=2" in key:
+            prefix = "raw/" + key.partition("&prefix=")[2]
+            found = "".join(f"<Contents><Key>{name[4:]}</Key></Contents>" for name in sorted(store.objects) if name.startswith(prefix))
+            return 200, f"<ListBucketResult>{found}</ListBucketResult>".encode()
         if self.command == "GET":
-            return (200, "") if key in store.objects else (404, "NoSuchKey")
+            return (200, store.objects[key]) if key in store.objects else (404, "NoSuchKey")
         if self.command == "DELETE":
             store.objects.pop(key, None)
             return 204, ""
@@ -125,8 +129,8 @@ class S3(http.server.BaseHTTPRequestHandler):
 
     def do_PUT(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        code, error = self.respond(self.server.store, urllib.parse.unquote(self.path[1:]), body)
-        text = f"<Error><Code>{error}</Code></Error>".encode() if error else b""
+        code, reply = self.respond(self.server.store, urllib.parse.unquote(self.path[1:]), body)
+        text = f"<Error><Code>{reply}</Code></Error>".encode() if code >= 300 else reply or b""
         self.send_response(code)
         self.send_header("x-amz-bucket-region", "eu-west-3")
         self.send_header("Content-Length", str(len(text)))

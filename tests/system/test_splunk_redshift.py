@@ -4,7 +4,7 @@ import itertools
 import json
 
 import pytest
-from harness import ACCOUNT, unique, wait_until
+from harness import ACCOUNT, unique, wait_for, wait_until
 from harness.redshift import Redshift
 from harness.splunk import Indexer
 from harness.store import Store
@@ -168,6 +168,25 @@ def test_each_row_is_loaded_once(cluster, delivery, redshift):
         cluster.local("kill", "delivery-1")
         cluster.local("start", "delivery-1")
     delivery.ends_with(lambda: sorted(redshift.rows), list(range(300)))
+
+
+def test_a_late_file_does_not_replace_that_of_a_repaired_function(cluster, delivery, redshift):
+    def transform(request):
+        first, second = request.json()["records"]
+        return 200, {"records": [first | {"result": "Ok"}, second | {"result": "Ok" if late else "ProcessingFailed"}]}
+
+    def after(statement):
+        if statement.startswith("LOCK") and not late:
+            late.update(delivery.store.objects)
+            cluster.local("kill", "delivery-1")
+            killed.append(True)
+        delivery.store.objects.update(late)
+    redshift.after, late, killed = after, {}, []
+    delivery.ctl("target", "create", f"{delivery.name}-f", "--function", delivery.serve(transform))
+    delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--through", f"{delivery.name}-f", *delivery.backup)
+    wait_until(lambda: killed, 30, "nothing is staged")
+    cluster.local("start", "delivery-1")
+    assert wait_for("the load", 60, lambda: sorted(redshift.rows)) == [1, 2]
 
 
 def test_rejected_rows_count_when_the_response_to_their_commit_is_lost(cluster, delivery, redshift):

@@ -5,7 +5,6 @@ import itertools
 import json
 import random
 import shutil
-import time
 
 import pytest
 
@@ -267,23 +266,6 @@ def test_a_repaired_function_loses_no_row_of_release_1_0(table, subscribers):
     assert table.counted(2) == (0, 2)
     table.put({"id": 3, "v": "later"})
     table.becomes([(2, "even"), (3, "later")], [ODD, EVEN])
-
-
-@pytest.mark.parametrize("directory", ["", "!{timestamp:HH/mm/ss}/"], ids=["one_directory", "two_directories"])
-def test_a_repaired_function_repeats_no_object(table, subscribers, directory):
-    failing, rig, name = picky_function(table, subscribers), table.rig, table.name
-    (rig.lake / f"{name}-1").touch()  # the second partition waits
-    rig.cluster.create(name, shards=1)
-    table.put(ODD)
-    time.sleep(1.1)  # names have seconds
-    table.put(EVEN, BAD)
-    table.ctl("create", "--stream", name, "--target", "lake", "--through", name, "--interval", "3s", "--partition", "p=.id / 4 | floor",
-              "--prefix", f"{name}-!{{partitionKeyFromQuery:p}}/{directory}", "--error-prefix", f"{name}-errors/!{{firehose:error-output-type}}/")
-    rig.waits(name, f"{name}-1")
-    failing.clear()
-    rig.kill_worker()
-    (rig.lake / f"{name}-1").unlink()
-    assert (table.counted(3), rig.lines(f"{name}-0")) == ((3, 0), [json.dumps(ODD), json.dumps(EVEN)])
 
 
 def test_a_repeated_batch_with_failures_moves_to_a_corrected_bucket(table, subscribers):

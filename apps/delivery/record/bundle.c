@@ -112,6 +112,19 @@ static void prefer_large_pages(struct buf *data)
     (void)madvise(data->data - before, before + malloc_usable_size(data->data), MADV_HUGEPAGE);
 }
 
+static void note_position(struct bundle *b, const struct group *group, const struct item *item)
+{
+    const char *type = group->error_type;
+    if (type != NULL && (strcmp(type, GROUP_SOURCE) == 0 || strcmp(type, GROUP_PASSING) == 0)) {
+        return;
+    }
+    bool rises = item->index != b->last.index ? item->index > b->last.index
+                                              : item->sub_sequence > b->last.sub_sequence;
+    b->may_share_positions |= b->has_last && !rises;
+    b->last = *item;
+    b->has_last = true;
+}
+
 enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
                        struct bytes behind, const struct item *item)
 {
@@ -145,6 +158,7 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
         *to = *item;
         to->size = (uint32_t)data.size & ((1U << 26) - 1);
         to->behind = (uint32_t)behind.size & 0x7f;
+        note_position(b, group, item);
     }
     b->bytes += memory_of(group) - before;
     return status;
@@ -186,6 +200,23 @@ void bundle_release(struct bundle *b)
     free(b->groups);
     hash_index_release(&b->index);
     *b = (struct bundle){0};
+}
+
+void group_set_digest(struct group *group, bool with_data)
+{
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, group->id);
+    for (size_t i = 0; i < group->records; i++) {
+        uint8_t position[12];
+        put_u64(position, group->items[i].index);
+        put_u32(position + 8, group->items[i].sub_sequence);
+        sha256_add(&hash, bytes_of(position, sizeof(position)));
+    }
+    if (with_data) {
+        sha256_add(&hash, buf_bytes(&group->data));
+    }
+    sha256_end(&hash, group->digest);
+    group->has_digest = true;
 }
 
 struct group_reader group_reader_at(const struct group *group, size_t first)

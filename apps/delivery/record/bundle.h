@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "base/hash_index.h"
+#include "base/sha256.h"
 #include "lib/delivery/name/prefix.h"
 #include "lib/delivery/spec/spec.h"
 
@@ -37,6 +38,8 @@ struct group {
     uint64_t first_ms;
     bool has_function_failures; /* errors that another call of the function may not repeat */
     struct buf partition_keys;  /* for a function: each record's, behind its size as u32 */
+    bool has_digest;
+    uint8_t digest[SHA256_BYTES]; /* of `id` and its records, for the name of its object */
 };
 
 /* A zeroed struct is empty. */
@@ -48,6 +51,9 @@ struct bundle {
     uint64_t data_bytes;     /* of the records in all groups */
     struct buf inherited;    /* for the first group that gets a record */
     uint64_t filtered;       /* records that a filter or the function has left out */
+    struct item last;        /* of the data or errors that were added */
+    bool has_last;
+    bool may_share_positions; /* their positions did not always rise, as after a split */
 };
 
 /* The group of these values, made when it is not there. NULL: out of memory. */
@@ -63,6 +69,9 @@ void bundle_release(struct bundle *bundle);
 /* An empty bundle, which has taken over the memory of this one's records if they are one large group:
  * fresh pages cost more than what is copied into them. This one is only fit to be released. */
 struct bundle bundle_heir(struct bundle *bundle);
+
+/* Sets the digest of a complete group from its records' positions, and with `with_data` their data. */
+void group_set_digest(struct group *group, bool with_data);
 
 /* The records of a group, one after another. */
 struct group_reader {

@@ -163,6 +163,18 @@ static bool make_ready(struct course *c)
     return good;
 }
 
+/* Keeps release 1.0 from repeating the window under other names. False: stopped. */
+static bool note_digests(struct course *c)
+{
+    struct window_note note = c->note;
+    note.has_digests |= has_function_partitions(&c->transfer.plan->spec);
+    if (note.has_digests != c->note.has_digests && !lane_store_note(c->lane, &note)) {
+        return false;
+    }
+    c->note = note;
+    return true;
+}
+
 /* ---- a move ---- */
 
 static bool has_data(const struct bundle *bundle)
@@ -317,7 +329,7 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
     struct retry retry = {0};
     while (!atomic_load(&lane->stop)) {
         c.is_ready = c.is_ready || make_ready(&c);
-        if (c.is_ready && transfer_send(&c.transfer)) {
+        if (c.is_ready && note_digests(&c) && transfer_send(&c.transfer)) {
             retry_done(&retry, lane);
             return transfer_store_counts(&c.transfer, span);
         }

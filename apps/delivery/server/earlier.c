@@ -133,10 +133,36 @@ static enum status search_directory(struct name_search *search, const struct tar
     }
 }
 
+/* The names of release 1.0 do not say which records an object has, so the bodies are compared. */
+static enum status find_without_digest(const struct sending *s, const struct target *target,
+                                       struct group group, struct object object, struct buf *out,
+                                       struct error *error)
+{
+    AUTO(buf_release) struct buf stored = {0};
+    const struct parcel *parcel = &s->transfer->parcel;
+    group.has_digest = false;
+    enum status status = object_name(parcel->delivery, s->plan, &parcel->origin, &group, out);
+    if (status != STATUS_OK) {
+        return error_set(error, status, "%s", status_text(status));
+    }
+    const struct object old = {.bucket = object.bucket, .key = buf_bytes(out)};
+    status = objects_get(sink_objects(s->sink), target, &old, &stored, error);
+    if (status != STATUS_OK || !bytes_equal(buf_bytes(&stored), object.body)) {
+        out->size = 0;
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
 enum status find_earlier_object(const struct sending *s, const struct target *target,
-                                const struct group *group, struct buf *out, struct error *error)
+                                const struct group *group, struct object object, struct buf *out,
+                                struct error *error)
 {
     const struct transfer *t = s->transfer;
+    if (group->has_digest) {
+        return t->is_repeated || t->lane == NULL
+                   ? find_without_digest(s, target, *group, object, out, error)
+                   : STATUS_OK;
+    }
     if (!t->is_repeated || s->plan->spec.function[0] == '\0' || group->error_type != NULL) {
         return STATUS_OK;
     }

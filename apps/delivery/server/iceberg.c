@@ -285,6 +285,12 @@ enum status iceberg_stage(const struct sending *s, const struct place *place, st
     AUTO(open_table_release) struct open_table table = {.plan = s->plan};
     const struct parcel parcel = progress_parcel(s, p);
     struct table_mark mark = committer_mark(s->transfer, &parcel);
+    if (has_function_partitions(&s->plan->spec)) { /* each partition has a mark of its own */
+        p->receipt.is_absent = true;
+        return error_set(error, STATUS_INVALID,
+                         "an Iceberg table cannot have both a function and partition keys; "
+                         "update the delivery with --partition '' --prefix ''");
+    }
     committer_announce(s->transfer);
     enum status status = find_catalog(s->transfer->worker, s->sink, place, &table, error);
     status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;

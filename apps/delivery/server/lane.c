@@ -220,7 +220,8 @@ static struct window_input newest_input(const struct lane *lane, uint32_t run_nu
         .type = WINDOW_UPDATE,
         .note = {.version = lane->newest->version,
                  .run = run_number,
-                 .tag = window_tag(run_number, lane->noise)},
+                 .tag = window_tag(run_number, lane->noise),
+                 .has_digests = has_function_partitions(spec)},
         .limits = {.bytes = spec->size < share ? spec->size : share,
                    .records = spec->records == 0 ? UINT64_MAX : spec->records,
                    .interval_ms = spec->interval_ms}};

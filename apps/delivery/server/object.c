@@ -53,6 +53,38 @@ static struct dress dress_of(const struct spec *spec, const struct group *group)
                           .converts = converts};
 }
 
+bool has_function_partitions(const struct spec *spec)
+{
+    return spec->function[0] != '\0' && spec->key_count > 0 && !spec->routes;
+}
+
+void object_digest_errors(const struct spec *spec, struct group *group)
+{
+    if (spec->function[0] == '\0') {
+        return;
+    }
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, group->id);
+    for (struct bytes rest = buf_bytes(&group->data); rest.size > 0;) {
+        AUTO(arena_release) struct arena arena = {0};
+        const uint8_t *end = memchr(rest.data, '\n', rest.size);
+        struct bytes line =
+            bytes_of(rest.data, end == NULL ? rest.size : (size_t)(end - rest.data) + 1);
+        struct failure failure;
+        if (!failure_read(line, &arena, &failure)) {
+            failure = (struct failure){.record = line};
+        }
+        uint8_t head[16]; /* without the error's text and attempts, which vary */
+        put_u64(head, failure.arrival_ms);
+        put_u64(head + 8, failure.record.size);
+        sha256_add(&hash, bytes_of(head, sizeof(head)));
+        sha256_add(&hash, failure.record);
+        rest = bytes_of(rest.data + line.size, rest.size - line.size);
+    }
+    sha256_end(&hash, group->digest);
+    group->has_digest = true;
+}
+
 enum status object_name(const char *delivery, const struct plan *plan,
                         const struct name_origin *origin, const struct group *group,
                         struct buf *out)
@@ -67,15 +99,7 @@ enum status object_name(const char *delivery, const struct plan *plan,
                                          .version = plan->version,
                                          .is_key = plan->spec.names_are_keys &&
                                                    group->error_type == NULL};
-    uint8_t digest[SHA256_BYTES];
-    own.group = group->id;
-    /* A target may keep the first attempt's data, so a repetition must not replace its errors. */
-    if (plan->spec.function[0] != '\0' &&
-        (plan->spec.table[0] != '\0' || group->has_function_failures) &&
-        group->error_type != NULL && strcmp(group->error_type, FAILED_PROCESSING) == 0) {
-        sha256_of(buf_bytes(&group->data), digest);
-        own.group = bytes_of(digest, sizeof(digest));
-    }
+    own.group = group->has_digest ? bytes_of(group->digest, sizeof(group->digest)) : group->id;
     name_facts(plan, group, keys, &facts);
     return name_write(&options, &own, &facts, out);
 }

@@ -97,7 +97,11 @@ static enum status write_files(const struct load *load, const struct group *grou
     AUTO(made_object_release) struct made_object made = {0};
     const struct sending *s = load->s;
     const struct parcel *from = &s->transfer->parcel;
-    enum status status = object_make(from->delivery, s->plan, &from->origin, group, &made);
+    struct group named = *group;
+    if (s->plan->spec.function[0] != '\0') { /* a late upload must not change what COPY reads */
+        group_set_digest(&named, true);
+    }
+    enum status status = object_make(from->delivery, s->plan, &from->origin, &named, &made);
     if (status != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "cannot create a file: %s", status_text(status));
     }

@@ -119,7 +119,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         struct error why = {0};
         bool may_repeat =
             fits && earlier.size == 0 && /* a key that may only write must still deliver */
-            find_earlier_object(s, &place->target, group, &earlier, &why) != STATUS_OK;
+            find_earlier_object(s, &place->target, group, object, &earlier, &why) != STATUS_OK;
         if (earlier.size > 0) {
             object.key = buf_bytes(&earlier);
         }
@@ -137,7 +137,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         if (status == STATUS_OK && may_repeat) {
             trace(
                 TRACE_WARNING, "delivery",
-                "%s, %s: cannot list objects, so these records are stored twice if the function's results have changed: %s",
+                "%s, %s: cannot list or read objects, so these records are stored twice if the function's results have changed: %s",
                 t->parcel.delivery, t->range, why.text);
         }
         if (status == STATUS_OK) {
@@ -190,11 +190,9 @@ static bool put_errors(const struct sending *s, const struct group *like, const 
                        const struct buf *lines, bool is_own)
 {
     AUTO(made_object_release) struct made_object made = {0};
-    const struct group failed = {.id = like->id,
-                                 .error_type = type,
-                                 .data = *lines,
-                                 .first_ms = like->first_ms,
-                                 .has_function_failures = like->has_function_failures};
+    struct group failed = {
+        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
+    object_digest_errors(&s->plan->spec, &failed);
     enum sent sent = make_until_done(s, &failed, is_own, &made) ? SENT_ELSEWHERE : SENT_STOPPED;
     while (sent == SENT_ELSEWHERE) {
         sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &failed, &made, is_own);
@@ -214,7 +212,7 @@ bool send_errors(const struct sending *s, const struct group *like, const char *
     return put_errors(s, like, type, lines, false);
 }
 
-/* The group's object is written, so the group cannot move any more. Its errors alone follow a
+/* The group's object may be written, and then the group cannot move. Its errors alone follow a
  * corrected definition. */
 static bool send_errors_of_object(const struct sending *s, const struct group *group,
                                   const struct buf *lines)
@@ -247,6 +245,11 @@ static enum sent write_object(const struct sending *s, const struct group *group
         const char *type = converts ? FAILED_CONVERSION : FAILED_PROCESSING;
         return put_errors(s, group, type, &made->failed, true) ? SENT : SENT_STOPPED;
     }
+    /* For the reason given at send_errors_before_objects(). */
+    bool errors_first = made->failed.size > 0 && s->plan->spec.function[0] != '\0';
+    if (errors_first && !send_errors_of_object(s, group, &made->failed)) {
+        return SENT_STOPPED;
+    }
     /* Blank records give neither rows nor errors. */
     enum sent sent =
         made->body.size == 0 && converts ? SENT : put_until_done(s, role, group, made, true);
@@ -259,7 +262,8 @@ static enum sent write_object(const struct sending *s, const struct group *group
         CHECK(status == STATUS_OK); /* as in transfer_send() */
         return put_errors(s, group, FAILED_PROCESSING, &made->failed, true) ? SENT : SENT_STOPPED;
     }
-    return sent == SENT && made->failed.size > 0 && !send_errors_of_object(s, group, &made->failed)
+    return sent == SENT && made->failed.size > 0 && !errors_first &&
+                   !send_errors_of_object(s, group, &made->failed)
                ? SENT_STOPPED
                : sent;
 }
@@ -369,7 +373,8 @@ static bool send_errors_before_objects(const struct sending *s)
     bool has_data = false, has_failures = false;
     for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
         has_data = has_data || group_is_in(&t->bundle->groups[i], WINDOW_DATA);
-        has_failures = has_failures || t->bundle->groups[i].has_function_failures;
+        has_failures = has_failures || t->bundle->groups[i].has_function_failures ||
+                       (s->plan->spec.routes && group_is_in(&t->bundle->groups[i], WINDOW_ERRORS));
     }
     struct error why;
     struct place *place =
@@ -417,6 +422,18 @@ static void begin_part(struct transfer *t, enum window_part part)
     atomic_store(&t->failure, OBJECTS_NOT_SENT);
 }
 
+static void digest_groups(struct transfer *t)
+{
+    for (size_t i = 0; i < t->group_count; i++) {
+        struct group *group = &t->bundle->groups[i];
+        if (group_is_in(group, WINDOW_ERRORS)) {
+            object_digest_errors(&t->plan->spec, group);
+        } else if (group_is_in(group, WINDOW_DATA) && has_function_partitions(&t->plan->spec)) {
+            group_set_digest(group, t->bundle->may_share_positions);
+        }
+    }
+}
+
 bool transfer_send(struct transfer *t)
 {
     if (t->is_sent == NULL) {
@@ -425,6 +442,7 @@ bool transfer_send(struct transfer *t)
         t->progress = calloc(t->group_count + 1, sizeof(struct progress *));
         /* The next life of this worker, or another one, begins at the checkpoint again. */
         CHECK(t->is_sent != NULL && t->progress != NULL);
+        digest_groups(t);
     }
     while (send_part(t)) {
         if (t->part == WINDOW_ERRORS) {
@@ -457,6 +475,17 @@ void transfer_release(struct transfer *t)
 
 /* ---- what a target has ---- */
 
+static bool lacks_object(const struct sending *s, const struct target *target, enum place_role role,
+                         const struct group *group)
+{
+    AUTO(made_object_release) struct made_object made = {0};
+    const struct parcel *parcel = &s->transfer->parcel;
+    enum status status = object_name(parcel->delivery, s->plan, &parcel->origin, group, &made.name);
+    const struct object object = object_of(s, role, &made);
+    return status == STATUS_TOO_LARGE ||
+           (status == STATUS_OK && objects_lacks(sink_objects(s->sink), target, &object));
+}
+
 static bool lacks_objects(struct transfer *t)
 {
     const struct sending s = {.transfer = t, .sink = t->sink, .plan = t->plan};
@@ -465,14 +494,14 @@ static bool lacks_objects(struct transfer *t)
     struct place *place = place_of(&s, role, &error);
     bool lacks = place != NULL;
     for (size_t i = 0; i < t->group_count && lacks; i++) {
-        AUTO(made_object_release) struct made_object made = {0};
-        const struct group *group = &t->bundle->groups[i];
-        if (group_is_in(group, t->part) &&
-            object_name(t->parcel.delivery, t->plan, &t->parcel.origin, group, &made.name) !=
-                STATUS_TOO_LARGE) {
-            const struct object object = object_of(&s, role, &made);
-            lacks =
-                made.name.size > 0 && objects_lacks(sink_objects(t->sink), &place->target, &object);
+        struct group group = t->bundle->groups[i];
+        if (!group_is_in(&group, t->part)) {
+            continue;
+        }
+        lacks = lacks_object(&s, &place->target, role, &group);
+        if (lacks && group.has_digest) {
+            group.has_digest = false; /* the name of release 1.0 */
+            lacks = lacks_object(&s, &place->target, role, &group);
         }
     }
     place_drop(place);

@@ -123,11 +123,12 @@ struct object object_of(const struct sending *s, enum place_role role,
 
 /* ---- earlier.c ---- */
 
-/* Appends the name under which an earlier worker has stored this group of data, if a function's results
- * can have changed it. `out` stays empty if there is none. Blocks. Errors as objects_each(). */
+/* Appends the name under which an earlier worker has stored the group's `object`, if a function's results
+ * or an upgrade can have changed it. `out` stays empty if there is none. Blocks.
+ * Errors as objects_each() and objects_get(). */
 NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
-                                          const struct group *group, struct buf *out,
-                                          struct error *error);
+                                          const struct group *group, struct object object,
+                                          struct buf *out, struct error *error);
 
 /* ---- counts.c; any thread of the transfer ---- */
 

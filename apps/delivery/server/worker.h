@@ -260,6 +260,10 @@ size_t object_name_tail_bytes(const struct spec *spec, const struct group *group
 /* As name_time(), for an error prefix that need not end with a slash. Pure. */
 const char *error_object_time(const char *delivery, const char *error_prefix, const char *key);
 void made_object_release(struct made_object *object);
+/* A repetition may sort the records into other partitions, so those are named by their records. */
+bool has_function_partitions(const struct spec *spec);
+/* With a function, a repetition may have other errors. Names this group of error lines by its records. */
+void object_digest_errors(const struct spec *spec, struct group *group);
 
 /* correct.c */
 

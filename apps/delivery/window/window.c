@@ -3,7 +3,7 @@
 #include "apps/delivery/window/mutant.h"
 #include "base/check.h"
 
-enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, NOTE_BYTES = 12, MOVE_BYTES = 8 };
+enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, DIGESTS_FORMAT = 3, NOTE_BYTES = 12, MOVE_BYTES = 8 };
 enum { PART_BITS = 2 }; /* a move's checksum is stored above its part */
 
 int window_mark_compare(struct window_mark a, struct window_mark b)
@@ -44,10 +44,15 @@ bool window_note_move(struct window_note *note, uint32_t version, enum window_pa
     return true;
 }
 
+static uint32_t note_format(bool has_digests, bool has_moves)
+{
+    return has_digests ? DIGESTS_FORMAT : has_moves ? MOVED_FORMAT : NOTE_FORMAT;
+}
+
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX])
 {
     CHECK(note->move_count <= WINDOW_MOVES_MAX);
-    put_u32(out, note->move_count == 0 ? NOTE_FORMAT : MOVED_FORMAT);
+    put_u32(out, note_format(note->has_digests, note->move_count > 0));
     put_u32(out + 4, note->version);
     put_u32(out + 8, window_naming_run(note));
     for (size_t i = 0; i < note->move_count; i++) {
@@ -61,11 +66,14 @@ size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE
 enum status window_note_read(struct bytes bytes, struct window_note *out)
 {
     if (bytes.size < NOTE_BYTES || bytes.size > WINDOW_NOTE_BYTES_MAX ||
-        (bytes.size - NOTE_BYTES) % MOVE_BYTES != 0 ||
-        get_u32(bytes.data) != (bytes.size == NOTE_BYTES ? NOTE_FORMAT : MOVED_FORMAT)) {
+        (bytes.size - NOTE_BYTES) % MOVE_BYTES != 0) {
         return STATUS_INVALID;
     }
     struct window_note note = {.version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8)};
+    note.has_digests = get_u32(bytes.data) == DIGESTS_FORMAT;
+    if (get_u32(bytes.data) != note_format(note.has_digests, bytes.size > NOTE_BYTES)) {
+        return STATUS_INVALID;
+    }
     if (note.run >= TAG_MIN) {
         note.tag = note.run;
         note.run = 0;

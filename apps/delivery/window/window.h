@@ -54,6 +54,7 @@ struct window_note {
     uint32_t version; /* of the definition that gathers it */
     uint32_t run;     /* how often the delivery was told to begin again */
     uint32_t tag;     /* 0: none. It is stored in place of the run, which is then read as 0 */
+    bool has_digests; /* its partitions are named by their records */
     uint32_t move_count;
     struct window_move moves[WINDOW_MOVES_MAX]; /* each applies to what the one before has made */
 };
@@ -69,7 +70,7 @@ bool window_note_move(struct window_note *note, uint32_t version, enum window_pa
 
 enum { WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX };
 /* Returns its size. Only a note with moves has format 2, which releases up to 557dabd reject.
- * Release 1.0 rejects a move with a checksum. */
+ * Release 1.0 rejects a move with a checksum, and format 3, which stands for `has_digests`. */
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX]);
 /* INVALID: of a newer format, or none. */
 NODISCARD enum status window_note_read(struct bytes bytes, struct window_note *out);

@@ -9,7 +9,12 @@ static struct window_note written_and_read(const struct window_note *note, size_
     struct window_note read;
     assert_int_equal(window_note_write(note, bytes), size);
     assert_int_equal(window_note_read(bytes_of(bytes, size), &read), STATUS_OK);
-    assert_memory_equal(&read, note, sizeof(read));
+    assert_int_equal(read.version, note->version);
+    assert_int_equal(read.run, note->run);
+    assert_int_equal(read.tag, note->tag);
+    assert_int_equal(read.has_digests, note->has_digests);
+    assert_int_equal(read.move_count, note->move_count);
+    assert_memory_equal(read.moves, note->moves, sizeof(read.moves));
     return read;
 }
 
@@ -62,6 +67,14 @@ TEST(a_full_note_takes_no_further_move)
     (void)written_and_read(&note, WINDOW_NOTE_BYTES_MAX);
 }
 
+TEST(a_note_keeps_its_naming_with_and_without_moves)
+{
+    struct window_note note = {.version = 1, .has_digests = true};
+    (void)written_and_read(&note, 12);
+    assert_true(window_note_move(&note, 2, WINDOW_DATA));
+    (void)written_and_read(&note, 20);
+}
+
 TEST(a_note_of_another_format_or_size_is_rejected)
 {
     uint8_t bytes[WINDOW_NOTE_BYTES_MAX];
@@ -74,7 +87,7 @@ TEST(a_note_of_another_format_or_size_is_rejected)
     bytes[16] = WINDOW_ERRORS + 1;
     assert_int_equal(window_note_read(bytes_of(bytes, size), &note), STATUS_INVALID);
     bytes[16] = WINDOW_DATA;
-    bytes[0] = 3;
+    bytes[0] = 4;
     assert_int_equal(window_note_read(bytes_of(bytes, size), &note), STATUS_INVALID);
 }
 
