@@ -218,7 +218,8 @@ def test_a_ca_that_one_process_does_not_trust_is_named(c):
     shutil.copy(certs / "ca.crt", certs / "own.crt")
     c.configure("controller-1", f"ca-file = {certs}/own.crt")
     wait_green(c)
-    c.run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=new", "-keyout", f"{certs}/new.key", "-out", f"{certs}/new.crt")
+    c.run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=new", "-days", "730",
+          "-keyout", f"{certs}/new.key", "-out", f"{certs}/new.crt")
     (certs / "ca.crt").write_text((certs / "own.crt").read_text() + (certs / "new.crt").read_text())
     names = re.search(r"URI:.*", c.run("openssl", "x509", "-in", f"{certs}/broker-1.crt", "-noout", "-ext", "subjectAltName").stdout)[0]
     c.run("openssl", "req", "-x509", "-key", f"{certs}/broker-1.key", "-subj", "/CN=broker-1", "-days", "365", "-CA", f"{certs}/new.crt",
