@@ -60,3 +60,9 @@ def test_health_is_watched(cluster):
         assert all(one != other for one, other in zip(reports, reports[1:]))
     assert cluster.run("sh", "-c", "weirctl health --watch | head -n 1").stdout.endswith("Z\n")
     assert cluster.run("weirctl", "health", "--interval", "1s", check=False).returncode == 2
+
+
+def test_a_table_shows_the_longest_name_in_full(cluster):
+    name = "n" * 128
+    cluster.create(name, 1)
+    assert name in cluster.run("weirctl", "stream", "list").stdout.split()

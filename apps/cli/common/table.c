@@ -19,11 +19,15 @@ void table_add(struct table *table, enum table_colour colour, const char *format
         table->failed = true;
         return;
     }
-    struct table_cell *cell = &table->cells[table->count++];
+    struct table_cell *cell = &table->cells[table->count];
     cell->colour = colour;
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(cell->text, sizeof(cell->text), format, arguments);
+    if (vasprintf(&cell->text, format, arguments) < 0) {
+        table->failed = true;
+    } else {
+        table->count++;
+    }
     va_end(arguments);
 }
 
@@ -79,6 +83,9 @@ void table_print(const struct table *table, FILE *file)
 
 void table_release(struct table *table)
 {
+    while (table->count > 0) {
+        free(table->cells[--table->count].text);
+    }
     free(table->cells);
     table->cells = NULL;
 }

@@ -6,12 +6,13 @@
 
 #include "base/bytes.h"
 
-enum { TABLE_COLUMNS_MAX = 12, TABLE_CELL_BYTES = 72 };
+enum { TABLE_COLUMNS_MAX = 12 };
+enum { TABLE_CELL_BYTES = 72 }; /* for callers that wrap or shorten a long text */
 
 enum table_colour { TABLE_PLAIN, TABLE_GOOD, TABLE_BAD, TABLE_FAINT };
 
 struct table_cell {
-    char text[TABLE_CELL_BYTES];
+    char *text; /* owned */
     enum table_colour colour;
 };
 
@@ -25,7 +26,7 @@ struct table {
 
 void table_init(struct table *table, const char *const *headings, size_t columns);
 
-/* The next cell, printf-like; rows fill from left to right. Too long a text is cut. */
+/* The next cell, printf-like; rows fill from left to right. */
 void table_add(struct table *table, enum table_colour colour, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/json_reader.h"
+#include "base/text.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
@@ -152,7 +153,8 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
         json_raw(&json, "schema", bytes_of(row->body, row->body_size));
         json_object_end(&json);
         table_add(&table, TABLE_PLAIN, "%s", row->name);
-        table_add(&table, TABLE_PLAIN, "%.*s", (int)row->body_size, (const char *)row->body);
+        struct bytes start = utf8_cut(bytes_of(row->body, row->body_size), TABLE_CELL_BYTES - 1);
+        table_add(&table, TABLE_PLAIN, "%.*s", (int)start.size, (const char *)start.data);
     }
     json_array_end(&json);
     json_object_end(&json);
