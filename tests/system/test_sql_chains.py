@@ -137,3 +137,10 @@ def test_rows_wait_for_their_peers_during_an_update(own_cluster):
     rows, window, frame = (over._replace(kind=kind) for kind in ("rows", "window", "frame"))
     run_chains(own_cluster, random.Random(1), [[over, frame, over], [frame, over, rows], [window, over, window], [over, window, over],
                                                [over, over._replace(keys="w"), over._replace(first=2)], [over, over._replace(delay=20), over]])
+
+
+def test_a_sort_comes_or_goes(own_cluster):
+    ordered = Text("sorted", 6, 1, "w < 2", "k", 5, False)
+    frame, window = ordered._replace(kind="frame"), ordered._replace(kind="window")
+    run_chains(own_cluster, random.Random(1), [[ordered, frame, ordered._replace(delay=100)], [ordered, window],
+                                               [frame, frame._replace(kind="range", delay=20)]])

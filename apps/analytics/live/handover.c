@@ -27,11 +27,12 @@ struct change {
     bool adds_late_rows;
 };
 
-/* Windows change beside or behind others, so no single time divides closed results from open ones. */
+/* A sort changes, or windows beside or behind others: no time divides closed results from open ones. */
 static bool regroups(const struct shape *a, const struct shape *b)
 {
-    return shape_changes_branches(a, b) ||
-           (a->windows > 0 && a->holders != b->holders && (a->windows > 1 || b->windows > 1));
+    return shape_changes_branches(a, b) || shape_starts_delaying(a, b) ||
+           (a->windows > 0 && a->holders != b->holders &&
+            (a->windows > 1 || b->windows > 1 || a->has_sort));
 }
 
 static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping,
@@ -327,13 +328,13 @@ static bool continues_watermark(const struct comparison *c, const struct output_
     return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
 }
 
-/* Whether a rebuild may give a window the records back that an earlier drain has emitted. */
+/* Whether a rebuild may give a window or watermark the records that an earlier drain has emitted. */
 static bool refills_drained(const struct comparison *c, const struct plan_diff *diff,
                             const struct output_pair *p, const struct plan_output *output)
 {
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
-    bool refills = p->b.windows == 0; /* the records themselves would be written */
-    if (!c->update->follows_drain || p->a.windows == 0) {
+    bool refills = p->a.windows > 0 && p->b.windows == 0; /* it would write the records */
+    if (!c->update->follows_drain || (p->a.windows == 0 && !p->a.holds_open)) {
         return false;
     }
     shape_mark_feeders(diff->after.plan, output, 1, feeds);

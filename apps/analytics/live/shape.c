@@ -177,6 +177,8 @@ static void add_holder(struct shape *shape, struct op *op)
     shape->has_gates |= shape->has_row_driven || shape_is_session(op);
     shape->has_join |= shape_is_join(op);
     shape->has_sort |= is_kind(op, "ORDER BY");
+    shape->delayers +=
+        is_kind(op, "ORDER BY") || (op->own_time && is_kind(op, "wait for rows of the same time"));
     shape->has_stagger |= is_kind(op, "stagger window");
     if (is_kind(op, "stagger window") || (is_kind(op, "window") && op->is_open_ended)) {
         shape->opener = op;
@@ -334,6 +336,11 @@ bool shape_changes_branches(const struct shape *before, const struct shape *afte
     return shape_moves_results(before, after) ||
            (before->windows > 0 && before->branches != after->branches &&
             before->holder_states != after->holder_states && !keeps_branches(before, after));
+}
+
+bool shape_starts_delaying(const struct shape *before, const struct shape *after)
+{
+    return before->windows == 0 && after->windows > 0 && after->delayers == after->windows;
 }
 
 bool shape_shortens_within(const struct shape *before, const struct shape *after)

@@ -33,6 +33,7 @@ struct shape {
     int64_t first_end_ms; /* the sum of operator_kind.first_end, which shows a window's offset */
     size_t clock_count;
     size_t windows;  /* of `holders` */
+    size_t delayers; /* those of them that emit each row as it came, only later */
     int64_t held_ms; /* how long rows are held by arrival time */
     bool holds_open; /* or for as long as the records want */
     /* A row that it has given may have a later time than one that it still holds. */
@@ -75,6 +76,9 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
 bool shape_changes_branches(const struct shape *before, const struct shape *after);
 /* The same, by filters behind the windows, which may therefore keep their state. */
 bool shape_moves_results(const struct shape *before, const struct shape *after);
+
+/* Whether rows that passed at once now wait for a sort or their peers. A rebuild would hold written ones. */
+bool shape_starts_delaying(const struct shape *before, const struct shape *after);
 
 /* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
 bool shape_shortens_within(const struct shape *before, const struct shape *after);
