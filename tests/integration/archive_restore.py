@@ -515,19 +515,24 @@ def a_lost_store_is_filled_again(options):
 
 
 def a_copy_of_the_store_gets_the_newest_records(options):
-    """Those that went into packs between the copying and the change of the target."""
+    """Those that went into packs between the copying and the change of the target, once it has the newest state."""
     with archived(options.bin) as archive:
         cluster, records = archive.cluster, archive.create("quiet", local="24h")
         records.put(100)
         wait_safe(archive)
         cluster.local("kill", "archivist-1")
         copy = shutil.copytree(archive.store.path, os.path.join(cluster.dir, "copy"))
+        cluster.create("changes-the-state", 1)
         cluster.local("start", "archivist-1")
         records.put(100)
         wait_safe(archive)
         cluster.run("weirctl", "delivery", "target", "update", "lake", "--folder", copy)
-        archive.store.path = copy
         records.put(100)
+        archive.wait("the old copy is rejected", lambda: "lacks the newest uploads" in cluster.run("weirctl", "archive", "status").stdout)
+        for name in archive.store.sizes():
+            if "/state/" in name:
+                shutil.copy(os.path.join(archive.store.path, name), os.path.join(copy, name))
+        archive.store.path = copy
         wait_safe(archive)
         lose(cluster)()
         fetch_state(archive)
