@@ -40,9 +40,10 @@ TEST(other_errors_of_a_function_do_not_replace_those_of_a_table)
     struct buf names[3] = {0};
     plan.zone = zone_utc();
     for (size_t i = 0; i < 3; i++) {
-        const struct group group = {
+        struct group group = {
             .error_type = FAILED_PROCESSING,
             .data = {.data = (uint8_t *)(uintptr_t)lines[i], .size = strlen(lines[i])}};
+        object_digest_errors(&plan.spec, &group);
         assert_int_equal(object_name("raw", &plan, &origin, &group, &names[i]), STATUS_OK);
     }
     assert_true(bytes_equal(buf_bytes(&names[0]), buf_bytes(&names[1])));
