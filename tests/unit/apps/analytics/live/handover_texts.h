@@ -97,7 +97,7 @@ static inline struct plan *plan_of(struct text text)
 
 /* Unions of a long and a short window. */
 #define ONE_BRANCH(where)    TUMBLE(HALF(0) " AND " where, 30) " UNION ALL " TUMBLE(HALF(1), 2)
-#define BOTH_BRANCHES(where) TUMBLE(HALF(0) where, 30) " UNION ALL " TUMBLE(HALF(1) where, 2)
+#define BOTH_BRANCHES(where) TUMBLE(HALF(0) "" where, 30) " UNION ALL " TUMBLE(HALF(1) "" where, 2)
 #define BOTH_HAVING(n)  \
     TUMBLE(HALF(0), 30) \
     " HAVING COUNT(*) > " #n " UNION ALL " TUMBLE(HALF(1), 2) " HAVING COUNT(*) > " #n
