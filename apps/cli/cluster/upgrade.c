@@ -161,3 +161,34 @@ void upgrade_judge(const struct upgrade_process *processes, size_t count, upgrad
     judge_order(&j);
     choose_next(&j);
 }
+
+/* A replica whose disk is gone keeps its last match, so only one that has risen counts. */
+static bool has_caught_up(const struct weir_replica *before, uint64_t commit,
+                          const struct weir_shard *later)
+{
+    for (uint32_t r = 0; later != NULL && r < later->replica_count; r++) {
+        const struct weir_replica *now = &later->replicas[r];
+        if (now->known && now->broker_id == before->broker_id &&
+            now->disk_gen == before->disk_gen) {
+            return now->in_sync || (before->known && now->alive && now->connected &&
+                                    now->match > before->match && now->match >= commit);
+        }
+    }
+    return false;
+}
+
+uint64_t upgrade_count_lagging(const struct weir_stream *first, const struct weir_stream *later)
+{
+    uint64_t count = 0;
+    for (uint32_t s = 0; s < first->shard_count; s++) {
+        const struct weir_shard *shard = &first->shards[s];
+        bool is_listed = later != NULL && later->id == first->id && s < later->shard_count &&
+                         later->shards[s].number == shard->number;
+        for (uint32_t r = 0; shard->status_known && r < shard->replica_count; r++) {
+            const struct weir_replica *replica = &shard->replicas[r];
+            count += !replica->in_sync &&
+                     !has_caught_up(replica, shard->commit, is_listed ? &later->shards[s] : NULL);
+        }
+    }
+    return count;
+}

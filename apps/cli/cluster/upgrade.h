@@ -1,12 +1,13 @@
 /* What an operator must know before one more process of a running cluster is stopped, for what its
  * processes run: releases too far apart, an order that is not the documented one, formats that the
- * others do not read; and which process is next. Pure. */
+ * others do not read; which replicas lag; and which process is next. Pure. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include <weir/admin.h>
 #include <weir/process.h>
 
 struct upgrade_process {
@@ -28,3 +29,8 @@ typedef void upgrade_say(void *to, enum upgrade_word word, const char *text);
 /* Brokers before controllers, the active one last; within each, in the order given. */
 void upgrade_judge(const struct upgrade_process *processes, size_t count, upgrade_say *say,
                    void *to);
+
+/* The replicas that were not in sync in `first`, and have not reached that commit offset in a `later`
+ * description of the stream (NULL: there is none yet). One look is not enough: two replicas commit a
+ * record, so on a busy shard the third is nearly always a little behind. */
+uint64_t upgrade_count_lagging(const struct weir_stream *first, const struct weir_stream *later);

@@ -8,10 +8,11 @@
 #include "apps/cli/cluster/upgrade.h"
 #include "apps/status/risks.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "client/admin/admin.h"
 #include "lib/flow/flow.h"
 
-enum { STREAM_REPLICAS = 3, ANSWER_MS = 5000, WARNINGS_MAX = 64 };
+enum { STREAM_REPLICAS = 3, ANSWER_MS = 5000, CATCH_UP_MS = 500, WARNINGS_MAX = 64 };
 
 /* What speaks against stopping one more process now. */
 struct verdict {
@@ -96,6 +97,28 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
     }
 }
 
+/* Describes the streams again after a pause, and frees them. Once a replica still lags, the verdict
+ * is known, and the other streams count as they were. */
+static uint64_t count_still_lagging(struct program *program, struct weir_stream **streams,
+                                    size_t count)
+{
+    uint64_t lag = 0;
+    clock_sleep_ms(count > 0 ? CATCH_UP_MS : 0);
+    for (size_t i = 0; i < count; i++) {
+        struct weir_stream *later = NULL;
+        struct weir_error error;
+        if (lag == 0 && weir_stream_describe(program->client, streams[i]->name, true,
+                                             program->timeout_ms, &later, &error) == WEIR_OK) {
+            lag += upgrade_count_lagging(streams[i], later);
+            weir_stream_free(later);
+        } else {
+            lag += upgrade_count_lagging(streams[i], NULL);
+        }
+        weir_stream_free(streams[i]);
+    }
+    return lag;
+}
+
 /* Every open shard with all its replicas, and all of them up to date. */
 static enum weir_status judge_shards(struct program *program, struct verdict *v,
                                      struct weir_error *error)
@@ -106,7 +129,14 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
     if (status != WEIR_OK) {
         return status;
     }
-    uint64_t lag = 0, few = 0, unknown = 0;
+    struct weir_stream **behind = calloc(list->count + 1, sizeof(struct weir_stream *));
+    if (behind == NULL) {
+        weir_stream_list_free(list);
+        *error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        return error->status;
+    }
+    size_t behind_count = 0;
+    uint64_t few = 0, unknown = 0;
     for (size_t i = 0; i < list->count && status == WEIR_OK; i++) {
         struct weir_stream *stream;
         status = weir_stream_describe(program->client, list->streams[i].name, true,
@@ -119,16 +149,17 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
             const struct weir_shard *shard = &stream->shards[s];
             bool all = shard->replica_count >= STREAM_REPLICAS;
             unknown += shard->leader[0] != '\0' && !shard->status_known ? 1 : 0;
-            for (uint32_t r = 0; shard->status_known && r < shard->replica_count; r++) {
-                lag += shard->replicas[r].in_sync ? 0 : 1;
-            }
             few += !all && strcmp(shard->state, "DELETED") != 0 ? 1 : 0;
         }
-        if (status == WEIR_OK) {
+        if (status == WEIR_OK && upgrade_count_lagging(stream, NULL) > 0) {
+            behind[behind_count++] = stream;
+        } else if (status == WEIR_OK) {
             weir_stream_free(stream);
         }
     }
     weir_stream_list_free(list);
+    uint64_t lag = count_still_lagging(program, behind, behind_count);
+    free(behind);
     if (lag > 0) {
         against(v, "%" PRIu64 " replicas are not in sync", lag);
     }
