@@ -71,8 +71,9 @@ def arrival_time_becomes_event_time(cluster):
     app = Application(cluster, "behind", "", range(10))
     app.wait_for(range(10))
     app.define("update", WITHIN % 1)
+    wait_until(lambda: "behind: the update keeps" in cluster.log("analyst-1"), 60, lambda: "no migration", every=0.3)
     app.put(range(10, 20))
-    wait_until(lambda: set(app.times()) == set(range(19)), 60, lambda: f"{app.times()}", every=0.3)
+    app.wait_for(range(19))
 
 
 def main():

@@ -48,7 +48,7 @@ def sql_of(text, name):
 
 def refills(old, new):
     """Whether a new window is meant to include records that were already written: see "Updates" in sql-time.md."""
-    return (old.kind == "rows" and new.kind != "rows") or (old.kind == new.kind == "window" and old.first % new.first != 0)
+    return (old.kind == "rows" and new.kind in ("window", "chain", "union", "having")) or (old.kind == new.kind == "window" and old.first % new.first != 0)
 
 
 def random_chain(rng):
@@ -144,3 +144,9 @@ def test_a_sort_comes_or_goes(own_cluster):
     frame, window = ordered._replace(kind="frame"), ordered._replace(kind="window")
     run_chains(own_cluster, random.Random(1), [[ordered, frame, ordered._replace(delay=100)], [ordered, window],
                                                [frame, frame._replace(kind="range", delay=20)]])
+
+
+def test_rows_begin_to_wait(own_cluster):
+    rows = Text("rows", 6, 1, "w < 2", "k", 20, False)
+    frame = rows._replace(kind="frame")
+    run_chains(own_cluster, random.Random(1), [[frame, rows, frame], *([rows, rows._replace(kind=kind)] for kind in ("frame", "range", "sorted", "half"))])

@@ -246,3 +246,45 @@ def test_an_output_gains_or_loses_state_after_a_crash_by_shard(own_cluster, lose
     wait_for("the new version", 60, lambda: describe(c)["state"] == "RUNNING")
     pass_row()
     assert sums_of(c, "o") == Counter(range(7))
+
+
+@pytest.mark.parametrize("stop, tasks, order", [("kill", "1", "ts, k"), ("term", "2", "ts, k"), ("kill", "2", "ts WITHIN INTERVAL '20' SECOND")])
+def test_rows_by_shard_begin_to_wait_for_a_sort(own_cluster, stop, tasks, order):
+    c = own_cluster
+    watermark = "" if "WITHIN" in order else ", WATERMARK FOR ts AS ts - INTERVAL '20' SECOND"
+    sql = f"CREATE TABLE e (k INT, ts TIMESTAMP(3){watermark}); CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, ts FROM e %s;"
+
+    def written():
+        return sorted(row[0] for row in rows_of(c, "o") if row[0] < 9000)
+
+    c.create("e", 2)
+    c.create("o", 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql % "")
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == int(tasks))
+    feed(c, range(10))
+    wait_for("the first rows", 60, lambda: len(written()) == 10)
+    c.local(stop, "analyst-1")
+    feed(c, range(10, 15))
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % f"ORDER BY {order}")
+    c.local("start", "analyst-1")
+    wait_for("the migration", 60, lambda: "the update keeps" in c.log("analyst-1"))
+    feed(c, [15])
+    feed(c, range(9000, 9020))
+    wait_for("the last rows", 60, lambda: 15 in written())
+    assert written() == list(range(16))
+
+
+def test_rows_begin_to_wait_for_a_temporal_join(own_cluster):
+    c = own_cluster
+    time = "ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '20' SECOND"
+    sql = f"CREATE TABLE e (k INT, {time}); CREATE STREAM o WITH ('stream' = 'o') AS SELECT e.k, %s;"
+    table = f"CREATE TABLE r (k INT, n INT, {time}, PRIMARY KEY (k) NOT ENFORCED);"
+    for name in "ero":
+        c.create(name, 1)
+    c.run("weir", "put", "r", stdin=lines({"k": k, "n": 1, "ts": stamp(0)} for k in range(91)))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "1 AS n FROM e")
+    feed(c, range(90))
+    wait_for("the first rows", 60, lambda: len(rows_of(c, "o")) == 90)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=table + sql % "n FROM e JOIN r FOR SYSTEM_TIME AS OF e.ts ON e.k = r.k")
+    c.run("weir", "put", "r", stdin=lines([{"k": -1, "n": 1, "ts": stamp(9000)}]))
+    assert not finish(c, 90)

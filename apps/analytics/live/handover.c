@@ -364,8 +364,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         const struct output_pair p = pair_of(c, &plan->outputs[i]);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
         bool moves_results = !is_updating && shape_moves_results(&p.a, &p.b);
-        bool repeats =
-            moves_results || (may_repeat(c, &p) && !is_updating && old->has_state && changes_state);
+        bool overlaps = old->has_state ? may_repeat(c, &p) : p.old != SIZE_MAX && p.b.delays_rows;
+        bool repeats = moves_results || (overlaps && !is_updating && changes_state);
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_inexact = refills || (repeats && !is_exact(c, &p));
         /* A plan without state has no migration, in which some outputs could rewind and others not. */

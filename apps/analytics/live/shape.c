@@ -169,6 +169,34 @@ static void add_values(struct shape *shape, unsigned flags, uint32_t sum)
     add_feeder(shape, flags & STEERS_GATE ? flags : flags & FEEDS_CLOCK, sum);
 }
 
+static bool is_delayer(const struct op *op)
+{
+    return is_kind(op, "ORDER BY") ||
+           (op->own_time && is_kind(op, "wait for rows of the same time"));
+}
+
+/* A walk from the inputs that ends where rows are combined into results. */
+struct row_walk {
+    bool is_delayed;
+    bool reached[2][PLAN_OPERATORS_MAX]; /* by is_delayed and op.number */
+};
+
+static void follow_rows(struct op *op, void *context)
+{
+    struct row_walk *walk = context;
+    bool was_delayed = walk->is_delayed;
+    bool delays = is_delayer(op) || watermark_side_at(op, 0) || shape_is_join(op);
+    bool passes = delays || !holds_rows(op) || is_kind(op, "wait for rows of the same time") ||
+                  is_kind(op, "wait for the other side of the join") ||
+                  is_kind(op, "wait for the join's last pairs");
+    walk->is_delayed |= delays;
+    if (passes && !walk->reached[walk->is_delayed][op->number]) {
+        walk->reached[walk->is_delayed][op->number] = true;
+        operator_each_reader(op, follow_rows, walk);
+    }
+    walk->is_delayed = was_delayed;
+}
+
 static void add_holder(struct shape *shape, struct op *op)
 {
     bool is_keyed = shape_is_session(op) || shape_is_join(op);
@@ -177,8 +205,7 @@ static void add_holder(struct shape *shape, struct op *op)
     shape->has_gates |= shape->has_row_driven || shape_is_session(op);
     shape->has_join |= shape_is_join(op);
     shape->has_sort |= is_kind(op, "ORDER BY");
-    shape->delayers +=
-        is_kind(op, "ORDER BY") || (op->own_time && is_kind(op, "wait for rows of the same time"));
+    shape->delayers += is_delayer(op);
     shape->has_stagger |= is_kind(op, "stagger window");
     if (is_kind(op, "stagger window") || (is_kind(op, "window") && op->is_open_ended)) {
         shape->opener = op;
@@ -251,6 +278,7 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
     struct plan *plan = side->plan;
     uint8_t flags[PLAN_OPERATORS_MAX] = {0};
     struct shape shape = {0};
+    struct row_walk walk = {0};
     find_feeders(plan, side->lineages, plan->streams[output->stream].op, flags);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (flags[i] != 0) {
@@ -273,7 +301,9 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
         uint32_t sum = crc32c(format_sum(&input->format), input->source.data, input->source.size);
         add_feeder(&shape, own, sum);
         shape.sources += own != 0 ? sum : 0;
+        follow_rows(plan->streams[input->stream].op, &walk);
     }
+    shape.delays_rows = walk.reached[true][plan->streams[output->stream].op->number];
     shape.overtakes |= shape.has_union;
     return shape;
 }

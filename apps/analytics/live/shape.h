@@ -38,6 +38,7 @@ struct shape {
     bool holds_open; /* or for as long as the records want */
     /* A row that it has given may have a later time than one that it still holds. */
     bool overtakes;
+    bool delays_rows;       /* some wait for a watermark, sort or join, and enter no window */
     bool has_window_starts; /* as the times of results */
     bool has_gates;         /* windows that other rows would close at other times */
     bool has_row_driven;    /* windows that only a later row closes */

@@ -124,7 +124,7 @@ static void vary(struct text *t, struct rng *rng, unsigned odds, enum kind least
 /* Whether a new window is meant to include written records: see "Updates" in sql-time.md. */
 static bool refills(const struct text *a, const struct text *b)
 {
-    return (a->kind == ROWS && b->kind != ROWS) ||
+    return (a->kind == ROWS && b->kind >= WINDOW && b->kind <= HAVING && b->kind != HALF) ||
            (a->kind == FRAME && b->kind >= WINDOW && b->kind <= LAST) ||
            (a->kind == WINDOW && b->kind == WINDOW && a->first % b->first != 0);
 }
@@ -375,9 +375,7 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
     memset(&w, 0, sizeof(w));
     rng_init(&rng, seed);
     enum kind least = seed % 4 == 0 ? FRAME : ROWS; /* these seldom hold a row at an update */
-    while (w.versions[0].text.kind == ROWS) {
-        vary(&w.versions[0].text, &rng, 1, least);
-    }
+    vary(&w.versions[0].text, &rng, 1, least);
     ends[0] = rng_between(&rng, 10, 120);
     for (size_t i = 1; i < VERSIONS; i++) {
         w.versions[i].text = next_text(&w.versions[i - 1].text, &rng, least);
