@@ -288,3 +288,20 @@ def test_rows_begin_to_wait_for_a_temporal_join(own_cluster):
     c.run("weirctl", "sql", "update", "a", "-", stdin=table + sql % "n FROM e JOIN r FOR SYSTEM_TIME AS OF e.ts ON e.k = r.k")
     c.run("weir", "put", "r", stdin=lines([{"k": -1, "n": 1, "ts": stamp(9000)}]))
     assert not finish(c, 90)
+
+
+def test_a_drain_keeps_the_versions_of_a_table(own_cluster):
+    c = own_cluster
+    time = "ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' MINUTE"
+    sql = f"CREATE TABLE e (k INT, {time}); CREATE STREAM o WITH ('stream' = 'o') AS SELECT e.k, %s;"
+    table = f"CREATE TABLE r (k INT, n INT, {time}, PRIMARY KEY (k) NOT ENFORCED);"
+    for name in "ero":
+        c.create(name, 1)
+    c.run("weir", "put", "r", stdin=lines([{"k": 50, "n": 1, "ts": stamp(0)}, {"k": 50, "n": 2, "ts": stamp(100)}]))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "1 AS n FROM e")
+    feed(c, [*range(50), 300])
+    wait_for("the first rows", 60, lambda: len(rows_of(c, "o")) == 51)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=table + sql % "n FROM e JOIN r FOR SYSTEM_TIME AS OF e.ts ON e.k = r.k")
+    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
+    c.run("weir", "put", "r", stdin=lines([{"k": -1, "n": 1, "ts": stamp(9000)}]))
+    assert finish(c, 50) == {300: 1}

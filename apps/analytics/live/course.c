@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "lib/sql/operator/codec.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/temporal.h"
 
 enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
 
@@ -273,6 +274,8 @@ void course_empty(struct course *course, const struct drain *drain, struct plan_
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (drain->empties[i] && shape_is_join(plan->operators[i])) {
             join_freeze(plan->operators[i]);
+        } else if (operator_is_temporal(plan->operators[i])) {
+            temporal_freeze(plan->operators[i]);
         }
     }
     drain_operators(plan, drain->empties);

@@ -14,6 +14,7 @@ struct temporal {
     int64_t joined;        /* the latest time as of which the table was read */
     struct batch *out;
     struct arena texts; /* of its rows */
+    bool is_frozen;     /* see temporal_freeze() */
 };
 
 static struct table_rows *rows_of_table(struct temporal *t)
@@ -23,6 +24,9 @@ static struct table_rows *rows_of_table(struct temporal *t)
 
 static void raise_horizon(struct temporal *t, int64_t now)
 {
+    if (t->is_frozen) {
+        return;
+    }
     table_rows_raise_horizon(&t->own, time_before(now, t->options.lag_ms + GRACE_MS));
     if (t->op.table) {
         table_follow_horizons(t->op.table);
@@ -122,7 +126,7 @@ static void add_pair(struct temporal *t, const struct arrival *a, struct bytes p
 static void read_table(struct temporal *t, const struct arrival *a)
 {
     struct bytes partner = {0};
-    if (a->has_key && t->options.times[TEMPORAL_STREAM] && a->time > t->joined) {
+    if (a->has_key && t->options.times[TEMPORAL_STREAM] && a->time > t->joined && !t->is_frozen) {
         t->joined = a->time;
     }
     if (a->has_key && !table_rows_find(rows_of_table(t), a->time, &partner)) {
@@ -300,6 +304,11 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
 const int64_t *temporal_horizon(struct op *op)
 {
     return &CONTAINER_OF(op, struct temporal, op)->own.horizon;
+}
+
+void temporal_freeze(struct op *op)
+{
+    CONTAINER_OF(op, struct temporal, op)->is_frozen = true;
 }
 
 bool operator_is_temporal(const struct op *op)

@@ -25,6 +25,10 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
 const int64_t *temporal_horizon(struct op *op); /* for table_add_reader() */
 bool operator_is_temporal(const struct op *op);
 
+/* Before a drain, whose rows are ahead of the watermark: they end no version of the table, and make
+ * none late. This is not stored. */
+void temporal_freeze(struct op *op);
+
 /* Says of a projection of a table's rows that its last column is their key: `column`, unless that is
  * NULL. Rows where it is go to all tasks (plan/partition.h), so both count as one value. */
 void project_completes_key(struct op *op, size_t column);
