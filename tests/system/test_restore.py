@@ -183,7 +183,9 @@ def test_an_undo_names_who_has_skipped_records(archive, set_clocks):
     cluster, records = archive.cluster, archive.create("orders", local="24h")
     queue_over(Administrator(cluster).kinesis, "orders", "tasks")
     records.put(3)
-    wait_counts(archive, "orders/tasks", visible=3)
+    for _ in range(2):  # until the queue's start is stored: the jump of the clocks can give it another leader
+        wait_counts(archive, "orders/tasks", visible=3)
+        wait_states(archive, 2)
     set_clocks("+3h")
     wait_hours_ahead(archive, 3)
     ctl(archive, "stream retention orders 1")
@@ -264,6 +266,10 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
             archive.wait("a backlog", lambda: cluster.json("weir", "queue", "describe", "orders/tasks").get("visible"))
             wait_states(archive, 1)
 
+    def advance(minutes):  # brokers date records by the controller's clock, which libfaketime moves late
+        set_clocks(f"+{minutes}m")
+        archive.wait("the cluster has that time", lambda: states(archive)[0]["time_ms"] > (time.time() + (minutes - 5) * 60) * 1000)
+
     def expire_unseen(time, offset):
         stop(of_queue)
         set_clocks(time)
@@ -289,11 +295,13 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "1")
     received = records.last_offsets()[0]
     records.wait_dropped()
-    set_clocks("+40m", while_down=of_stream)
+    stop(of_stream)
+    advance(40)
+    set_clocks("+40m", start=of_stream)
     records.put(1)
     records.wait_dropped()
     count()
-    set_clocks("+80m")
+    advance(80)
     count()
     expire_unseen("+80m", received + 1)
     count()
