@@ -1,13 +1,16 @@
 """An update of an application that fails, or has crashed, repeats no result."""
 import itertools
+import os
+import signal
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
 from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 from test_sql_update import FAKETIME
 
-from harness import wait_for
+from harness import wait_for, wait_until
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -272,6 +275,27 @@ def test_rows_by_shard_begin_to_wait_for_a_sort(own_cluster, stop, tasks, order)
     feed(c, range(9000, 9020))
     wait_for("the last rows", 60, lambda: 15 in written())
     assert written() == list(range(16))
+
+
+@pytest.mark.parametrize("tasks", ["1", "2"])
+def test_a_crash_before_the_first_checkpoint(own_cluster, tasks):
+    c = own_cluster
+    sql = "CREATE TABLE e (k INT, ts TIMESTAMP(3)); CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 AS n FROM e %s;"
+    c.create("e", 2)
+    c.create("o", 1)
+    feed(c, range(10))
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(c.run, "weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql % "")
+        wait_until(lambda: rows_of(c, "o"), 60, "no row is written", every=0.001)
+        os.kill(c.pid("analyst-1"), signal.SIGSTOP)  # the next heartbeat would store a checkpoint
+    c.local("kill", "analyst-1")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "ORDER BY ts WITHIN INTERVAL '20' SECOND")
+    c.local("start", "analyst-1")
+    wait_for("the new version", 60, lambda: describe(c)["counts"]["read"] >= 10)
+    feed(c, [10])
+    feed(c, [9000])
+    wait_for("the last row", 60, lambda: 10 in sums_of(c, "o"))
+    assert sorted(k for k, _ in rows_of(c, "o") if k < 9000) == list(range(11))
 
 
 def test_rows_begin_to_wait_for_a_temporal_join(own_cluster):

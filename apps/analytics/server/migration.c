@@ -15,6 +15,7 @@
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
 
+/* A `sum` of 0 matches any text. */
 static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
                                      struct weir_error *error)
 {
@@ -26,7 +27,8 @@ static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t 
         run->migration.old_version = version;
         enum weir_status status =
             text_fetch(old, runner->client, runner->task->name, runner->task->app, version, error);
-        if (status == WEIR_OK ? old->sum == sum : status != WEIR_INVALID && !old->plan) {
+        if (status == WEIR_OK ? sum == 0 || old->sum == sum
+                              : status != WEIR_INVALID && !old->plan) {
             return status;
         }
     }
@@ -255,8 +257,12 @@ bool migration_plan(struct run *run, struct position *position)
         run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
     bool may_be_ahead = run->runner->view.app.crashed_ms > checkpoint->time_ms ||
                         run->runner->news.status.interruptions != 0;
+    /* Tasks that read by shard can put rows before any checkpoint names their text. */
+    bool has_old_version =
+        checkpoint->text_sum != 0 ||
+        (checkpoint->time_ms == 0 && run->runner->news.status.ahead_version != 0);
     *transition = (struct transition){0};
-    if (checkpoint->text_sum != 0 && (has_state || may_drain || may_be_ahead) &&
+    if (has_old_version && (has_state || may_drain || may_be_ahead) &&
         !compare_texts(run, checkpoint)) {
         return false;
     }
@@ -497,6 +503,7 @@ static void finish_recovery(struct run *run, int64_t position_ms)
                 ->is_rolling_back) { /* the text cannot show that the next rows are not its own */
             run->runner->news.status.ahead_version = 0;
         }
+        checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
         checkpoint->from_ms = migration_from_ms(run, position_ms);
         checkpoint->attempts = 0;
