@@ -61,8 +61,14 @@ def random_chain(rng):
     return chain
 
 
+def random_tasks(rng, chain):
+    """A drain that changed the delay cannot be replayed for other tasks, so a further update would wait for consent (decision 0133)."""
+    tasks = rng.choice(["1", "1+2"])
+    return tasks if len({text.delay for text in chain[:-1]}) == 1 else "1"
+
+
 def run_chains(c, rng, chains):
-    apps = {f"a{i}": (chain, rng.choice(["1", "1+2"])) for i, chain in enumerate(chains)}
+    apps = {f"a{i}": (chain, random_tasks(rng, chain)) for i, chain in enumerate(chains)}
     count = 0
 
     def totals(name):
