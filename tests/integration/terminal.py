@@ -298,21 +298,43 @@ class Tests:
         os.close(parent)
         expect(b" acknowledged, " in shown, f"the terminal shows {shown} while lines are put")
 
-    def deleted_meanwhile(self):
-        """A container's health check lists the streams, and one is gone before it asks for its shards."""
+    def health_check(self, *listings):
+        """A container's, with one stream whose shards are listed like this in turn. After that, the stream is gone."""
         with tempfile.TemporaryDirectory(prefix="weir-health-") as directory:
             with open(os.path.join(self.c.dir, "broker-1", "config"), encoding="utf-8") as file:
                 lines = [line for line in file if not line.startswith("metrics-listen")]
             with open(os.path.join(directory, "broker.conf"), "w", encoding="utf-8") as file:
                 file.writelines(lines)
             ctl = os.path.join(directory, "weirctl")
+            with open(ctl + ".shards", "w", encoding="ascii") as file:
+                file.writelines(json.dumps(listing) + "\n" for listing in listings)
             with open(ctl, "w", encoding="ascii") as file:
-                file.write('#!/bin/sh\nif [ "$1 $2" = "stream list" ]; then echo \'{"streams": [{"name": "gone"}]}\'; else '
-                           f'exec {self.c.bin}/weirctl "$@"; fi\n')
+                file.write('#!/bin/sh\nif [ "$1 $2" = "stream list" ]; then echo \'{"streams": [{"name": "gone"}]}\'\n'
+                           'elif [ "$1" = shard ] && [ -s "$0.shards" ]; then head -n 1 "$0.shards"; sed -i 1d "$0.shards"\n'
+                           f'else exec {self.c.bin}/weirctl "$@"; fi\n')
             os.chmod(ctl, 0o755)
-            result = self.c.run(os.path.join(TREE, "deploy", "docker", "healthcheck"), "--ready", check=False,
-                                env=dict(self.c.env, WEIR_RUN_DIR=directory, WEIR_BIN_DIR=directory))
-            expect(result.returncode == 0, f"the health check says: {result}")
+            return self.c.run(os.path.join(TREE, "deploy", "docker", "healthcheck"), "--ready", check=False,
+                              env=dict(self.c.env, WEIR_RUN_DIR=directory, WEIR_BIN_DIR=directory))
+
+    def deleted_meanwhile(self):
+        result = self.health_check()
+        expect(result.returncode == 0, f"the health check says: {result}")
+
+    def busy_shard(self):
+        def at(commit, match, slow=2, **more):
+            replicas = [replica | ({"match": match, "in_sync": False} | more if n == slow else {"match": commit})
+                        for n, replica in enumerate(shard["replicas"])]
+            return {"shards": [shard | {"commit": commit, "replicas": replicas}]}
+
+        self.c.create("busy", 1)
+        self.c.wait_in_sync("busy")
+        shard = self.c.shards("busy")[0]
+        first = at(100, 90)
+        for code, *listings in ((0, first, at(200, 100)), (0, first, at(200, 100, slow=1)), (0, first), (1, first, at(200, 99)),
+                                (1, first, at(200, 199, alive=False)), (1, first, at(200, 199, connected=False)),
+                                (1, first, at(200, 199, disk_gen=9)), (1, at(100, 100), at(100, 100))):
+            result = self.health_check(*listings)
+            expect(result.returncode == code and ("not in sync" in result.stdout) == bool(code), f"{result} for {listings}")
 
     def old_libraft(self):
         """A controller started with a libraft that is older than the one it was built with."""
@@ -372,6 +394,7 @@ def main():
                  ("progress while records go into a file", t.progress),
                  ("progress while acknowledgements are logged", t.progress_of_acks),
                  ("a stream is deleted during a health check", t.deleted_meanwhile),
+                 ("a busy shard passes a health check", t.busy_shard),
                  ("an older libraft is refused", t.old_libraft),
                  ("brokers fall silent while a stream is read", t.silence),
                  ("brokers fall silent while lag is read", t.silence_of_lag),

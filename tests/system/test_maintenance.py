@@ -262,3 +262,35 @@ def test_a_killed_backup_leaves_no_file(own_cluster, tmp_path):
     command = "prlimit", "--fsize=1000", "--core=0", f"{c.bin}/weirctl", "controller", "backup", "--out", tmp_path / "backup"
     assert subprocess.run(command, env=c.env, capture_output=True, check=False).returncode == -signal.SIGXFSZ
     assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == {"backup": b"older"}
+
+
+PAUSE_UNTIL_INPUT = r"""
+#include <time.h>
+#include <unistd.h>
+int nanosleep(const struct timespec *span, struct timespec *left)
+{
+    char byte;
+    return span->tv_nsec == 500000000 ? write(1, "\npaused\n", 8) < 0 || read(0, &byte, 1) < 0 : clock_nanosleep(CLOCK_MONOTONIC, 0, span, left);
+}
+"""
+
+
+@pytest.mark.cluster(controllers=1)
+@pytest.mark.parametrize("event, code", [("nothing", 1), ("deletion", 1), ("outage", 4)])
+def test_upgrade_check_counts_only_replicas_that_it_sees_lag_twice(own_cluster, tmp_path, event, code):
+    c, library = own_cluster, str(tmp_path / "pause.so")
+    c.run("cc", "-shared", "-fPIC", "-o", library, "-xc", "-", stdin=PAUSE_UNTIL_INPUT)
+    c.create("s", 1)
+    c.wait_in_sync("s")
+    c.local("kill", next(replica["broker"] for replica in c.shards("s")[0]["replicas"] if not replica["leader"]))
+    c.run("weir", "put", "s", stdin="record\n")
+    with Running(dict(c.env, LD_PRELOAD=library), "weirctl", "upgrade", "check", "--timeout", f"{patient(3):.0f}s") as check:
+        check.await_lines("paused")
+        if event == "deletion":
+            c.run("weirctl", "stream", "delete", "s")
+        elif event == "outage":
+            c.local("kill", "controller-1")
+        check.stdin.close()
+        check.reader.join(patient(40))
+        assert check.wait(patient(40)) == code, check.printed
+        assert ("1 replicas are not in sync" in check.lines("not now: ")) == (event == "nothing"), check.printed

@@ -179,11 +179,14 @@ static bool has_caught_up(const struct weir_replica *before, uint64_t commit,
 
 uint64_t upgrade_count_lagging(const struct weir_stream *first, const struct weir_stream *later)
 {
+    if (later != NULL && later->id != first->id) {
+        return 0; /* deleted, and another has its name */
+    }
     uint64_t count = 0;
     for (uint32_t s = 0; s < first->shard_count; s++) {
         const struct weir_shard *shard = &first->shards[s];
-        bool is_listed = later != NULL && later->id == first->id && s < later->shard_count &&
-                         later->shards[s].number == shard->number;
+        bool is_listed =
+            later != NULL && s < later->shard_count && later->shards[s].number == shard->number;
         for (uint32_t r = 0; shard->status_known && r < shard->replica_count; r++) {
             const struct weir_replica *replica = &shard->replicas[r];
             count += !replica->in_sync &&

@@ -97,26 +97,24 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
     }
 }
 
-/* Describes the streams again after a pause, and frees them. Once a replica still lags, the verdict
- * is known, and the other streams count as they were. */
-static uint64_t count_still_lagging(struct program *program, struct weir_stream **streams,
-                                    size_t count)
+/* Describes the streams again after a pause. One that was deleted meanwhile does not count. */
+static enum weir_status count_still_lagging(struct program *program,
+                                            struct weir_stream *const *streams, size_t count,
+                                            uint64_t *lag, struct weir_error *error)
 {
-    uint64_t lag = 0;
     clock_sleep_ms(count > 0 ? CATCH_UP_MS : 0);
     for (size_t i = 0; i < count; i++) {
         struct weir_stream *later = NULL;
-        struct weir_error error;
-        if (lag == 0 && weir_stream_describe(program->client, streams[i]->name, true,
-                                             program->timeout_ms, &later, &error) == WEIR_OK) {
-            lag += upgrade_count_lagging(streams[i], later);
+        enum weir_status status = weir_stream_describe(program->client, streams[i]->name, true,
+                                                       program->timeout_ms, &later, error);
+        if (status == WEIR_OK) {
+            *lag += upgrade_count_lagging(streams[i], later);
             weir_stream_free(later);
-        } else {
-            lag += upgrade_count_lagging(streams[i], NULL);
+        } else if (status != WEIR_NOT_FOUND) {
+            return status;
         }
-        weir_stream_free(streams[i]);
     }
-    return lag;
+    return WEIR_OK;
 }
 
 /* Every open shard with all its replicas, and all of them up to date. */
@@ -136,7 +134,7 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
         return error->status;
     }
     size_t behind_count = 0;
-    uint64_t few = 0, unknown = 0;
+    uint64_t lag = 0, few = 0, unknown = 0;
     for (size_t i = 0; i < list->count && status == WEIR_OK; i++) {
         struct weir_stream *stream;
         status = weir_stream_describe(program->client, list->streams[i].name, true,
@@ -158,7 +156,12 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
         }
     }
     weir_stream_list_free(list);
-    uint64_t lag = count_still_lagging(program, behind, behind_count);
+    if (status == WEIR_OK) {
+        status = count_still_lagging(program, behind, behind_count, &lag, error);
+    }
+    for (size_t i = 0; i < behind_count; i++) {
+        weir_stream_free(behind[i]);
+    }
     free(behind);
     if (lag > 0) {
         against(v, "%" PRIu64 " replicas are not in sync", lag);

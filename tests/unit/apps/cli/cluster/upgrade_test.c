@@ -138,29 +138,36 @@ TEST(a_state_that_another_controller_cannot_take_is_told)
     expect(&heard, 0, UPGRADE_CAREFUL, "writes state 5, controller-2 reads up to 4");
 }
 
+enum change { NOTHING, DISCONNECTS, DIES, GETS_IN_SYNC, STREAM_IS_REPLACED };
+
 /* Of a replica with these matches, while the commit offset goes from 100 to 200. */
-static uint64_t lagging(uint64_t before, uint64_t after, bool stays_connected)
+static uint64_t lagging(uint64_t before, uint64_t after, enum change change)
 {
     struct weir_shard shards[2];
     for (size_t i = 0; i < 2; i++) {
         shards[i] =
             (struct weir_shard){.status_known = true, .commit = 100 * (i + 1), .replica_count = 1};
         shards[i].replicas[0] = (struct weir_replica){.known = true,
-                                                      .alive = true,
-                                                      .connected = i == 0 || stays_connected,
+                                                      .alive = i == 0 || change != DIES,
+                                                      .in_sync = i == 1 && change == GETS_IN_SYNC,
+                                                      .connected = i == 0 || change != DISCONNECTS,
                                                       .match = i == 0 ? before : after};
     }
     const struct weir_stream first = {.shard_count = 1, .shards = &shards[0]};
-    const struct weir_stream later = {.shard_count = 1, .shards = &shards[1]};
+    const struct weir_stream later = {
+        .id = change == STREAM_IS_REPLACED, .shard_count = 1, .shards = &shards[1]};
     assert_int_equal(upgrade_count_lagging(&first, NULL), 1);
     return upgrade_count_lagging(&first, &later);
 }
 
 TEST(a_replica_that_keeps_up_with_a_busy_shard_does_not_lag)
 {
-    assert_int_equal(lagging(99, 199, true), 0);
-    assert_int_equal(lagging(99, 100, true), 0);
-    assert_int_equal(lagging(10, 99, true), 1);
-    assert_int_equal(lagging(99, 199, false), 1);
-    assert_int_equal(lagging(100, 100, true), 1); /* its disk is gone */
+    assert_int_equal(lagging(99, 199, NOTHING), 0);
+    assert_int_equal(lagging(99, 100, NOTHING), 0);
+    assert_int_equal(lagging(10, 99, NOTHING), 1);
+    assert_int_equal(lagging(99, 199, DISCONNECTS), 1);
+    assert_int_equal(lagging(99, 199, DIES), 1);
+    assert_int_equal(lagging(200, 200, GETS_IN_SYNC), 0);
+    assert_int_equal(lagging(10, 10, STREAM_IS_REPLACED), 0);
+    assert_int_equal(lagging(100, 100, NOTHING), 1); /* its disk is gone */
 }
