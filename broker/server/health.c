@@ -1,5 +1,7 @@
 #include "broker/server/health.h"
 
+#include <stdlib.h>
+
 #include "base/trace.h"
 #include "broker/cluster/controllers/controllers.h"
 #include "broker/cluster/peers/peers.h"
@@ -53,6 +55,11 @@ static void log_change(struct health *h, enum unfit unfit)
         trace(TRACE_WARNING, "health",
               "this process is %u ms late and others are not: other brokers should lead",
               figures.stall_us / 1000);
+    } else if (unfit == UNFIT_CLOCK && llabs(offset_ms(h)) <= CLUSTER_CLOCK_FAR_MS) {
+        trace(TRACE_WARNING, "health",
+              "the clock of this machine agrees with the controllers' again: other brokers should "
+              "lead until it has done so for %d minutes",
+              CLUSTER_CLOCK_HOLD_MS / 60000);
     } else if (unfit == UNFIT_CLOCK) {
         trace(TRACE_ERROR, "health",
               "the clock of this machine is off by %lld ms from the controllers': other brokers "

@@ -298,8 +298,8 @@ def test_a_copy_with_the_newest_head_is_rejected_after_a_restart(start):
     records.put(100)
     archive.wait("health tells", lambda: "must share one directory" in str(archive.findings()) or archive.store.sizes(PREFIX) != before)
     assert archive.store.sizes(PREFIX) == before
-    os.rename(path, f"{path}.copy")
-    os.rename(f"{path}.true", path)
+    assert all(way in str(archive.findings()) for way in ("add the original's newer files", "reinitialize --accept-loss"))
+    cluster.run("cp", "-au", f"{path}.true/.", path)
     records.wait_dropped()
     records.check()
 

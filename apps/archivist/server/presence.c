@@ -137,7 +137,8 @@ static enum status require_state(struct lane *lane, const char *proof, struct st
     if (status == STATUS_OK) {
         return error_set(error, STATUS_UNAVAILABLE,
                          "the directory lacks the newest uploads. All workers must share "
-                         "one directory: check the mounts of all. Only if none has a newer one: "
+                         "one directory: check their mounts. If it is a copy, add the original's "
+                         "newer files to it. Only if those are lost: "
                          "weirctl archive reinitialize --accept-loss");
     }
     if (status != STATUS_MORE) {

@@ -129,7 +129,7 @@ static void print_strays(const struct weir_broker_status *broker)
 static void print_unfit(const struct weir_broker_status *broker)
 {
     if (strcmp(broker->unfit, "clock off") == 0) {
-        (void)printf("%s: its clock is off by %" PRIi64
+        (void)printf("%s: its clock was found wrong, and now differs by %" PRIi64
                      " ms. Other brokers lead its shards until it has been right for 5 minutes\n",
                      broker->name, broker->clock_offset_ms);
     } else if (strcmp(broker->unfit, "slow disk") == 0) {
