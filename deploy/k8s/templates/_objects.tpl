@@ -81,6 +81,7 @@ spec: {{ toJson $alerts }}
 {{- /* (root): keeps a rollback to this revision from stopping servers that were added since. Only a rollback creates these. */}}
 {{- define "weir.rollbackCheck" }}
 {{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $hasJob := eq .Values.certificates.issuer "job" }}
 {{- $metadata := dict "name" "check-rollback" "annotations" $hook | toJson }}
 ---
 apiVersion: v1
@@ -104,13 +105,18 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: check-rollback
+  labels: {weir-client: "true"}
   annotations: {{ merge (dict "helm.sh/hook-weight" "1" "helm.sh/hook-output-log-policy" "hook-failed") $hook | toJson }}
 spec:
   restartPolicy: Never
   serviceAccountName: check-rollback
+  enableServiceLinks: false
   nodeSelector: {{ .Values.controller.nodeSelector | default dict | toJson }}
   tolerations: {{ .Values.controller.tolerations | default list | toJson }}
-  securityContext: {runAsNonRoot: true, runAsUser: 7311, runAsGroup: 7311, seccompProfile: {type: RuntimeDefault}}
+  securityContext: {runAsNonRoot: true, runAsUser: 7311, runAsGroup: 7311, fsGroup: 7311, seccompProfile: {type: RuntimeDefault}}
+  volumes:
+    - name: certificates
+      secret: {secretName: {{ ternary "weir-client" "weir-admin" $hasJob }}, defaultMode: 0440, optional: true}
   containers:
     - name: check
       command: [bash, -c, {{ .Files.Get "check-rollback" | toJson }}, check-rollback]
@@ -119,6 +125,13 @@ spec:
         - {{ quote .Release.Name }}
         - broker={{ .Values.broker.replicas }}
         - controller={{ .Values.controller.replicas }}
+      env:
+        - {name: WEIR_BOOTSTRAP, value: "weir-bootstrap:7301"}
+        - {name: WEIR_CA, value: /etc/weir/certs/ca.crt}
+        - {name: WEIR_CERT, value: /etc/weir/certs/{{ ternary "admin" "tls" $hasJob }}.crt}
+        - {name: WEIR_KEY, value: /etc/weir/certs/{{ ternary "admin" "tls" $hasJob }}.key}
+      volumeMounts:
+        - {name: certificates, mountPath: /etc/weir/certs, readOnly: true}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 64Mi}
