@@ -16,6 +16,7 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from harness import iceberg, patient, unique, wait_for, wait_until
+from harness.retries import attempt
 
 pytestmark = pytest.mark.cluster(deliveries=2, controllers=1)
 both_catalogs = pytest.mark.parametrize("kind", ["rest", "directory"])
@@ -311,6 +312,7 @@ def test_the_worker_dies_during_a_commit(delivery, is_applied):
 def test_a_frozen_worker_wakes_after_its_marks_were_replaced(delivery):
     delivery.define(shards=4)
     delivery.start()
+    wait_for("a worker joins", 60, lambda: attempt(lambda: delivery.cluster.run("weirctl", "app", "describe", f"delivery.{delivery.name}"), "no application"))
     wait_for("both workers have shards", 60, lambda: len({lease["owner"] for lease in delivery.cluster.json(
         "weirctl", "app", "describe", f"delivery.{delivery.name}")["leases"] if lease["owner"]}) == 2)
     held, pid, release = [], delivery.cluster.pid("delivery-1"), threading.Event()
