@@ -592,6 +592,7 @@ def test_a_stuck_shard_only_delays_the_state(archive):
 @pytest.mark.cluster(lag="20s")
 def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
     cluster, records = archive.cluster, archive.create("orders", local="24h")
+    archive.wait("the first state", lambda: states(archive), through=["there is no archived state"])
     cluster.create("stuck", 1)
     for verb in "encrypt", "decrypt":
         ctl(archive, f"stream {verb} stuck")
