@@ -47,7 +47,9 @@ struct visible {
     bool from_using; /* an inner b.* has selected such a column, unlike in release 1.0 */
     bool is_rank;    /* of top N */
     bool may_change; /* in an updating result: a later row of the same key may have another value */
-    const struct node *zone; /* of its local times: a literal or &uncertain_zone; NULL: UTC */
+    /* Of its local times: a literal, another column's `names_zone` or &uncertain_zone; NULL: UTC. */
+    const struct node *zone;
+    const struct node *names_zone; /* stands for its value, if that is the zone of other columns */
 };
 
 /* Where rows come from: a stream, or the last operator of a query within. */
@@ -271,6 +273,10 @@ const struct node *common_zone(struct planner *planner, const struct node *a, co
 /* visible.zone for a column that `node` computes. */
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type);
+/* `node` computes `column`, and `name` computes `zone`, of the same relation. Notes it if the latter is the
+ * former's zone. */
+void column_link_zone(const struct binder *binder, const struct node *node, struct visible *column,
+                      const struct node *name, struct visible *zone);
 bool node_same(const struct binder *binder, const struct node *a, const struct node *b);
 /* A stream of the cluster that a SELECT names. NOT_FOUND: there is none. Any other failure is an
  * error of the plan already. */

@@ -30,7 +30,8 @@ struct plan_stream {
     size_t retraction; /* a further column, true where a row is withdrawn; 0: none */
     bool loses_rows;   /* a key may leave the result of its query */
     struct inserted_column {
-        bool is_local_time, may_change;
+        const struct node *zone; /* as visible.zone; only while it is planned */
+        bool is_written, may_change;
     } * inserted; /* what queries insert into its `count` columns; NULL: none does */
     const struct plan_output *outputs;
     /* Of an output with deletions: */

@@ -139,6 +139,11 @@ static struct expression *append_item(struct binder *binder, const struct item *
     column->spelling = item->spelling;
     column->rising = rising->kind != TERM_KEY ? rising : NULL;
     column->zone = column_zone(binder, item->value, value->type);
+    for (size_t i = 0; column->zone == &uncertain_zone && i < binder->relation->count; i++) {
+        const struct node *name =
+            made_column(binder->planner, item->value->place, binder->relation, i);
+        column_link_zone(binder, item->value, column, name, &to->columns[i]);
+    }
     column->offset = time_offset_of(binder, item->value);
     column->is_event_time = mentions_event_time(binder, item->value);
     return value;

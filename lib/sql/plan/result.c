@@ -456,6 +456,12 @@ bool query_result(struct query *query, struct relation *out)
             .copies_event_time = copies_event_time(&query->binder, query->results[i].node),
             .is_event_time = mentions_event_time(&query->binder, query->results[i].node)};
     }
+    for (size_t i = 0; i < out->count; i++) {
+        for (size_t k = 0; out->columns[i].zone == &uncertain_zone && k < out->count; k++) {
+            column_link_zone(&query->binder, query->results[i].node, &out->columns[i],
+                             query->results[k].node, &out->columns[k]);
+        }
+    }
     out->columns[out->count++] = (struct visible){.name = bytes_of_string("ROWTIME"),
                                                   .type = type_of(TYPE_TIMESTAMP),
                                                   .index = COLUMN_TIME,

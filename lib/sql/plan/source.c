@@ -45,7 +45,7 @@ bool relation_of_stream(struct planner *planner, const struct plan_stream *strea
     for (size_t i = 0; i < out->count; i++) {
         out->columns[i].any_case = stream->any_case;
         if (stream->inserted && i < stream->count) {
-            out->columns[i].zone = stream->inserted[i].is_local_time ? &uncertain_zone : NULL;
+            out->columns[i].zone = stream->inserted[i].zone;
             out->columns[i].may_change = stream->inserted[i].may_change;
         }
     }

@@ -207,7 +207,9 @@ static void note_inserted(struct planner *planner, const struct target *target,
     }
     for (size_t i = 0; stream->inserted && i < target->count; i++) {
         struct inserted_column *column = &stream->inserted[target->places ? target->places[i] : i];
-        column->is_local_time |= rows->columns[i].zone != NULL;
+        const struct node *zone = rows->columns[i].zone;
+        column->zone = common_zone(planner, column->is_written ? column->zone : zone, zone);
+        column->is_written = true;
         column->may_change |= rows->columns[i].may_change;
     }
 }

@@ -54,6 +54,23 @@ const struct node uncertain_zone = {.kind = NODE_STAR};
 
 static const struct node *local_zone(const struct binder *binder, const struct node *node);
 
+/* Whether the expression `name` gives this result of local_zone(). */
+static bool is_zone(const struct binder *binder, const struct node *zone, const struct node *name)
+{
+    if (zone->kind == NODE_STAR) {
+        const struct visible *column =
+            name->kind == NODE_NAME && binder->relation && !binder->parameters
+                ? name_resolve(binder, name, true)
+                : NULL;
+        return column && column->names_zone == zone;
+    }
+    if (binder->parameters && zone->kind == NODE_NAME && name->kind == NODE_NAME && !zone->parent &&
+        !name->parent) {
+        return bytes_equal(zone->name, name->name);
+    }
+    return node_same(binder, zone, name);
+}
+
 /* The zone of a local time that the call was given and may return. It is certain only in a choice among
  * times of one zone. */
 static const struct node *passed_zone(const struct binder *binder, const struct node *node)
@@ -67,29 +84,95 @@ static const struct node *passed_zone(const struct binder *binder, const struct 
     for (size_t i = 0; i < count && plan_spend(binder->planner, 1); i++) {
         const struct node *argument = node->arguments.list[i];
         bool is_condition = is_call(node, "CASE") && i % 2 == 0 && i + 1 < count;
-        if (is_condition || (argument->kind == NODE_LITERAL && argument->type.kind == TYPE_NULL)) {
+        bool is_other = i == 1 && is_among(node->name, " LAG NTH_VALUE NULLIF ");
+        if (is_condition || is_other ||
+            (argument->kind == NODE_LITERAL && argument->type.kind == TYPE_NULL)) {
             continue;
         }
         const struct node *own = local_zone(binder, argument);
-        if (own && (own->kind != NODE_LITERAL ||
-                    !is_among(node->name, " CASE COALESCE GREATEST LEAST "))) {
+        bool is_of_row = is_among(node->name, " CASE COALESCE GREATEST LEAST NULLIF ");
+        bool is_of_other_row = is_among(node->name, " FIRST_VALUE LAST_VALUE NTH_VALUE LAG ");
+        if ((own && !is_of_row && !(is_of_other_row && own->kind == NODE_LITERAL)) ||
+            (values++ > 0 && own != zone && !(own && zone && is_zone(binder, zone, own)))) {
             return &uncertain_zone;
         }
-        zone = values++ == 0 ? own : common_zone(binder->planner, zone, own);
+        zone = own;
     }
     return zone;
 }
 
-/* Whether it calls a function of the file that returns a local time. */
-static bool makes_local_time(struct planner *planner, const struct node *node)
+/* The function of the file that it calls, or NULL. */
+static const struct statement *find_function(const struct planner *planner, const struct node *node)
 {
     const struct statement *s =
         node->kind == NODE_CALL && !node->is_built_in ? planner->statements : NULL;
     while (s && !(s->body && bytes_equal(s->name, node->name))) {
         s = s->next;
     }
-    return s && local_zone(&(struct binder){.planner = planner, .relation = &(struct relation){0}},
-                           s->body);
+    return s;
+}
+
+/* A zone for use outside of the binder that has found it. */
+static const struct node *constant_zone(const struct node *zone)
+{
+    return !zone || zone->kind == NODE_LITERAL ? zone : &uncertain_zone;
+}
+
+static bool is_utc(const struct node *zone)
+{
+    return zone->kind == NODE_LITERAL && type_is_text(zone->type) &&
+           is_among(zone->value.text, " UTC GMT Z ETC/UTC ETC/GMT +00:00 ");
+}
+
+/* Of a call of a function of the file. */
+static const struct node *returned_zone(const struct binder *binder, const struct node *node,
+                                        const struct statement *function)
+{
+    struct planner *planner = binder->planner;
+    struct parameter *parameters =
+        plan_take(planner, (node->arguments.count + 1) * sizeof(*parameters));
+    struct parameter *last = NULL;
+    size_t count = 0;
+    if (!parameters || !plan_spend(planner, 1)) {
+        return NULL;
+    }
+    for (const struct definition *d = function->columns; d && count < node->arguments.count;
+         d = d->next) {
+        const struct node *given = local_zone(binder, node->arguments.list[count]);
+        parameters[count] =
+            (struct parameter){.next = last, .name = d->name, .zone = constant_zone(given)};
+        last = &parameters[count++];
+    }
+    const struct binder inside = {
+        .planner = planner, .relation = &(struct relation){0}, .parameters = last};
+    const struct node *zone = local_zone(&inside, function->body);
+    for (size_t i = 0; zone && zone->kind == NODE_NAME && !zone->parent && i < count; i++) {
+        if (bytes_equal(parameters[i].name, zone->name)) {
+            return is_utc(node->arguments.list[i]) ? NULL : node->arguments.list[i];
+        }
+    }
+    return constant_zone(zone);
+}
+
+/* Whether `t ± interval` removes the offset of t's zone, and that has no summer time. The text may then
+ * convert to UTC by itself. */
+static bool removes_offset(struct planner *planner, const struct node *node,
+                           const struct node *zone)
+{
+    enum { JANUARY_2026_S = 1767225600, JULY_2026_S = 1782864000 };
+    struct zone_argument rules = {.loaded = &planner->plan->zones};
+    if (!zone || zone->kind != NODE_LITERAL || !type_is_text(zone->type) ||
+        zone_select(&rules, zone->value.text, &(struct error){0}) != STATUS_OK) {
+        return false;
+    }
+    struct zone_at january = rules.fixed, july = rules.fixed;
+    if (rules.zone) {
+        zone_find(rules.zone, JANUARY_2026_S, &january);
+        zone_find(rules.zone, JULY_2026_S, &july);
+    }
+    int64_t offset_ms = (int64_t)january.offset_s * MS_SECOND;
+    return january.offset_s == july.offset_s &&
+           node->arguments.list[1]->value.integer == (is_call(node, "-") ? offset_ms : -offset_ms);
 }
 
 static const struct node *find_local_zone(const struct binder *binder, const struct node *node)
@@ -97,6 +180,12 @@ static const struct node *find_local_zone(const struct binder *binder, const str
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
            (is_among(node->name, " FLOOR CEIL CEILING STEP CAST MIN MAX + - ") ||
             is_call(node, "START OF QUARTER") || is_call(node, "ADD MONTHS"))) {
+        const struct node *last = node->arguments.list[node->arguments.count - 1];
+        if (is_among(node->name, " + - ") && node->arguments.count == 2 &&
+            last->kind == NODE_LITERAL && last->type.kind == TYPE_INTERVAL) {
+            const struct node *zone = local_zone(binder, node->arguments.list[0]);
+            return removes_offset(binder->planner, node, zone) ? &uncertain_zone : zone;
+        }
         bool is_turned = is_call(node, "+") && node->arguments.count == 2 &&
                          node->arguments.list[0]->type.kind == TYPE_INTERVAL;
         node = node->arguments.list[is_turned];
@@ -112,14 +201,12 @@ static const struct node *find_local_zone(const struct binder *binder, const str
         return column ? column->zone : NULL;
     }
     if (!is_call(node, "AT TIME ZONE")) {
-        return makes_local_time(binder->planner, node) ? &uncertain_zone
-                                                       : passed_zone(binder, node);
+        const struct statement *function = find_function(binder->planner, node);
+        return function ? returned_zone(binder, node, function) : passed_zone(binder, node);
     }
     const struct node *zone = node->arguments.list[1];
     const struct node *inner = local_zone(binder, node->arguments.list[0]);
-    bool is_utc = zone->kind == NODE_LITERAL && type_is_text(zone->type) &&
-                  is_among(zone->value.text, " UTC GMT Z ETC/UTC ETC/GMT +00:00 ");
-    return is_utc || (inner && node_same(binder, inner, zone)) ? NULL : zone;
+    return is_utc(zone) || (inner && is_zone(binder, inner, zone)) ? NULL : zone;
 }
 
 /* The zone in which the expression is a local time, perhaps rounded or moved. NULL: none is known. */
@@ -139,15 +226,26 @@ static const struct node *local_zone(const struct binder *binder, const struct n
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type)
 {
-    const struct node *zone =
-        type_is_time(type) || type_is_text(type) ? local_zone(binder, node) : NULL;
-    return !zone || zone->kind == NODE_LITERAL ? zone : &uncertain_zone;
+    return type_is_time(type) || type_is_text(type) ? constant_zone(local_zone(binder, node))
+                                                    : NULL;
+}
+
+void column_link_zone(const struct binder *binder, const struct node *node, struct visible *column,
+                      const struct node *name, struct visible *zone)
+{
+    const struct node *own = type_is_text(zone->type) ? local_zone(binder, node) : NULL;
+    if (own && is_zone(binder, own, name)) {
+        if (!zone->names_zone) {
+            zone->names_zone = made_node(binder->planner, uncertain_zone);
+        }
+        column->zone = zone->names_zone;
+    }
 }
 
 const struct node *common_zone(struct planner *planner, const struct node *a, const struct node *b)
 {
     bool is_same = a == b || (a && b && node_same(&(struct binder){.planner = planner}, a, b));
-    return is_same ? a : &uncertain_zone;
+    return is_same ? constant_zone(a) : &uncertain_zone;
 }
 
 /* As in PostgreSQL, AT TIME ZONE takes a local time of that zone back to UTC. With two zones, the
@@ -155,7 +253,7 @@ const struct node *common_zone(struct planner *planner, const struct node *a, co
 static bool converts_back(const struct call *call)
 {
     const struct node *zone = local_zone(call->binder, call->node->arguments.list[0]);
-    if (zone && !node_same(call->binder, zone, call->node->arguments.list[1])) {
+    if (zone && !is_zone(call->binder, zone, call->node->arguments.list[1])) {
         plan_warn(call->binder->planner->plan, call->node->place,
                   "write CONVERT_TZ(t, 'from zone', 'to zone')",
                   "AT TIME ZONE converts from UTC, but this is already a local time");

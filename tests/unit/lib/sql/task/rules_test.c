@@ -457,13 +457,13 @@ TEST(a_time_that_may_be_local_has_a_warning)
         value(SQL_RULES_3, STANDARD, "(ts" TOKYO " - INTERVAL '9' HOUR) AT TIME ZONE '+01:00'"),
         "2026-03-01 11:00:05.678");
     assert_warning(STANDARD " CONVERT_TZ(ts, '+01:00', '+00:00')" TOKYO " FROM e", NULL);
-    assert_warned_as_local(STANDARD
-                           " l AT TIME ZONE s FROM (SELECT s, ts AT TIME ZONE s AS l FROM e) v");
+    assert_warned_as_local(
+        STANDARD " l AT TIME ZONE z FROM (SELECT s || 'x' AS z, ts AT TIME ZONE s AS l FROM e) v");
     assert_warned_as_local(STANDARD " l" TOKYO " FROM (SELECT ts" TOKYO
                                     " AS l FROM e UNION ALL SELECT ts FROM e) v");
     assert_warned_as_local("CREATE TABLE e " COLUMNS
                            "; CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
-                           " FROM e; SELECT l" TOKYO " FROM m");
+                           " FROM e; INSERT INTO m SELECT ts FROM e; SELECT l" TOKYO " FROM m");
     assert_warning(STANDARD " (CASE WHEN ts" TOKYO " > ts THEN ts END)" TOKYO " FROM e", NULL);
     assert_warning(STANDARD " DATE_TRUNC('day', ts, 'Asia/Tokyo')" TOKYO " FROM e", NULL);
 }
@@ -495,10 +495,38 @@ TEST(a_local_time_is_followed_through_text_and_functions)
     assert_string_equal(rows(SQL_RULES_3, text), "2026-03-01 10:00:05.678");
     assert_string_equal(value(SQL_RULES_3, IN_TOKYO STANDARD, "f(ts" TOKYO ")"),
                         "2026-03-01 10:00:05.678");
-    assert_warned_as_local(IN_TOKYO STANDARD " f(ts)" TOKYO " FROM e");
-    assert_warned_as_local(IN_TOKYO
-                           "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" STANDARD
-                           " g(ts)" TOKYO " FROM e");
+}
+
+#define ZONED "CREATE TABLE e (ts TIMESTAMP(3), z STRING, own AS ts AT TIME ZONE z);"
+#define IN_ZONE \
+    "CREATE FUNCTION f(t TIMESTAMP, n VARCHAR(40)) RETURNS TIMESTAMP RETURN t AT TIME ZONE n"
+
+TEST(a_local_time_converts_back_wherever_its_zone_is_known)
+{
+    static const char *const texts[] = {
+        IN_TOKYO ZONED "SELECT f(ts)" TOKYO " FROM e",
+        IN_TOKYO "CREATE FUNCTION g(t TIMESTAMP) RETURNS TIMESTAMP RETURN f(t);" ZONED
+                 "SELECT g(ts)" TOKYO " FROM e",
+        IN_TOKYO ZONED "SELECT f(f(ts)) FROM e",
+        IN_ZONE ";" ZONED "SELECT f(ts, z) AT TIME ZONE z FROM e",
+        IN_ZONE " AT TIME ZONE n;" ZONED "SELECT f(ts, z) FROM e",
+        ZONED "CREATE TABLE m (l TIMESTAMP(3)); INSERT INTO m SELECT ts" TOKYO
+              " FROM e; SELECT l" TOKYO " FROM m",
+        ZONED
+        "SELECT l AT TIME ZONE y FROM (SELECT * FROM (SELECT ts AT TIME ZONE z AS l, z AS y FROM e) v) w",
+        ZONED "SELECT own AT TIME ZONE z FROM e",
+        ZONED "SELECT COALESCE(ts AT TIME ZONE z, ts AT TIME ZONE z) AT TIME ZONE z FROM e",
+        ZONED "SELECT NULLIF(ts" TOKYO ", ts)" TOKYO " FROM e",
+        ZONED "SELECT LAST_VALUE(ts" TOKYO ")" TOKYO " FROM e GROUP BY z",
+    };
+    const struct bytes record =
+        bytes_of_string("{\"ts\":\"2026-03-01 01:00:00\",\"z\":\"Asia/Tokyo\"}");
+    const struct plan_given released = {.rules = SQL_RULES_2}, now = {.rules = SQL_RULES_3};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        assert_string_equal(replayed_with(&released, texts[i], NULL, record),
+                            "2026-03-01 19:00:00.000");
+        assert_string_equal(replayed_with(&now, texts[i], NULL, record), "2026-03-01 01:00:00.000");
+    }
 }
 
 TEST(an_unread_column_of_a_table_fails_no_row_in_any_order_of_fields)
@@ -507,4 +535,12 @@ TEST(an_unread_column_of_a_table_fails_no_row_in_any_order_of_fields)
         replayed("CREATE TABLE e (id INT PRIMARY KEY NOT ENFORCED, a INT); SELECT id FROM e",
                  "{\"id\":1,\"a\":\"x\"}{\"id\":2,\"a\":[1]}{\"a\":\"x\",\"id\":3}"),
         "1\n2\n3");
+}
+
+TEST(a_time_whose_offset_the_text_has_removed_counts_as_utc)
+{
+    assert_string_equal(value(SQL_RULES_3, STANDARD, "(ts" TOKYO " - INTERVAL '9' HOUR)" TOKYO),
+                        "2026-03-01 19:00:05.678");
+    assert_string_equal(value(SQL_RULES_3, STANDARD, "(ts" TOKYO " + INTERVAL '9' HOUR)" TOKYO),
+                        "2026-03-01 19:00:05.678");
 }
