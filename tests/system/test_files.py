@@ -374,3 +374,15 @@ def test_the_hint_for_a_date_in_days_works(stream):
     stream.put(b'{"d": 20454}\n')
     assert "TIMESTAMPADD(DAY" in stream.sql("CREATE TABLE $s (d DATE); SELECT * FROM $s")[1]
     assert stream.sql("CREATE TABLE $s (d INTEGER); SELECT TIMESTAMPADD(DAY, d, DATE '1970-01-01') FROM $s")[0] == [("2026-01-01",)]
+
+
+def test_milliseconds_near_1970_are_read_by_a_stated_unit(stream):
+    stream.put_records(b'{"born": 63072000000}', b'{"born": -63158400000}')
+    query = "CREATE TABLE $s (born BIGINT, t AS TO_TIMESTAMP(born)); SELECT EXTRACT(YEAR FROM t) FROM $s"
+    assert stream.sql(query)[0] == [(1972,), (1968,)]
+    with pytest.raises(CommandFailed, match="needs --columns"):
+        stream.deliver("--time-format", "millis")
+    with pytest.raises(CommandFailed, match="needs a year"):
+        stream.deliver("--columns", "born timestamp", "--time-format", "HH:mm")
+    stream.deliver("--columns", "born timestamp", "--time-format", "millis")
+    assert [born[:10] for born, in stream.parquet(2)] == ["1968-01-01", "1972-01-01"]

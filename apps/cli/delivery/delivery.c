@@ -18,6 +18,7 @@
 #include "lib/delivery/spec/usable.h"
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
+#include "lib/record/time_pattern.h"
 
 /* ---- options ---- */
 
@@ -130,6 +131,10 @@ static enum status take_special(const struct program *program, struct spec *out,
     if (status == STATUS_OK && out->file != SPEC_PARQUET && out->columns[0] == '\0') {
         status = error_set(error, STATUS_INVALID, "--columns-as needs --columns");
     }
+    const char *why = out->time_formats[0] != '\0' ? time_format_check(out->time_formats) : NULL;
+    if (status == STATUS_OK && why != NULL) {
+        status = error_set(error, STATUS_INVALID, "--time-format: %s", why);
+    }
     out->rotation = (enum spec_rotation)rotation;
     out->unpack = (enum spec_unpack)unpack;
     out->no_create |= values_text(&(struct values){.program = program}, "--no-create") != NULL;
@@ -160,6 +165,8 @@ static enum status take_options(const struct program *program, struct spec *out,
         {given->prefix, "--prefix", out->prefix, sizeof(out->prefix)},
         {given->error_prefix, "--error-prefix", out->error_prefix, sizeof(out->error_prefix)},
         {given->columns, "--columns", out->columns, sizeof(out->columns)},
+        {values_text(&values, "--time-format"), "--time-format", out->time_formats,
+         sizeof(out->time_formats)},
         {given->table, "--table", out->table, sizeof(out->table)},
         {values_text(&values, "--unique-keys"), "--unique-keys", out->unique_keys,
          sizeof(out->unique_keys)},
@@ -345,6 +352,10 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     const char *wrong = code == EXIT_CODE_OK ? misfit(spec, target.type) : NULL;
     if (wrong != NULL) {
         return program_fail(program, WEIR_INVALID, "%s", wrong);
+    }
+    if (code == EXIT_CODE_OK && args_given(&program->args, "--time-format", 0) != NULL &&
+        spec->columns[0] == '\0' && target.type != TARGET_ICEBERG) {
+        return program_fail(program, WEIR_INVALID, "--time-format needs --columns");
     }
     if (is_new && target.type == TARGET_ICEBERG && program->compression == NULL) {
         spec->format = FORMAT_SNAPPY;
