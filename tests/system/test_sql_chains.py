@@ -61,14 +61,8 @@ def random_chain(rng):
     return chain
 
 
-def random_tasks(rng, chain):
-    """A drain that changed the delay cannot be replayed for other tasks, so a further update would wait for consent (decision 0133)."""
-    tasks = rng.choice(["1", "1+2"])
-    return tasks if len({text.delay for text in chain[:-1]}) == 1 else "1"
-
-
-def run_chains(c, rng, chains):
-    apps = {f"a{i}": (chain, random_tasks(rng, chain)) for i, chain in enumerate(chains)}
+def run_chains(c, rng, chains, layouts=("1", "1+2")):
+    apps = {f"a{i}": (chain, rng.choice(layouts)) for i, chain in enumerate(chains)}
     count = 0
 
     def totals(name):
@@ -156,3 +150,9 @@ def test_rows_begin_to_wait(own_cluster):
     rows = Text("rows", 6, 1, "w < 2", "k", 20, False)
     frame = rows._replace(kind="frame")
     run_chains(own_cluster, random.Random(1), [[frame, rows, frame], *([rows, rows._replace(kind=kind)] for kind in ("frame", "range", "sorted", "half"))])
+
+
+def test_keys_change_after_a_drain_that_changed_the_delay(own_cluster):
+    first = Text("having", 1, 2, "w > 0", "k", 20, False)
+    seconds = [first._replace(second=1, split="w < 1", delay=delay) for delay in (5, 100)]
+    run_chains(own_cluster, random.Random(1), [[first, second, second._replace(kind="window", keys="w")] for second in seconds], ["1+2"])

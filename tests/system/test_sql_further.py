@@ -128,13 +128,36 @@ def test_a_snapshot_is_lost_after_drains(own_cluster, drains):
     expect_each_once(c, "op", 90 + drains)
 
 
-def test_a_replay_with_another_watermark_needs_consent_and_is_reported_across_restarts(own_cluster):
-    c = own_cluster
-    start(c, WINDOWS)
-    sql = WINDOWS.replace("TUMBLE", "SESSION").replace("'5' SECOND", "'1' SECOND")
-    drain(c, sql)
+@pytest.mark.parametrize("delays", [(40, 1), (5, 50), (40, 40, 1), (5, 5, 50)], ids=str)
+def test_a_replay_restores_the_watermark_of_another_delay(own_cluster, delays):
+    c, sql = own_cluster, WINDOWS.replace("'5' SECOND", "'%d' SECOND") + beside("p") + beside("q").replace(minutes(1), minutes(9))
+    for name in "eopq":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1", stdin=sql % delays[0])
+    end = 0
+    for delay in delays[1:]:
+        feed(c, [i ^ 3 for i in range(end, end + 128)])  # a delay of one second would make some late
+        end += 128
+        wait_for("the records", 60, lambda end=end: describe(c)["counts"]["read"] == end)
+        (drain if end == 128 else update)(c, sql.replace("TUMBLE", "SESSION", 1) % delay)
     restart_without_snapshots(c)
-    wait_for_hold(c, "event time differs")
+    expect_each_once(c, "opq", end)
+
+
+def test_too_many_drains_for_a_replay_need_consent_and_are_reported_across_restarts(own_cluster):
+    c, names = own_cluster, "opqrs"
+    sql = TABLES.splitlines()[0] + "".join(beside(name).replace(minutes(1), minutes(i + 1)) for i, name in enumerate(names))
+    for name in "rs":
+        c.create(name, 1)
+    start(c, sql)
+    for i in range(len(names)):
+        sql = sql.replace("TUMBLE", "SESSION", 1)
+        drain(c, sql)
+        feed(c, [90 + i])
+        wait_for("the record", 60, lambda i=i: describe(c)["counts"]["read"] == 91 + i)
+    lose_snapshots(c)
+    c.local("start", "analyst-1")
+    wait_for_hold(c, "for lack of a snapshot")
     accept_repeats(c, sql)
     c.local("term", "analyst-1")
     reports = c.log("analyst-1").count("could not continue exactly")
@@ -220,3 +243,18 @@ def test_the_windows_of_a_union_swap_their_lengths(own_cluster):
     start(own_cluster, sql % (1, 3))
     drain(own_cluster, sql % (3, 1))
     expect_each_once(own_cluster, "o", 90)
+
+
+def test_keys_change_after_a_drain_in_which_a_compute_task_had_no_records(own_cluster):
+    c, window = own_cluster, "SELECT k, COUNT(*) AS n FROM e WHERE {} GROUP BY k, TUMBLE(pt, INTERVAL {})"
+    sql = f"""CREATE TABLE e (k INT, pt AS PROCTIME());
+        CREATE STREAM o WITH ('stream' = 'o') AS {window.format("k < 0", "'10' MINUTE")} UNION ALL {window.format("k >= 0", "%s")};"""
+    for name in "eo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1+2", stdin=sql % "'60' MINUTE")
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == 3)
+    feed(c, [0])
+    wait_for("the record", 60, lambda: describe(c)["counts"]["read"] == 1)
+    drain(c, sql % "'40' MINUTE")
+    update(c, sql.replace("BY k,", "BY k + 0,").replace("SELECT k,", "SELECT MIN(k) AS id,") % "'1' SECOND")
+    expect_each_once(c, "o", 1)

@@ -137,20 +137,26 @@ static void code_drains(struct codec *c, struct past_drains *drains)
         CODE(c, drain->empties);
         CODE(c, drain->skips);
         drain->clocks = (uint32_t)code_number(c, (uint32_t)drain->clocks);
+        CODE(c, drain->watermark);
+        CODE(c, drain->extra_ms);
     }
 }
 
-_Static_assert(31 + 5 * SCHEDULE_STREAMS_MAX + 35 * PAST_DRAINS_MAX <= DEFINITION_TROUBLE_BYTES - 2,
-               "the longest tally and drains fit behind an empty text");
+_Static_assert(31 + 5 * SCHEDULE_STREAMS_MAX <= DEFINITION_TROUBLE_BYTES - 2,
+               "the longest tally fits behind an empty text");
 
 /* Format 3 puts the tally and the drains behind the zero that ends the text, where release 1.0 does not
- * look. It shortens a text that leaves no room. */
+ * look. It shortens a text that leaves no room. Drains that still do not fit become unknown. */
 static void write_trouble_and_counts(struct encoder *out, struct task_status *status)
 {
     struct encoder counts = {0};
     char field[sizeof(status->trouble) - 1] = "";
     code_tally(&(struct codec){.out = &counts}, &status->tally);
+    size_t tally_size = counts.buf.size;
     code_drains(&(struct codec){.out = &counts}, &status->checkpoint.drains);
+    if (counts.buf.size >= sizeof(field)) {
+        counts.buf.size = tally_size;
+    }
     out->failed |= counts.failed;
     if (!counts.failed) {
         size_t length = strnlen(status->trouble, sizeof(field) - 1 - counts.buf.size);

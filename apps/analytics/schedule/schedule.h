@@ -67,12 +67,15 @@ static inline enum task_stage layout_stage(const struct layout *layout, uint32_t
     return layout->readers == 0 ? STAGE_WHOLE : task < layout->writers ? STAGE_COMPUTE : STAGE_READ;
 }
 
-/* A drain that has ended, in terms of the checkpoint's text (docs/decisions/0133). */
+/* A drain that has ended, in terms of the checkpoint's text (docs/decisions/0133). One without operators
+ * stands for a later update. */
 struct past_drain {
     int64_t time_ms; /* 0: unused */
     /* As in struct drain, with a bit for each of the first 64 operators that can be drained. */
     uint64_t empties, skips;
-    uint64_t clocks; /* a CRC-32C of the event times that were reached */
+    uint64_t clocks;   /* a CRC-32C of the event times that were reached */
+    int64_t watermark; /* 0: there is none, or a later update has rebuilt it */
+    int64_t extra_ms;  /* how much longer its delay was than the text's; may be negative */
 };
 
 /* The oldest first. Zeroed: unknown. No entry's effect depends on them, since release 1.0 lacks them. */

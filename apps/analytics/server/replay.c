@@ -16,6 +16,25 @@ static uint64_t bit_of(const struct plan *plan, const struct op *op)
     return bit;
 }
 
+/* NULL: the plan has none. */
+static struct op *find_watermark(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (watermark_side_at(plan->operators[i], 0)) {
+            return plan->operators[i];
+        }
+    }
+    return NULL;
+}
+
+/* The event time with which a clock of the new plan will be saved. */
+static int64_t time_of(const struct op_diff *own, bool is_emptied)
+{
+    struct progress clock = {0};
+    (void)operator_since(own->other && !is_emptied ? own->other : own->op, &clock);
+    return clock.low;
+}
+
 /* For past_drain.clocks. Before course_empty(). */
 static uint32_t sum_clocks(const struct plan_diff *diff, const bool *empties)
 {
@@ -23,9 +42,8 @@ static uint32_t sum_clocks(const struct plan_diff *diff, const bool *empties)
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
         if (watermark_side_at(own->op, 0) || (own->op->kind->is_clock && !empties[i])) {
-            struct progress clock = {0};
-            (void)operator_since(own->other && !empties[i] ? own->other : own->op, &clock);
-            sum = crc32c(sum, &clock.low, sizeof(clock.low));
+            int64_t time = time_of(own, empties[i]);
+            sum = crc32c(sum, &time, sizeof(time));
         }
     }
     return sum;
@@ -42,6 +60,25 @@ const struct past_drain *replay_next(const struct checkpoint *checkpoint)
 }
 
 /* ---- at an update ---- */
+
+static int64_t longer(int64_t a_ms, int64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+/* Whether the update changes a delay of the watermark. `out_ms`: the most by which it shortens one. */
+static bool changes_delay(const struct plan_diff *diff, int64_t *out_ms)
+{
+    struct op *old = find_watermark(diff->before.plan), *op = find_watermark(diff->after.plan);
+    bool changes = false;
+    *out_ms = old && op ? operator_reach(old, 0) - operator_reach(op, 0) : 0;
+    for (unsigned i = 0; old && op && watermark_side_at(old, i) && watermark_side_at(op, i); i++) {
+        int64_t ms = watermark_side_at(old, i)->lateness_ms - watermark_side_at(op, i)->lateness_ms;
+        changes |= ms != 0;
+        *out_ms = longer(*out_ms, ms);
+    }
+    return changes;
+}
 
 /* Translates an earlier drain to the operators that keep its effect. False: that is not possible, as when
  * it would pass rows early to rebuilt state, which has not seen it. */
@@ -69,6 +106,9 @@ static bool carry_over(const struct plan_diff *diff, const struct drain *drain,
     for (size_t i = 0; i < plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
         is_exact &= !reached[i] || own->other || own->op->kind->takes_any_order;
+        if (watermark_side_at(own->op, 0) && !own->other) {
+            past->watermark = 0; /* event time may now be another */
+        }
     }
     return is_exact;
 }
@@ -82,6 +122,9 @@ static bool describe_drain(const struct migration *m, const struct drain *drain,
     out->time_ms = m->time_ms;
     out->clocks = sum_clocks(&m->diff, drain->empties);
     for (size_t i = 0; i < plan->operator_count; i++) {
+        if (watermark_side_at(plan->operators[i], 0)) {
+            out->watermark = time_of(&m->diff.after.operators[i], drain->empties[i]);
+        }
         if (drain->empties[i]) {
             uint64_t bit = bit_of(plan, plan->operators[i]);
             out->empties |= bit;
@@ -99,22 +142,32 @@ struct past_drains replay_history(const struct run *run)
     const struct drain *drain = &run->runner->transition.drain;
     struct past_drains history = {0};
     size_t count = 0;
+    int64_t shortened_ms = 0;
+    /* The next entry also covers the time of those that are dropped, so it gets their longest delay. */
+    int64_t dropped_ms = INT64_MIN;
     bool is_exact = m->has_snapshot && !replay_next(checkpoint);
+    bool has_new_delay = changes_delay(&m->diff, &shortened_ms);
     if (checkpoint->from_ms == FROM_MS_DRAINED) {
         is_exact &= checkpoint->drains.items[0].time_ms != 0;
         for (size_t i = 0; i < PAST_DRAINS_MAX && checkpoint->drains.items[i].time_ms != 0; i++) {
             struct past_drain past = checkpoint->drains.items[i];
             is_exact &= carry_over(&m->diff, drain, &past);
+            dropped_ms = past.extra_ms = longer(dropped_ms, past.extra_ms + shortened_ms);
             if (past.empties != 0 || past.skips != 0) {
                 history.items[count++] = past;
+                dropped_ms = INT64_MIN;
             }
         }
     }
-    if (drain->outputs != 0) {
+    if (drain->outputs != 0 || dropped_ms != INT64_MIN || (count > 0 && has_new_delay)) {
         if (count > 0 && history.items[count - 1].time_ms == m->time_ms) {
             count--; /* two drains at one position are replayed as one */
+            dropped_ms = history.items[count].extra_ms;
         }
         is_exact &= count < PAST_DRAINS_MAX && describe_drain(m, drain, &history.items[count]);
+        if (is_exact) {
+            history.items[count].extra_ms = longer(dropped_ms, shortened_ms);
+        }
     }
     return is_exact ? history : (struct past_drains){0};
 }
@@ -129,6 +182,22 @@ void replay_plan(struct run *run, struct position *position)
         trace(TRACE_INFO, "sql", "%s: replaying a drain", run->runner->label);
         run->migration.is_replay = true;
         run->migration.time_ms = run->migration.resume_ms = position->time_ms = past->time_ms;
+        struct op *watermark = find_watermark(run->text.plan);
+        if (watermark && past->watermark != 0) {
+            watermark_hold(watermark, past->watermark, longer(past->extra_ms, 0));
+        }
+    }
+}
+
+/* The earlier version has written the results up to its watermark, whatever the delay is now. */
+static void reach_watermark(struct run *run, const struct past_drain *past)
+{
+    struct op *watermark = find_watermark(run->text.plan);
+    if (watermark && past->watermark != 0) {
+        run->course->is_silent = true;
+        watermark->kind->advance(watermark, past->watermark);
+        task_settle(run->course->task, INT64_MIN); /* discards the errors */
+        watermark_hold(watermark, TIME_NEVER, 0);
     }
 }
 
@@ -159,6 +228,7 @@ void replay_finish(struct run *run)
         run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
         return;
     }
+    reach_watermark(run, past);
     for (size_t i = 0; i < plan->operator_count; i++) {
         uint64_t bit = bit_of(plan, plan->operators[i]);
         drain.empties[i] = (past->empties & bit) != 0;

@@ -109,7 +109,9 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
     if (runner->view.has_lease && app_has_fallback(app)) {
         return checkpoint->snapshot_ms == 0 && clock_steady_ms() >= run->snapshot_due_ms;
     }
-    if (!runner->view.has_lease || (backlog.bytes == 0 && checkpoint->snapshot_ms == 0)) {
+    /* A writer without records settles too: a replay needs the drain of every writer. */
+    bool is_empty = backlog.bytes == 0 && checkpoint->snapshot_ms == 0;
+    if (!runner->view.has_lease || (is_empty && !runner->view.is_settling)) {
         return false;
     }
     if (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms) {

@@ -33,6 +33,9 @@ struct op *watermark_new(struct arena *arena);
 /* Sides are numbered from 0, in the order of the calls. False: the arena has failed. */
 bool watermark_add_side(struct arena *arena, struct op *op, const struct watermark_side *side);
 
+/* From now on the watermark does not pass `limit` (TIME_NEVER: none), and its delay is `extra_ms` longer.
+ * This is not stored. */
+void watermark_hold(struct op *op, int64_t limit, int64_t extra_ms);
 /* Emits the buffered rows and closes all windows that follow it, but leaves the watermark where it is. */
 void watermark_drain(struct op *op);
 

@@ -36,6 +36,7 @@ struct watermark {
     /* Since the watermark last rose: the first and the last arrival of a row that would have raised it,
      * but for other shards and inputs. TIME_NEVER: there was none. They are not saved. */
     int64_t held_from, held_to;
+    int64_t limit, extra_ms; /* see watermark_hold() */
 };
 
 /* ---- the watermark ---- */
@@ -75,7 +76,8 @@ static int64_t lowest_of(const struct watermark *w, bool tables)
 static int64_t extra_delay(const struct watermark *w)
 {
     const struct watermark *old = (const struct watermark *)w->op.predecessor;
-    return old && old->longest_delay > w->longest_delay ? old->longest_delay - w->longest_delay : 0;
+    return old && old->longest_delay > w->longest_delay ? old->longest_delay - w->longest_delay
+                                                        : w->extra_ms;
 }
 
 static int64_t watermark_now(const struct watermark *w)
@@ -88,7 +90,7 @@ static int64_t watermark_now(const struct watermark *w)
 /* What an earlier version had not emitted stays open until the update. */
 static int64_t watermark_limit(const struct watermark *w)
 {
-    return w->op.predecessor ? w->op.predecessor_ms : TIME_NEVER;
+    return w->op.predecessor ? w->op.predecessor_ms : w->limit;
 }
 
 /* From which arrival time on the input decides watermark_now(). */
@@ -349,6 +351,13 @@ static void watermark_finish(struct op *op)
     watermark_advance(op, TIME_NEVER - 1);
 }
 
+void watermark_hold(struct op *op, int64_t limit, int64_t extra_ms)
+{
+    struct watermark *w = CONTAINER_OF(op, struct watermark, op);
+    w->limit = limit;
+    w->extra_ms = extra_ms;
+}
+
 void watermark_drain(struct op *op)
 {
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
@@ -462,7 +471,7 @@ struct op *watermark_new(struct arena *arena)
     w->op.kind = &kind;
     w->op.sets_time = w->op.is_open_ended = true;
     w->now = w->raised_since = w->told = INT64_MIN;
-    w->held_from = w->held_to = TIME_NEVER;
+    w->limit = w->held_from = w->held_to = TIME_NEVER;
     return &w->op;
 }
 

@@ -141,7 +141,7 @@ TEST(drains_pass_to_a_merged_task_only_if_all_writers_have_them)
     memset(drained.trouble, 'x', sizeof(drained.trouble) - 1);
     for (int i = 0; i < PAST_DRAINS_MAX; i++) {
         drained.checkpoint.drains.items[i] =
-            (struct past_drain){1800000000000 + i, INT64_MAX, 2, UINT32_MAX};
+            (struct past_drain){1800000000000 + i, INT64_MAX, 2, UINT32_MAX, INT64_MIN, -5000};
     }
     for (int i = 0; i < 2; i++) {
         const struct task_status *second = i == 0 ? &drained : &none;
