@@ -2,6 +2,7 @@
 import itertools
 import os
 import signal
+import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
@@ -177,6 +178,50 @@ def test_an_update_before_the_first_result_needs_no_consent(own_cluster, own_adm
     wait_for("open windows", 60, lambda: sum(task["records"] for task in describe(c)["tasks"]) == 30)
     update_by_api(own_admin, SHARED % "y")
     assert not finish(c, 30)
+    assert "both versions" not in c.log("analyst-1")
+
+
+def test_rows_of_other_outputs_need_no_consent(own_cluster):
+    c, sql = own_cluster, SHARED + "CREATE STREAM r WITH ('stream' = 'r') AS SELECT k, 1 AS n FROM e;"
+    for name in "eopqr":
+        c.create(name, 1)
+    feed(c, range(30))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "x")
+    wait_for("their rows", 60, lambda: len(rows_of(c, "r")) == 30)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y")
+    assert not finish(c, 30)
+    assert max(sums_of(c, "r").values()) == 1 and "both versions" not in c.log("analyst-1")
+
+
+def test_shared_windows_that_have_closed_need_no_consent(own_cluster):
+    c, window = own_cluster, "SELECT k, COUNT(*) AS n FROM e GROUP BY k, TUMBLE(pt, INTERVAL '%d' SECOND)"
+    sql = f"""CREATE TABLE e (k INT, pt AS PROCTIME()); CREATE TABLE y (k INT, n BIGINT); INSERT INTO y {window % 2};
+        CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
+        CREATE STREAM o WITH ('stream' = 'o') AS {window % 1} HAVING k < 0 UNION ALL %s;"""
+    for name in "eop":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % (window % 3))
+    feed(c, range(30))
+    wait_for("the rows", 60, lambda: len(rows_of(c, "o")) == 30)
+    time.sleep(12)  # longer than all windows of both versions
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "SELECT k, n FROM y")
+    assert finish(c, 30) <= Counter([9000])
+    assert "both versions" not in c.log("analyst-1")
+
+
+def test_a_version_that_wrote_nothing_beyond_its_checkpoint_need_not_recover(own_cluster):
+    c = own_cluster
+    start(c, WINDOWS + beside("p"))
+    time.sleep(5)  # longer than the margin for the brokers' clocks
+    for command in ("term", "start"):  # stores a checkpoint
+        c.local(command, "analyst-1")
+    feed(c, [90])
+    wait_for("the record", 60, lambda: describe(c)["counts"]["read"] == 91)
+    c.local("kill", "analyst-1")
+    c.run("weirctl", "stream", "delete", "p")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=WINDOWS.replace("STREAM o", "STREAM renamed") + beside("q"))
+    c.local("start", "analyst-1")
+    assert not finish(c, 91)
     assert "both versions" not in c.log("analyst-1")
 
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "apps/analytics/definition/status.h"
+#include "apps/analytics/live/handover.h"
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
@@ -10,6 +11,8 @@
 #include "lib/sql/task/task.h"
 
 enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * MS_MINUTE };
+/* How far the clock of an output's broker may be behind that of an input's. */
+enum { SKEW_MS = 2000 };
 
 /* What an input of the old version still has. */
 struct retained {
@@ -49,12 +52,12 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
     return status;
 }
 
-/* The first records of a shard, which the caller frees; NULL: it cannot be read. */
+/* The first records of a shard from that time on, which the caller frees; NULL: it cannot be read. */
 static struct weir_records *read_oldest(const struct preparation *p, const char *stream,
-                                        uint32_t shard)
+                                        uint32_t shard, int64_t from_ms)
 {
     const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
-                                             .timestamp_ms = 1,
+                                             .timestamp_ms = from_ms > 1 ? (uint64_t)from_ms : 1,
                                              .confirm_tip = true,
                                              .read_bytes = 65536,
                                              .uncounted = true};
@@ -77,7 +80,7 @@ static int64_t first_arrival(const struct preparation *p, const struct weir_stre
             continue;
         }
         probed++;
-        struct weir_records *records = read_oldest(p, stream->name, i);
+        struct weir_records *records = read_oldest(p, stream->name, i, 0);
         if (records && records->count > 0) {
             first = min_u64(first, records->records[0].position.arrival_ms);
         }
@@ -362,13 +365,35 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     return status;
 }
 
-static bool was_never_written(const struct preparation *p, const struct weir_stream *stream)
+int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
+                              struct position stored)
 {
-    bool is_empty =
-        p->now_ms - (int64_t)stream->created_ms < (int64_t)stream->retention_hours * MS_HOUR;
+    const int64_t position_ms = handover_position(handover, stored).time_ms;
+    int64_t from_ms = position_ms;
+    for (size_t i = 0; from_ms > 0 && i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (drain_applies_to(op)) {
+            bool is_bounded = !op->own_time && !op->sets_time && !op->is_open_ended;
+            from_ms = is_bounded ? from_ms - operator_reach(op, position_ms) : 0;
+        }
+    }
+    return from_ms > 0 ? from_ms : 0;
+}
+
+static bool is_quiet(const struct preparation *p, const struct weir_stream *stream, int64_t from_ms)
+{
+    int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
+    bool is_recent =
+        from_ms > p->now_ms - RETENTION_MIN_MS; /* the retention may have been shorter */
+    bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR;
     for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
-        bool is_whole = stream->shards[i].status_known && stream->shards[i].log_start == 0;
-        struct weir_records *records = is_whole ? read_oldest(p, stream->name, i) : NULL;
+        if (is_recent && strcmp(stream->shards[i].state, "DELETED") == 0) {
+            continue;
+        }
+        bool is_whole =
+            stream->shards[i].status_known && (is_recent || stream->shards[i].log_start == 0);
+        struct weir_records *records =
+            is_whole ? read_oldest(p, stream->name, i, from_ms - SKEW_MS) : NULL;
         is_empty = records && records->count == 0 && (records->at_tip || records->ended) &&
                    !records->skipped && !records->lost;
         weir_records_free(records);
@@ -376,25 +401,30 @@ static bool was_never_written(const struct preparation *p, const struct weir_str
     return is_empty;
 }
 
-bool forecast_outputs_are_empty(const struct preparation *p)
+bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms)
 {
-    bool is_empty = true;
-    for (size_t i = 0; is_empty && i < p->plan->output_count; i++) {
+    bool are_quiet = true;
+    for (size_t i = 0; are_quiet && i < p->plan->output_count; i++) {
+        const struct plan_stream *rows = &p->plan->streams[p->plan->outputs[i].stream];
+        if (!(outputs >> i & 1) || (rows->is_updating && !rows->deletion)) {
+            continue;
+        }
         struct weir_stream *stream = NULL;
         char name[WEIR_STREAM_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(p->plan->outputs[i].target));
-        is_empty = weir_stream_describe(p->client, name, true, p->timeout_ms, &stream,
-                                        &(struct weir_error){0}) == WEIR_OK &&
-                   was_never_written(p, stream);
+        are_quiet = weir_stream_describe(p->client, name, true, p->timeout_ms, &stream,
+                                         &(struct weir_error){0}) == WEIR_OK &&
+                    is_quiet(p, stream, rows->deletion ? 0 : from_ms);
         weir_stream_free(stream);
     }
-    return is_empty;
+    return are_quiet;
 }
 
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error)
 {
-    if (forecast->repeats && !p->accepts_repeats && !forecast_outputs_are_empty(p)) {
+    if (forecast->repeats != 0 && !p->accepts_repeats &&
+        !forecast_outputs_are_quiet(p, forecast->repeats, forecast->repeats_from_ms)) {
         *error = (struct weir_error){
             .status = WEIR_INVALID,
             .text =

@@ -38,9 +38,10 @@ struct forecast {
     bool keeps_all;
     bool is_running;        /* the old version is; else workers may continue from an earlier one */
     bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
-    bool repeats;           /* an output shares state that cannot be drained */
-    bool needs_old_version; /* it may have to recover or drain */
-    const char *old_rules;  /* why it does not get the newest rules; NULL: it does */
+    uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
+    int64_t repeats_from_ms; /* as forecast_repeats_from() */
+    bool needs_old_version;  /* it may have to recover or drain */
+    const char *old_rules;   /* why it does not get the newest rules; NULL: it does */
     bool
         lacks_correction; /* it keeps the rules of 1.0, although newer ones correct one of its calls */
     struct sql_errors warnings; /* of rows that may be repeated */
@@ -52,8 +53,14 @@ struct forecast {
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
 
-/* Whether no output stream of p->plan has ever had a record, so that none can be repeated. In doubt, false. */
-bool forecast_outputs_are_empty(const struct preparation *p);
+/* The arrival time of the oldest record that the plan may put into a result if it takes over at `stored`
+ * without a drain. Rows that were written earlier cannot be repeated. 0: any record may. */
+int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
+                              struct position stored);
+
+/* Whether these outputs of p->plan, a bit for each, have had no record since `from_ms` (0: ever). Running
+ * results without deletions do not count, since they replace each other. In doubt, false. */
+bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms);
 
 /* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,

@@ -180,14 +180,16 @@ static bool has_had_records(const struct runner *runner)
                                         snapshot_ref_decode(checkpoint->snapshot).generation != 0);
 }
 
-/* After the old version's recovery: why the update could repeat results; NULL: it is exact. */
-static const char *find_repeat_cause(const struct run *run)
+/* After the old version's recovery: why the update could repeat results; NULL: it is exact. It may
+ * narrow the `outputs` that this concerns. */
+static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
 {
     const struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct transition *transition = &runner->transition;
     bool needs_snapshot = run->migration.old.plan && transition->needs_snapshot;
-    if ((runner->stops_at_checkpoint && (needs_snapshot || loses_marks(run))) ||
+    if ((runner->stops_at_checkpoint && (needs_snapshot || loses_marks(run)) &&
+         repeats_may_be_ahead(run)) ||
         runner->drain_state == DRAIN_FAILED) {
         return runner->old_trouble;
     }
@@ -199,9 +201,24 @@ static const char *find_repeat_cause(const struct run *run)
         return runner->old_trouble[0] != '\0' ? runner->old_trouble
                                               : "the old version has no current snapshot";
     }
+    *outputs = transition->repeating | transition->drain.outputs;
     return transition->repeating != 0
                ? "an output shares state that cannot be drained; or write it to a new stream"
                : NULL;
+}
+
+/* False: as repeats_allowed(). */
+static bool check_repeats(struct run *run)
+{
+    uint32_t outputs = UINT32_MAX;
+    const char *cause = find_repeat_cause(run, &outputs);
+    if (cause && !repeats_allowed_in(run, outputs, cause)) {
+        return false;
+    }
+    if (cause && run->has_quiet_outputs) { /* only a drain could cause repeats */
+        run->runner->transition = (struct transition){0};
+    }
+    return true;
 }
 
 /* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead.
@@ -210,7 +227,7 @@ static bool check_ahead_version(struct run *run)
 {
     uint32_t version = run->runner->news.status.ahead_version;
     const struct app_text *found = run->migration.old.plan ? &run->migration.old : &run->text;
-    return version == 0 || !renews_after(found, version) ||
+    return version == 0 || !renews_after(found, version) || !repeats_may_be_ahead(run) ||
            repeats_allowed(run, "the version that wrote the last rows is gone");
 }
 
@@ -288,14 +305,7 @@ bool migration_plan(struct run *run, struct position *position)
         begin_recovery(run, recovers_ms);
         return false;
     }
-    const char *cause = find_repeat_cause(run);
-    if (cause && !repeats_allowed(run, cause)) {
-        return false;
-    }
-    if (cause && run->has_empty_outputs) { /* only a drain could cause repeats */
-        *transition = (struct transition){0};
-    }
-    if (transition->drain.outputs != 0 && !drain_first(run)) {
+    if (!check_repeats(run) || (transition->drain.outputs != 0 && !drain_first(run))) {
         return false;
     }
     bool is_drained = transition->drain.outputs != 0;
@@ -349,7 +359,7 @@ bool migration_plan_same_text(struct run *run)
         return false;
     }
     migration_release(&run->migration);
-    if (runner->is_rolling_back && runner->stops_at_checkpoint &&
+    if (runner->is_rolling_back && runner->stops_at_checkpoint && repeats_may_be_ahead(run) &&
         !repeats_allowed(run, runner->old_trouble)) {
         return false;
     }

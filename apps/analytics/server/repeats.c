@@ -25,17 +25,40 @@ static bool input_may_expire(const struct run *run)
     return may_expire;
 }
 
-bool repeats_allowed(struct run *run, const char *cause)
+static bool are_quiet(const struct run *run, uint32_t outputs, int64_t from_ms)
 {
-    struct runner *runner = run->runner;
-    const struct preparation p = {.client = runner->client,
+    const struct preparation p = {.client = run->runner->client,
                                   .timeout_ms = RUN_CALL_MS,
                                   .plan = run->text.plan,
-                                  .now_ms = runner->view.now_ms};
-    if (forecast_outputs_are_empty(&p)) {
+                                  .now_ms = run->runner->view.now_ms};
+    return forecast_outputs_are_quiet(&p, outputs, from_ms);
+}
+
+bool repeats_may_be_ahead(struct run *run)
+{
+    struct runner *runner = run->runner;
+    int64_t position_ms = runner->news.status.checkpoint.time_ms;
+    if (runner->quiet_ms != position_ms && are_quiet(run, UINT32_MAX, position_ms)) {
+        runner->quiet_ms = position_ms;
+    }
+    return position_ms == 0 || runner->quiet_ms != position_ms;
+}
+
+bool repeats_allowed(struct run *run, const char *cause)
+{
+    return repeats_allowed_in(run, UINT32_MAX, cause);
+}
+
+bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
+{
+    struct runner *runner = run->runner;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
+    if (are_quiet(run, outputs,
+                  forecast_repeats_from(run->text.plan, &run->text.body.handover, stored))) {
         runner->news.status.interruptions = 0;
         runner->hold[0] = '\0';
-        run->has_empty_outputs = true;
+        run->has_quiet_outputs = true;
         return true;
     }
     if (runner->accepts_repeats || input_may_expire(run)) {
@@ -74,7 +97,8 @@ bool repeats_check_interruptions(struct run *run, struct common_outputs common)
     const char *cause = NULL;
     if (bits & INTERRUPTED_DRAIN) {
         cause = "a version was replaced before it had finished its rebuild after a drain";
-    } else if ((bits & INTERRUPTED_KEY_MOVE) || ((bits & INTERRUPTED_WRITERS) && needs_all_rows)) {
+    } else if ((bits & INTERRUPTED_KEY_MOVE) ||
+               ((bits & INTERRUPTED_WRITERS) && needs_all_rows && repeats_may_be_ahead(run))) {
         cause = "the former compute tasks have not stored a checkpoint after their last rows";
     }
     return !cause || repeats_allowed(run, cause);
@@ -87,6 +111,7 @@ void repeats_end_wait(struct runner *runner)
         runner->news.status.is_stuck = false;
     }
     runner->is_rolling_back = false;
+    runner->quiet_ms = 0;
     runner->news.status.ahead_version = 0;
     runner->rejections = runner->old_trouble[0] != '\0' ? 0 : runner->rejections;
     runner->old_trouble[0] = '\0';

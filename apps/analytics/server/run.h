@@ -69,9 +69,10 @@ struct runner {
     char hold[DEFINITION_TROUBLE_BYTES];        /* why it waits for that; "": it does not */
     char old_trouble[DEFINITION_TROUBLE_BYTES]; /* why the last recovery or drain has failed */
     uint64_t warns_until_ms;                    /* steady; see repeats_warning() */
-    uint64_t drain_errors;                      /* that no tally has yet */
-    const char *drain_error;                    /* the name of the last of them */
-    uint32_t pruned;                            /* snapshots before this generation were deleted */
+    int64_t quiet_ms;        /* a position beyond which only a drain has written; 0: unknown */
+    uint64_t drain_errors;   /* that no tally has yet */
+    const char *drain_error; /* the name of the last of them */
+    uint32_t pruned;         /* snapshots before this generation were deleted */
 };
 
 struct tenancy {
@@ -109,7 +110,7 @@ struct run {
     struct app_text text;
     uint32_t version; /* of `text` */
     struct migration migration;
-    bool is_held, has_empty_outputs;        /* by repeats_allowed() */
+    bool is_held, has_quiet_outputs;        /* by repeats_allowed() */
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
@@ -193,8 +194,12 @@ bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
- * run.has_empty_outputs. False: the run must end, with run.is_held. */
+ * run.has_quiet_outputs. False: the run must end, with run.is_held. */
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
+/* The same for a step that concerns only these outputs, a bit for each. */
+NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
+/* Of an old version that cannot recover: whether the outputs may have rows beyond its checkpoint. */
+bool repeats_may_be_ahead(struct run *run);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
 const char *repeats_warning(struct runner *runner);
 /* When the new version starts to run. */
