@@ -349,6 +349,7 @@ def test_a_retention_that_is_raised_with_clocks_ahead_hides_nothing_later(archiv
     cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
     cluster.create("orders", 1)
     ctl(archive, "stream retention orders 1")
+    archive.wait("a state has the true time", lambda: archive.status()["state_lag_ms"] == 0)
     set_clocks("+3h")
     wait_hours_ahead(archive, 3)
     ctl(archive, "stream retention orders 24")

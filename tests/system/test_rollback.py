@@ -168,7 +168,7 @@ def test_a_subscriber_from_before_a_rollback(own_cluster, own_admin, subscriber,
 
     c, topic = own_cluster, own_admin.sns.create_topic(Name="news")["TopicArn"]
     subscriber.subscribe(own_admin.sns, topic, RawMessageDelivery="true")
-    subscriber.respond = lambda request: 503 if request.body.startswith(b"undone") else 204
+    subscriber.respond = lambda request: 503 if request.body.startswith(b"undone-1") else 204  # the cursor passes the others
     publish("before")
     snapshot(c, BROKERS)
     publish(*(f"undone-{i}" for i in range(60)))
