@@ -85,6 +85,8 @@ weir_test_needs(lib/sql LINK sql_plan)
 weir_test_needs(apps/analytics/definition LINK analytics_streams)
 weir_test_needs(lib/sql/record LINK sql_plan)
 weir_test_needs(lib/sql/task/runs SOURCES unit/apps/analytics/live/queries.c)
+weir_test_needs(apps/analytics/server/log LINK analytics_schedule weir_client SOURCES apps/analytics/server/log.c
+    WRAP weir_stream_list weir_stream_list_free weir_producer_open weir_reader_open producer_make_strict weir_put_wait)
 weir_test_needs(apps/analytics/live/course LINK analytics_live broker_stream_shard)
 
 weir_test_needs(client/producer LINK client_producer_core)
