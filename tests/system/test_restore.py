@@ -254,7 +254,7 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
     assert "queue orders/behind has a gap" in health and "orders/done" not in health and "orders/later" not in health
 
 
-@pytest.mark.skipif(STORE not in ("", "folder"), reason="S3 rejects an archivist whose clock is ahead")
+@pytest.mark.folder  # S3 rejects an archivist whose clock is ahead
 @pytest.mark.cluster(keep="2s", brokers=6)
 def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(archive, set_clocks):
     def stop(names):
@@ -482,7 +482,7 @@ def test_readers_wait_for_an_archive_that_the_backup_does_not_know(archive, befo
 # ---- whole restores ----
 
 
-@pytest.mark.skipif(STORE not in ("", "folder"), reason="it renames a directory")
+@pytest.mark.folder  # it renames a directory
 def test_a_restore_from_a_copy_in_another_bucket(archive):
     records = archive.create("orders")
     records.put(100)
