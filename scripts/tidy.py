@@ -133,7 +133,7 @@ PARTS = {
                       "client/producer",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "lib/function lib/record client/consumer client/handle client/queue client/reader",
+                     "apps/analytics/snapshots lib/function lib/record client/consumer client/handle client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "

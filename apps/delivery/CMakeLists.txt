@@ -18,6 +18,7 @@ weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/route.c record/unpack.c
+    record/saved.c
     LINK aws weir_headers delivery_spec delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
@@ -31,6 +32,6 @@ weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/
     server/counts.c server/delivery.c server/lane.c server/object.c server/send.c server/pass.c
     server/retry.c server/members.c server/memory.c server/redrive.c server/requests.c server/redshift.c server/reenter.c
     server/correct.c server/trial.c server/poller.c server/give_up.c server/invoking.c server/messages.c
-    server/iceberg.c server/committer.c server/sample.c server/earlier.c
-    LINK topics delivery_window delivery_record delivery_evaluate delivery_sink worker)
+    server/iceberg.c server/committer.c server/sample.c server/earlier.c server/results.c
+    LINK analytics_snapshots topics delivery_window delivery_record delivery_evaluate delivery_sink worker)
 weir_program(weir-delivery SOURCES server/main.c LINK delivery_server topics_server PkgConfig::UV)

@@ -202,7 +202,7 @@ def the_streams_of_workers_are_closed(world, body):
     root, kinesis, tasks = Client(world, world.root), world.client("kinesis"), "_weir_sql_tasks_1"
     world.cluster.run("weir", "get", tasks, "--json")
     expect(tasks not in root.run("weirctl stream list --all"), "it is listed")
-    for name in (tasks, "_weir_sql_rows_99", "_weir_sql_state_99"):
+    for name in (tasks, "_weir_sql_rows_99", "_weir_sql_state_99", "_weir_results_99"):
         root.fails(f"weirctl stream create {name}", says="reserved")
         for member in ("reads", "writes"):
             root.fails("weir-probe define", CREATE, "sql", "more", json.dumps(body | {member: name}), says="reserved")

@@ -111,6 +111,8 @@ class S3(http.server.BaseHTTPRequestHandler):
             return 403, "SignatureDoesNotMatch"
         if re.split("[/?]", key)[0] != "raw":
             return (301, "PermanentRedirect") if key.startswith("far/") else (404, "NoSuchBucket")
+        if self.command == "GET" and store.read_error:
+            return store.read_error
         if self.command == "GET" and "list-type=2" in key:
             prefix = "raw/" + key.partition("&prefix=")[2]
             found = "".join(f"<Contents><Key>{name[4:]}</Key></Contents>" for name in sorted(store.objects) if name.startswith(prefix))
@@ -148,6 +150,7 @@ class Store:
 
     def __init__(self, rig, name, port=0, **env):
         self.objects, self.headers, self.code_of = {}, {}, lambda _: 200
+        self.read_error = None
         server = Server(("127.0.0.1", port), S3)
         server.store = self
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -1,4 +1,4 @@
-"""A killed worker's upload arrives after its successor's, for which the function has returned other results."""
+"""A killed worker's upload arrives after its successor's, and the function returns other results by then."""
 import base64
 import json
 import time
@@ -8,6 +8,7 @@ from old_programs import programs_of
 
 from delivery_trouble import Rig, Store
 from harness import unique, wait_for
+from harness.results import lose_results, result_streams
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
 
@@ -36,12 +37,25 @@ class Delivery:
         self.rig.deliver(self.name, records, *self.options, *options)
         self.rig.waits(self.name, "InternalError")
 
-    def repeat(self, is_late=True):
+    def restart(self, is_lost=False):
         self.rig.cluster.local("kill", "delivery-1")
         late, self.stuck = dict(self.store.objects), None
+        if is_lost:
+            lose_results(self.rig.cluster)
         self.rig.cluster.local("start", "delivery-1")
-        wait_for("the repetition", 60, lambda: json.loads(self.rig.ctl("describe", self.name, "--json").stdout)["counts"]["delivered"])
+        return late
+
+    def counted(self, outcome="delivered"):
+        return wait_for("the batch", 120, lambda: json.loads(self.rig.ctl("describe", self.name, "--json").stdout)["counts"][outcome])
+
+    def repeat(self, is_late=True, is_lost=False):
+        late = self.restart(is_lost)
+        self.counted()
         self.store.objects.update(late if is_late else {})
+
+    def health_says(self, text):
+        wait_for(text, 90, lambda: any(self.name in finding and text in finding for finding in map(
+            str, json.loads(self.rig.cluster.run("weirctl", "health", "--json", check=False).stdout)["findings"])))
 
     def ids(self):
         return [json.loads(line)["id"] for line in self.store.lines("raw/data/")]
@@ -62,24 +76,114 @@ def delivery(rig, subscribers):
     rig.ctl("delete", made.name)
 
 
+@pytest.mark.parametrize("options", [(*PARTITIONED, "--split", "json"), ("--prefix", "data/")], ids=["partitioned", "plain"])
+def test_stored_results_are_repeated(delivery, options):
+    """Keys, data and failures all change, and the store allows only writes."""
+    delivery.keys[3], delivery.store.read_error = None, (403, "AccessDenied")
+    delivery.start(*options, "--backup", "lake", "--backup-all", "--backup-prefix", f"{delivery.name}-all/",
+                   records=[{"id": n, "pad": "x" * 200000} for n in (1, 2, 3)])
+    delivery.keys, delivery.change = {1: "b", 2: None, 3: "a"}, lambda row: row | {"again": True}
+    delivery.repeat()
+    assert (delivery.ids(), delivery.failed_ids(), delivery.counted()) == ([1, 2], {3}, 2)
+    assert len(delivery.rig.lines(f"{delivery.name}-all")) == 3
+
+
+def test_stored_results_follow_a_correction(delivery, rig):
+    rig.deliver(delivery.name, RECORDS, *[word.replace("raw", "rwa") for word in delivery.options], *PARTITIONED)
+    rig.waits(delivery.name, "no bucket rwa")
+    rig.ctl("update", delivery.name, "--bucket", "raw")
+    rig.waits(delivery.name, "InternalError")
+    delivery.keys[1] = "b"
+    delivery.repeat()
+    assert delivery.ids() == [1, 2]
+
+
+def test_stored_results_serve_a_second_redrive(delivery, rig):
+    delivery.keys = {1: None, 2: None}
+    rig.deliver(delivery.name, RECORDS, *delivery.options, *PARTITIONED)
+    delivery.counted("rejected")
+    delivery.keys = {1: "a", 2: "b"}
+    assert rig.ctl("redrive", delivery.name, check=False).returncode != 0
+    delivery.keys[1], delivery.stuck = "b", None
+    rig.ctl("redrive", delivery.name)
+    assert delivery.ids() == [1, 2]
+    assert not [key for key in delivery.store.objects if key.endswith(".results")]
+
+
+def test_streams_end_with_their_shard_or_delivery(rig, cluster, subscribers):
+    delivery, others = Delivery(rig, subscribers), result_streams(cluster)
+    delivery.start(*PARTITIONED)
+    [first] = result_streams(cluster) - others
+    delivery.repeat()
+    cluster.run("weirctl", "stream", "reshard", delivery.name, "2")
+    rig.put(delivery.name, RECORDS)
+    wait_for("the child's records", 60, lambda: len(delivery.ids()) == 4)
+    wait_for("the parent's stream goes", 60, lambda: first not in result_streams(cluster))
+    assert result_streams(cluster) - others
+    rig.ctl("delete", delivery.name)
+    wait_for("all streams go", 60, lambda: not result_streams(cluster))
+
+
+def test_results_are_encrypted_like_their_source(delivery, rig, cluster):
+    others = result_streams(cluster)
+    rig.deliver(delivery.name, [], *delivery.options, *PARTITIONED)
+    created = cluster.run("weirctl", "keyring", "create", "--alias", "alias/source").stdout
+    cluster.run("weirctl", "stream", "encrypt", delivery.name, "--key", "alias/source")
+    rig.put(delivery.name, RECORDS)
+    rig.waits(delivery.name, "InternalError")
+    [results] = result_streams(cluster) - others
+    key = cluster.json("weirctl", "stream", "describe", results)["encryption_key"]
+    assert key and key in created
+    delivery.keys[1] = "b"
+    delivery.repeat()
+    assert delivery.ids() == [1, 2]
+
+
+def test_a_full_stream_is_replaced(delivery, rig, cluster):
+    others, delivery.stuck = result_streams(cluster), None
+    delivery.change = lambda row: row | {"pad": "x" * 22_000_000}
+    rig.deliver(delivery.name, [], *delivery.options)
+    for count in range(1, 8):
+        rig.put(delivery.name, RECORDS[:1])
+        wait_for("the object", 60, lambda count=count: len(delivery.store.objects) == count)
+    delivery.change = lambda row: row
+    rig.put(delivery.name, RECORDS[:1])
+    wait_for("the second stream alone", 60, lambda: [name[-2:] for name in result_streams(cluster) - others] == ["_2"])
+
+
+def test_delivery_goes_on_if_no_stream_can_be_created(delivery, rig, cluster):
+    delivery.stuck = None
+    rig.deliver(delivery.name, [], *delivery.options, *PARTITIONED)
+    cluster.local("kill", "broker-3")
+    try:
+        wait_for("the failover", 60, lambda: cluster.run("weirctl", "stream", "create", unique("probe"), check=False).returncode)
+        rig.put(delivery.name, RECORDS)
+        rig.waits(delivery.name, "cannot store the function's results")
+        assert (delivery.counted(), delivery.ids()) == (2, [1, 2])
+        delivery.health_says("without storing")
+    finally:
+        cluster.local("start", "broker-3")
+    wait_for("the broker", 60, lambda: not cluster.run("weirctl", "stream", "create", unique("probe"), check=False).returncode)
+
+
 def test_a_changed_key_loses_no_record(delivery):
     delivery.start(*PARTITIONED)
     delivery.keys[2] = "a"
-    delivery.repeat()
+    delivery.repeat(is_lost=True)
     assert set(delivery.ids()) == {1, 2}
 
 
 def test_parts_of_one_record_swap_their_keys(delivery):
     delivery.start(*PARTITIONED, "--split", "json", records=['{"id": 1}{"id": 2}'])
     delivery.keys = {1: "b", 2: "a"}
-    delivery.repeat()
+    delivery.repeat(is_lost=True)
     assert set(delivery.ids()) == {1, 2}
 
 
 def test_changed_data_with_the_same_keys_is_stored_once(delivery):
     delivery.start(*PARTITIONED)
     delivery.change = lambda row: row | {"again": True}
-    delivery.repeat()
+    delivery.repeat(is_lost=True)
     assert delivery.ids() == [1, 2]
 
 
@@ -89,7 +193,7 @@ def test_another_record_fails_its_conversion(delivery, stuck):
     delivery.change = lambda row: row | {"n": "bad" if row["id"] == 1 else 0}
     delivery.start("--prefix", "data/", "--columns", "id int, n int")
     delivery.change = lambda row: row | {"n": "bad" if row["id"] == 2 else 0}
-    delivery.repeat()
+    delivery.repeat(is_lost=True)
     assert delivery.failed_ids() == {1, 2}
 
 
@@ -104,7 +208,7 @@ def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, dire
             "--error-prefix", "errors/!{firehose:error-output-type}/")
     rig.waits(name, "InternalError")
     delivery.keys[1] = "a"
-    delivery.repeat(is_late=False)
+    delivery.repeat(is_late=False, is_lost=True)
     assert delivery.ids() == [1, 2]
 
 
@@ -126,6 +230,24 @@ def test_release_1_0_has_begun(delivery, cluster, key, ids):
     delivery.keys[2] = key
     delivery.repeat()
     assert delivery.ids() == ids
+
+
+def test_the_search_for_an_object_of_1_0_waits(delivery, cluster):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.start(*PARTITIONED)
+    delivery.store.read_error = 500, "InternalError"
+    delivery.restart()
+    delivery.rig.waits(delivery.name, "earlier attempt's object")
+    delivery.store.read_error = None
+    assert (delivery.counted(), delivery.ids()) == (2, [1, 2])
+
+
+def test_the_search_for_an_object_of_1_0_is_denied(delivery, cluster):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.start(*PARTITIONED)
+    delivery.store.read_error = 403, "AccessDenied"
+    delivery.repeat()
+    delivery.health_says("may have stored records twice")
 
 
 def test_release_1_0_does_not_take_over(delivery, cluster):

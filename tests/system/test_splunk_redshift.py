@@ -6,6 +6,7 @@ import json
 import pytest
 from harness import ACCOUNT, unique, wait_for, wait_until
 from harness.redshift import Redshift
+from harness.results import lose_results
 from harness.splunk import Indexer
 from harness.store import Store
 
@@ -185,6 +186,7 @@ def test_a_late_file_does_not_replace_that_of_a_repaired_function(cluster, deliv
     delivery.ctl("target", "create", f"{delivery.name}-f", "--function", delivery.serve(transform))
     delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--through", f"{delivery.name}-f", *delivery.backup)
     wait_until(lambda: killed, 30, "nothing is staged")
+    lose_results(cluster)
     cluster.local("start", "delivery-1")
     assert wait_for("the load", 60, lambda: sorted(redshift.rows)) == [1, 2]
 

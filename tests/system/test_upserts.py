@@ -12,6 +12,7 @@ from delivery_trouble import Rig, Store
 from harness import wait_for
 from harness.base import expect_throughout
 from harness.postgres import Postgres
+from harness.results import lose_results
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
 GONE = {"__deleted": True}
@@ -191,7 +192,8 @@ def test_a_repaired_function_loses_no_row(table, subscribers, first, second):
 
 
 @pytest.mark.parametrize("is_repaired", [False, True])
-def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired):
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired, is_lost):
     """They move from an endpoint to a table. Alone, they stay errors, since later changes are delivered."""
     def respond(request):
         return 200, {"records": [record | {"result": "ProcessingFailed" if b"odd" in base64.b64decode(record["data"]) and is_picky else "Ok"}
@@ -207,10 +209,12 @@ def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired)
     table.ctl("update", "--target", "db", "--table", name, "--columns", "id int, v string", "--unique-keys", "id")
     wait_for("the errors move", 40, lambda: any(f"{name}, shardId-000000000000: pending records move" in rig.cluster.log(worker)
                                                 for worker in rig.cluster.workers("delivery")))
-    for verb, worker in itertools.product(("kill", "start"), rig.cluster.workers("delivery")):
-        rig.cluster.local(verb, worker)
+    rig.cluster.local("kill", "delivery-1")
+    if is_lost:
+        lose_results(rig.cluster)
+    rig.cluster.local("start", "delivery-1")
     table.ctl("update", "--backup", "lake")
-    if is_repaired:
+    if is_repaired and is_lost:
         table.becomes([(1, "odd"), (2, "even")])
     else:
         table.becomes([], [odd])
@@ -241,6 +245,7 @@ def kill_during_commit(table, subscribers, records):
     table.deliver("id int, v string", records, keys=None, options=("--through", table.name, "--backup", "lake"))
     wait_for("a commit waits", 30, lambda: table.sql("SELECT query FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "COMMIT")
     table.rig.cluster.local("kill", "delivery-1")
+    lose_results(table.rig.cluster)
     failing.clear()
 
 
@@ -286,6 +291,7 @@ def test_a_late_object_loses_no_record_of_a_repaired_function(table, subscribers
     rig.deliver(name, [EVEN, ODD], "--target", f"{name}-store", "--bucket", "raw", "--prefix", "data/", "--through", name)
     wait_for("the first upload", 30, lambda: store.lines("raw/data/"))
     rig.cluster.local("kill", "delivery-1")
+    lose_results(rig.cluster)
     late = dict(store.objects)
     failing.clear()
     rig.cluster.local("start", "delivery-1")

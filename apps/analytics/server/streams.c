@@ -167,8 +167,9 @@ static void delete_unused(struct server *server)
         }
     }
     weir_stream_list_free(list);
+    const struct snapshot_owner all = {.client = server->client, .timeout_ms = RUN_CALL_MS};
     if (status == WEIR_UNAVAILABLE ||
-        snapshots_delete(server->client, is_task_gone, server, RUN_CALL_MS, &error) != WEIR_OK) {
+        snapshots_delete(&all, is_task_gone, server, &error) != WEIR_OK) {
         trace(TRACE_INFO, "sql", "unused internal streams stay for now: %s", error.text);
     }
 }

@@ -57,23 +57,28 @@ struct stream_id {
     uint32_t task, generation;
 };
 
-static void format_name(struct stream_id id, char out[WEIR_STREAM_NAME_BYTES])
+static const char *prefix_of(const struct snapshot_owner *owner)
 {
-    (void)snprintf(out, WEIR_STREAM_NAME_BYTES,
-                   SNAPSHOT_STREAM_PREFIX "%" PRIu64 "_%" PRIu32 "_%" PRIu32, id.application,
-                   id.task, id.generation);
+    return owner->prefix ? owner->prefix : SNAPSHOT_STREAM_PREFIX;
 }
 
-static bool parse_name(const char *name, struct stream_id *out)
+static void format_name(const struct snapshot_owner *owner, struct stream_id id,
+                        char out[WEIR_STREAM_NAME_BYTES])
+{
+    (void)snprintf(out, WEIR_STREAM_NAME_BYTES, "%s%" PRIu64 "_%" PRIu32 "_%" PRIu32,
+                   prefix_of(owner), id.application, id.task, id.generation);
+}
+
+static bool parse_name(const struct snapshot_owner *owner, const char *name, struct stream_id *out)
 {
     char again[WEIR_STREAM_NAME_BYTES], *end;
-    if (strncmp(name, SNAPSHOT_STREAM_PREFIX, strlen(SNAPSHOT_STREAM_PREFIX)) != 0) {
+    if (strncmp(name, prefix_of(owner), strlen(prefix_of(owner))) != 0) {
         return false;
     }
-    out->application = strtoull(name + strlen(SNAPSHOT_STREAM_PREFIX), &end, 10);
+    out->application = strtoull(name + strlen(prefix_of(owner)), &end, 10);
     out->task = (uint32_t)strtoull(end + (*end == '_'), &end, 10);
     out->generation = (uint32_t)strtoull(end + (*end == '_'), &end, 10);
-    format_name(*out, again);
+    format_name(owner, *out, again);
     return strcmp(name, again) == 0;
 }
 
@@ -150,36 +155,39 @@ enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, con
 static enum weir_status choose_stream(const struct snapshot_owner *owner, struct snapshot_ref *ref,
                                       char name[WEIR_STREAM_NAME_BYTES], struct weir_error *error)
 {
-    const struct weir_create_options options = {.shards = 1,
-                                                .retention_hours = RETENTION_HOURS,
-                                                .allow_fewer_zones = true,
-                                                .timeout_ms = owner->timeout_ms};
+    const struct weir_create_options options = {
+        .shards = 1,
+        .retention_hours = owner->retention_hours ? owner->retention_hours : RETENTION_HOURS,
+        .allow_fewer_zones = true,
+        .timeout_ms = owner->timeout_ms};
     char wanted[WEIR_RING_KEY_ID_BYTES], actual[WEIR_RING_KEY_ID_BYTES];
-    format_name((struct stream_id){owner->application, owner->task, ref->generation}, name);
-    if (ref->generation > 0 && ref->filled_kib < GENERATION_KIB &&
+    format_name(owner, (struct stream_id){owner->application, owner->task, ref->generation}, name);
+    if (ref->generation > 0 &&
+        ref->filled_kib < (owner->generation_kib ? owner->generation_kib : GENERATION_KIB) &&
         find_key(owner, owner->inputs, owner->input_count, wanted, error) == WEIR_OK &&
         find_key(owner, &(const char *){name}, 1, actual, error) == WEIR_OK &&
         strcmp(wanted, actual) == 0) {
         return WEIR_OK;
     }
     ref->filled_kib = 0;
-    format_name((struct stream_id){owner->application, owner->task, ++ref->generation}, name);
+    format_name(owner, (struct stream_id){owner->application, owner->task, ++ref->generation},
+                name);
     return snapshots_create_stream(owner, name, &options, error);
 }
 
 /* Of the streams before `generation`. */
-static enum weir_status delete_streams(struct weir_client *client, uint32_t generation,
+static enum weir_status delete_streams(const struct snapshot_owner *owner, uint32_t generation,
                                        snapshot_owner_fn *is_chosen, void *context,
-                                       uint32_t timeout_ms, struct weir_error *error)
+                                       struct weir_error *error)
 {
     struct weir_stream_list *list = NULL;
-    enum weir_status status = weir_stream_list(client, timeout_ms, &list, error);
+    enum weir_status status = weir_stream_list(owner->client, owner->timeout_ms, &list, error);
     for (size_t i = 0; status == WEIR_OK && i < list->count; i++) {
         const char *name = list->streams[i].name;
         struct stream_id id;
-        if (parse_name(name, &id) && id.generation < generation &&
+        if (parse_name(owner, name, &id) && id.generation < generation &&
             is_chosen(context, id.application, id.task)) {
-            status = weir_stream_delete(client, name, false, timeout_ms, error);
+            status = weir_stream_delete(owner->client, name, false, owner->timeout_ms, error);
             status = status == WEIR_NOT_FOUND || status == WEIR_IN_USE ? WEIR_OK : status;
         }
     }
@@ -193,18 +201,33 @@ static bool is_same_task(void *context, uint64_t application, uint32_t task)
     return id->application == application && id->task == task;
 }
 
+uint32_t snapshots_newest_generation(const struct snapshot_owner *owner,
+                                     const struct weir_stream_list *list)
+{
+    uint32_t newest = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct weir_stream *stream = &list->streams[i];
+        struct stream_id id;
+        if ((stream->state == WEIR_STREAM_ACTIVE || stream->state == WEIR_STREAM_UPDATING) &&
+            parse_name(owner, stream->name, &id) &&
+            is_same_task(&id, owner->application, owner->task) && id.generation > newest) {
+            newest = id.generation;
+        }
+    }
+    return newest;
+}
+
 void snapshots_prune(const struct snapshot_owner *owner, const struct snapshot_ref *stored)
 {
     struct stream_id id = {owner->application, owner->task, stored->generation};
     struct weir_error error;
-    (void)delete_streams(owner->client, id.generation, is_same_task, &id, owner->timeout_ms,
-                         &error);
+    (void)delete_streams(owner, id.generation, is_same_task, &id, &error);
 }
 
-enum weir_status snapshots_delete(struct weir_client *client, snapshot_owner_fn *is_gone,
-                                  void *context, uint32_t timeout_ms, struct weir_error *error)
+enum weir_status snapshots_delete(const struct snapshot_owner *all, snapshot_owner_fn *is_gone,
+                                  void *context, struct weir_error *error)
 {
-    return delete_streams(client, UINT32_MAX, is_gone, context, timeout_ms, error);
+    return delete_streams(all, UINT32_MAX, is_gone, context, error);
 }
 
 /* ---- writing ---- */
@@ -302,7 +325,7 @@ enum weir_status snapshot_writer_close(struct snapshot_writer *writer, struct sn
     if (error->status == WEIR_OK) {
         *out = writer->ref;
         out->filled_kib +=
-            (uint32_t)min_u64(max_u64(out->size / 1024, SNAPSHOT_KIB_MIN), GENERATION_KIB);
+            (uint32_t)min_u64(max_u64(out->size / 1024, SNAPSHOT_KIB_MIN), INT32_MAX);
     }
     free(writer);
     return error->status;
@@ -333,7 +356,7 @@ enum weir_status snapshot_reader_open(const struct snapshot_owner *owner,
         return fail(error, WEIR_NO_MEMORY, "out of memory");
     }
     *reader = (struct snapshot_reader){.ref = *ref, .timeout_ms = owner->timeout_ms};
-    format_name((struct stream_id){owner->application, owner->task, ref->generation}, name);
+    format_name(owner, (struct stream_id){owner->application, owner->task, ref->generation}, name);
     enum weir_status status = weir_reader_open(owner->client, name, 0, &options, owner->timeout_ms,
                                                &reader->reader, error);
     if (status == WEIR_OK) {

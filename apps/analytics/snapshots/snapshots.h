@@ -1,4 +1,4 @@
-/* Snapshots of tasks, stored in the cluster.
+/* Snapshots of tasks, stored in the cluster. Deliveries store their functions' results so, too.
  *
  * A task appends its snapshots to an internal stream of one shard. When that has grown, the next one
  * goes to a stream of the next generation, and the older streams are deleted. A snapshot counts
@@ -23,6 +23,9 @@ struct snapshot_owner {
     const char *const *inputs;
     size_t input_count;
     uint32_t timeout_ms; /* of each step */
+    /* Of its streams; zero: as for SQL. */
+    const char *prefix;
+    uint32_t generation_kib, retention_hours;
 };
 
 /* Encrypts a stream as the owner's inputs are now. Several tasks may do so at once. */
@@ -78,11 +81,16 @@ bool snapshot_read(void *reader, void *out, size_t size);
 /* Frees the reader. CORRUPT: a part was missing. */
 enum weir_status snapshot_reader_close(struct snapshot_reader *reader, struct weir_error *error);
 
+/* Of the task's usable streams in the list; 0: it has none. Pure. */
+uint32_t snapshots_newest_generation(const struct snapshot_owner *owner,
+                                     const struct weir_stream_list *list);
+
 /* Deletes the task's streams of generations before that of `stored`. Call it when a reference of a
  * new generation is durable. What fails is deleted by the next call. */
 void snapshots_prune(const struct snapshot_owner *owner, const struct snapshot_ref *stored);
 
-/* Deletes all streams of the tasks for which `is_gone` is true. It is asked after they were listed. */
+/* Deletes all streams of the tasks for which `is_gone` is true. It is asked after they were listed.
+ * `all` gives the client, the prefix and the timeout. */
 typedef bool snapshot_owner_fn(void *context, uint64_t application, uint32_t task);
-enum weir_status snapshots_delete(struct weir_client *client, snapshot_owner_fn *is_gone,
-                                  void *context, uint32_t timeout_ms, struct weir_error *error);
+enum weir_status snapshots_delete(const struct snapshot_owner *all, snapshot_owner_fn *is_gone,
+                                  void *context, struct weir_error *error);

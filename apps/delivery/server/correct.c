@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/server/results.h"
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
@@ -17,9 +18,10 @@ struct course {
     struct plan *plans[WINDOW_MOVES_MAX]; /* of the moves; NULL: not fetched yet */
     size_t *gathered, gathered_count;     /* records of each group before the function has run */
     size_t passed;                        /* of the records that wait for the function */
-    struct bundle moved;                  /* what the moves have made of lane->sent */
-    bool is_ready;                        /* the transfer has the last move's bundle */
-    bool is_at_last_move;                 /* else it has stopped on the way there */
+    struct bundle moved;  /* what the moves have made of lane->sent, or stored results */
+    bool was_unstored;    /* an earlier lease sent results that it did not store */
+    bool is_ready;        /* the transfer has the last move's bundle */
+    bool is_at_last_move; /* else it has stopped on the way there */
 };
 
 static void set_moved(struct course *c, struct bundle bundle)
@@ -59,6 +61,18 @@ static bool pass_gathered(struct course *c)
     return is_done;
 }
 
+/* For what the first `moves` moves make of the window. */
+static void begin_after_moves(struct course *c, uint32_t moves, struct bundle *bundle)
+{
+    struct transfer *t = &c->transfer;
+    bool has_source = moves == 0 || c->note.moves[moves - 1].first == WINDOW_SOURCE;
+    transfer_reset(t, has_source ? WINDOW_SOURCE : WINDOW_DATA);
+    t->plan = moves == 0 ? c->lane->sent_plan : c->plans[moves - 1];
+    t->bundle = bundle;
+    t->parcel.origin.part = moves == 0 ? 0 : moves - (c->note.moves[0].first != WINDOW_ERRORS);
+    c->is_at_last_move = moves == c->note.move_count;
+}
+
 /* Lets `records` of the transfer's groups enter move `at`, which becomes the transfer's. */
 static bool enter_move(struct course *c, uint32_t at, const struct plan *old, const size_t *records,
                        struct progress *const *progress)
@@ -70,11 +84,7 @@ static bool enter_move(struct course *c, uint32_t at, const struct plan *old, co
                                  .records = records,
                                  .progress = progress,
                                  .count = t->bundle->count};
-    transfer_reset(t, c->note.moves[at].first == WINDOW_SOURCE ? WINDOW_SOURCE : WINDOW_DATA);
-    t->plan = c->plans[at];
-    t->bundle = &next;
-    t->parcel.origin.part = at + (c->note.moves[0].first == WINDOW_ERRORS);
-    c->is_at_last_move = at + 1 == c->note.move_count;
+    begin_after_moves(c, at + 1, &next);
     bool is_done = transfer_reenter(t, &from);
     set_moved(c, next);
     t->bundle = &c->moved;
@@ -115,15 +125,6 @@ static bool repeat_move(struct course *c, uint32_t at)
 {
     struct transfer *t = &c->transfer;
     const struct window_move *move = &c->note.moves[at];
-    struct error error = {0};
-    uint32_t run = 0;
-    if (c->plans[at] == NULL) {
-        c->plans[at] = plan_fetch(t->worker, t->parcel.delivery, move->version, &run, &error);
-    }
-    if (c->plans[at] == NULL) {
-        (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
-        return false;
-    }
     /* Any record that the function accepts now may be one that it had failed, and so undelivered. */
     bool moves_data = move->checksum != 0 && move->checksum != checksum_of_errors(t->bundle);
     if (moves_data) {
@@ -147,31 +148,135 @@ static bool repeat_move(struct course *c, uint32_t at)
     return enter_move(c, at, t->plan, records, NULL);
 }
 
+static bool fetch_moves(struct course *c, struct error *error)
+{
+    for (uint32_t at = 0, run = 0; at < c->note.move_count; at++) {
+        if (c->plans[at] == NULL) {
+            c->plans[at] = plan_fetch(c->transfer.worker, c->transfer.parcel.delivery,
+                                      c->note.moves[at].version, &run, error);
+        }
+        if (c->plans[at] == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Of the records as they were gathered. After a restore, others can have their offsets. */
+static uint32_t checksum_of_input(const struct course *c)
+{
+    uint32_t crc = 0;
+    for (size_t g = 0; g < c->gathered_count; g++) {
+        const struct item *items = c->lane->sent.groups[g].items;
+        for (size_t i = 0; i < c->gathered[g]; i++) {
+            uint8_t position[16];
+            put_u64(position, items[i].index);
+            put_u64(position + 8, items[i].arrival_ms);
+            crc = crc32c(crc, position, sizeof(position));
+        }
+    }
+    return crc;
+}
+
+/* Into c->moved. NOT_FOUND: there are none, or they are lost, and *results is cleared. UNAVAILABLE. */
+static enum status load_results(struct course *c, struct window_results *results,
+                                struct error *error)
+{
+    if (!window_has_results(results)) {
+        return STATUS_NOT_FOUND;
+    }
+    struct bundle loaded = {0};
+    enum status status = results_load(c->lane, checksum_of_input(c), results, &loaded, error);
+    set_moved(c, loaded);
+    if (status == STATUS_NOT_FOUND) {
+        *results = (struct window_results){0};
+        c->note.function = WINDOW_ANY_RESULTS;
+        transfer_warn_of_repeats(&c->transfer, "the function's results or their records are lost");
+    }
+    return status;
+}
+
 static bool make_ready(struct course *c)
 {
     struct transfer *t = &c->transfer;
-    transfer_reset(t, WINDOW_SOURCE);
-    t->plan = c->lane->sent_plan;
-    t->bundle = &c->lane->sent;
-    t->parcel.origin.part = 0;
-    c->is_at_last_move = c->note.move_count == 0;
-    bool good =
-        (c->note.move_count > 0 && c->note.moves[0].first != WINDOW_ERRORS) || pass_gathered(c);
-    for (uint32_t at = 0; at < c->note.move_count && good; at++) {
+    struct error error = {0};
+    uint32_t moves = c->note.move_count; /* that the transfer's bundle has behind it */
+    begin_after_moves(c, 0, &c->lane->sent);
+    enum status status =
+        fetch_moves(c, &error) ? load_results(c, &c->note.results, &error) : STATUS_UNAVAILABLE;
+    if (status == STATUS_NOT_FOUND && moves > 0) {
+        status = load_results(c, &c->note.before_move, &error);
+        moves = status == STATUS_OK ? moves - 1 : 0;
+    }
+    bool good = status != STATUS_UNAVAILABLE;
+    if (!good) {
+        c->is_at_last_move = false;
+        (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
+    } else if (status == STATUS_OK) {
+        begin_after_moves(c, moves, &c->moved);
+    } else if (c->note.move_count == 0 || c->note.moves[0].first == WINDOW_ERRORS) {
+        good = pass_gathered(c);
+    }
+    for (uint32_t at = moves; at < c->note.move_count && good; at++) {
         good = repeat_move(c, at);
     }
     return good;
 }
 
-/* Keeps release 1.0 from repeating the window under other names. False: stopped. */
-static bool note_digests(struct course *c)
+static bool has_function(const struct course *c)
 {
-    struct window_note note = c->note;
-    note.has_digests |= has_function_partitions(&c->transfer.plan->spec);
-    if (note.has_digests != c->note.has_digests && !lane_store_note(c->lane, &note)) {
+    bool has = c->lane->sent_plan->spec.function[0] != '\0';
+    for (uint32_t i = 0; i < c->note.move_count; i++) {
+        has = has || c->plans[i]->spec.function[0] != '\0';
+    }
+    return has;
+}
+
+/* Then a table gets nothing of the window, so the next lease may call a repaired function. */
+static bool table_waits_for_backup(struct transfer *t)
+{
+    bool has_errors = false;
+    for (size_t i = 0; i < t->bundle->count; i++) {
+        has_errors = has_errors || group_is_in(&t->bundle->groups[i], WINDOW_ERRORS);
+    }
+    const struct spec *spec = &t->plan->spec;
+    if (!has_errors || spec->function[0] == '\0' || spec->table[0] == '\0' ||
+        spec->backup[0] != '\0') {
         return false;
     }
-    c->note = note;
+    struct place *place =
+        place_of(&(struct sending){t, t->sink, t->plan}, PLACE_MAIN, &(struct error){0});
+    bool waits = place != NULL && !target_has_objects(place->target.type);
+    place_drop(place);
+    return waits;
+}
+
+/* W12. False: stopped. */
+static bool note_results(struct course *c)
+{
+    struct transfer *t = &c->transfer;
+    struct window_note *note = &c->note;
+    if (c->was_unstored && t->is_repeated &&
+        t->plan->spec.table[0] == '\0') { /* a table has its marks */
+        transfer_warn_of_repeats(t, "the function's results could not be stored");
+    }
+    c->was_unstored = false;
+    if (note->function == WINDOW_NO_FUNCTION && has_function(c)) {
+        note->function = t->is_repeated ? WINDOW_ANY_RESULTS : WINDOW_SAME_RESULTS;
+    }
+    if (note->function != WINDOW_NO_FUNCTION && !window_has_results(&note->results)) {
+        bool is_stored = !table_waits_for_backup(t) &&
+                         results_store(c->lane, checksum_of_input(c), t->bundle, &note->results);
+        note->function = is_stored ? note->function : WINDOW_ANY_RESULTS;
+        if (atomic_load(t->stop) || !lane_store_note(c->lane, note)) {
+            return false;
+        }
+        if (is_stored && !window_has_results(&note->before_move)) {
+            results_prune(c->lane);
+        }
+    }
+    CHECK(window_may_send(note));
+    t->has_same_results = note->function == WINDOW_SAME_RESULTS;
     return true;
 }
 
@@ -207,15 +312,6 @@ static bool enter_unsent(struct course *c, const struct plan *old, bool regroups
         progress_free(progress[i]);
     }
     return is_done;
-}
-
-static bool has_function(const struct course *c)
-{
-    bool has = c->lane->sent_plan->spec.function[0] != '\0';
-    for (uint32_t i = 0; i < c->note.move_count; i++) {
-        has = has || c->plans[i]->spec.function[0] != '\0';
-    }
-    return has;
 }
 
 /* Takes `plan` over when it returns true. */
@@ -326,10 +422,11 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
     for (size_t i = 0; i < c.gathered_count; i++) {
         c.gathered[i] = lane->sent.groups[i].records;
     }
+    c.was_unstored = c.note.function == WINDOW_ANY_RESULTS && !window_has_results(&c.note.results);
     struct retry retry = {0};
     while (!atomic_load(&lane->stop)) {
         c.is_ready = c.is_ready || make_ready(&c);
-        if (c.is_ready && note_digests(&c) && transfer_send(&c.transfer)) {
+        if (c.is_ready && note_results(&c) && transfer_send(&c.transfer)) {
             retry_done(&retry, lane);
             return transfer_store_counts(&c.transfer, span);
         }

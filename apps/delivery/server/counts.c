@@ -116,7 +116,7 @@ bool transfer_store_counts(struct transfer *t, const struct window_span *span)
     increment.unconverted = t->counts.unconverted;
     /* Records in no group were filtered or empty, or were sent before the window moved. */
     uint64_t records = t->counts.records, others = span->records - min_u64(span->records, records);
-    if (t->bundle == &lane->sent) {
+    if (t->plan == lane->sent_plan) {
         increment.filtered = max_u64(others, lane->sent.filtered);
     } else {
         increment.filtered = min_u64(others, lane->sent.filtered + t->bundle->filtered);

@@ -128,6 +128,18 @@ void delivery_block(struct delivery *delivery, const char *trouble)
     (void)pthread_mutex_unlock(&delivery->lock);
 }
 
+void delivery_warn(struct delivery *delivery, uint32_t ms, const char *text)
+{
+    uint64_t until_ms = clock_steady_ms() + ms;
+    trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, text);
+    (void)pthread_mutex_lock(&delivery->lock);
+    if (until_ms > delivery->warning_until_ms) {
+        (void)snprintf(delivery->warning, sizeof(delivery->warning), "%s", text);
+        delivery->warning_until_ms = until_ms;
+    }
+    (void)pthread_mutex_unlock(&delivery->lock);
+}
+
 /* The definition is read anew: whoever was told to begin again names its objects by the new run. */
 static enum weir_processed on_initialised(struct weir_lease *lease,
                                           const struct weir_lease_start *start, void *context)
@@ -407,6 +419,9 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     sum.manifests = delivery->committer.manifests;
     (void)snprintf(sum.trouble, sizeof(sum.trouble), "%.*s", REPORT_TROUBLE_BYTES - 1,
                    delivery->trouble[0] != '\0' ? delivery->trouble : source.text);
+    if (sum.trouble[0] == '\0' && now_ms < delivery->warning_until_ms) {
+        memcpy(sum.trouble, delivery->warning, sizeof(sum.trouble));
+    }
     LIST_FOR_EACH (node, &delivery->lanes) {
         add_lane(CONTAINER_OF(node, struct lane, node), &sum);
     }

@@ -1,4 +1,6 @@
-/* An object's name has the arrival time of the first record that the function has accepted, which may be
+/* For an earlier attempt whose results are not stored, such as one of release 1.0.
+ *
+ * An object's name has the arrival time of the first record that the function has accepted, which may be
  * another in a repetition. The UUID after that time stays the same, so a listing finds the object. */
 #include <stdlib.h>
 #include <string.h>
@@ -6,9 +8,9 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "base/clock.h"
+#include "base/trace.h"
 
-enum { LIST_ATTEMPTS = 3, LIST_PAUSE_MS = 250 };
+enum { REPEATS_SHOWN_MS = 3600 * 1000 };
 
 struct name_search {
     const struct sending *sending;
@@ -123,14 +125,16 @@ static enum status search_directory(struct name_search *search, const struct tar
                                             .prefix = (const char *)prefix.data,
                                             .visit = match_name,
                                             .context = search};
-    for (int attempt = 1;; attempt++) {
-        status = objects_each(sink_objects(s->sink), target, &listing, error);
-        if (status == STATUS_OK || status == STATUS_DENIED || attempt == LIST_ATTEMPTS ||
-            atomic_load(s->transfer->stop)) {
-            return status;
-        }
-        clock_sleep_ms(LIST_PAUSE_MS);
-    }
+    return objects_each(sink_objects(s->sink), target, &listing, error);
+}
+
+enum status read_earlier_object(struct sink *sink, const struct target *target,
+                                const struct object *object, struct buf *out, struct error *error)
+{
+    enum status status = objects_get(sink_objects(sink), target, object, out, error);
+    return status != STATUS_OK && objects_lacks(sink_objects(sink), target, object)
+               ? STATUS_NOT_FOUND
+               : status;
 }
 
 /* The names of release 1.0 do not say which records an object has, so the bodies are compared. */
@@ -146,8 +150,11 @@ static enum status find_without_digest(const struct sending *s, const struct tar
         return error_set(error, status, "%s", status_text(status));
     }
     const struct object old = {.bucket = object.bucket, .key = buf_bytes(out)};
-    status = objects_get(sink_objects(s->sink), target, &old, &stored, error);
-    if (status != STATUS_OK || !bytes_equal(buf_bytes(&stored), object.body)) {
+    status = read_earlier_object(s->sink, target, &old, &stored, error);
+    if (status == STATUS_OK && !bytes_equal(buf_bytes(&stored), object.body)) {
+        status = error_set(error, STATUS_EXISTS, "an object of release 1.0 has other contents");
+    }
+    if (status != STATUS_OK) {
         out->size = 0;
     }
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
@@ -158,6 +165,9 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
                                 struct error *error)
 {
     const struct transfer *t = s->transfer;
+    if (t->has_same_results) {
+        return STATUS_OK;
+    }
     if (group->has_digest) {
         return t->is_repeated || t->lane == NULL
                    ? find_without_digest(s, target, *group, object, out, error)
@@ -174,4 +184,16 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
         status = search_directory(&search, target, error);
     }
     return out->size > 0 ? STATUS_OK : status;
+}
+
+void transfer_warn_of_repeats(const struct transfer *t, const char *why)
+{
+    struct error warning;
+    (void)error_set(&warning, STATUS_UNCERTAIN,
+                    "it goes on, but may have stored records twice (%s): %s", t->range, why);
+    if (t->lane != NULL) {
+        delivery_warn(t->lane->delivery, REPEATS_SHOWN_MS, warning.text);
+    } else {
+        trace(TRACE_WARNING, "delivery", "%s: %s", t->parcel.delivery, warning.text);
+    }
 }

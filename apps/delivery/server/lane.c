@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/record/record.h"
+#include "apps/delivery/server/results.h"
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -164,6 +165,9 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
     (void)pthread_mutex_unlock(&lane->lock);
     bool done = order == WINDOW_DELIVER ? send_window(lane, sink, &window.sent)
                                         : store_until_done(lane, order, &window);
+    if (done && order == WINDOW_FINISH) {
+        results_finish(lane);
+    }
     struct lease_memo memo = {0};
     if (order == WINDOW_DELIVER && sink_write_memo(sink, window.sent.note.run, &memo)) {
         lease_set_memo(lane->lease, &memo);
@@ -221,7 +225,7 @@ static struct window_input newest_input(const struct lane *lane, uint32_t run_nu
         .note = {.version = lane->newest->version,
                  .run = run_number,
                  .tag = window_tag(run_number, lane->noise),
-                 .has_digests = has_function_partitions(spec)},
+                 .function = spec->function[0] != '\0' ? WINDOW_SAME_RESULTS : WINDOW_NO_FUNCTION},
         .limits = {.bytes = spec->size < share ? spec->size : share,
                    .records = spec->records == 0 ? UINT64_MAX : spec->records,
                    .interval_ms = spec->interval_ms}};

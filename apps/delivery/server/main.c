@@ -4,6 +4,7 @@
 
 #include <curl/curl.h>
 
+#include "apps/delivery/server/results.h"
 #include "apps/delivery/server/worker.h"
 #include "apps/topics/server/topics.h"
 #include "lib/objects/credentials.h"
@@ -107,6 +108,9 @@ static enum status start(void *context, struct worker_process *process, const vo
     enum status status = guard_parse(config->allow, &worker->guard, error);
     status = status == STATUS_OK ? topics_start(&topics, &p->topics, error) : status;
     status = status == STATUS_OK ? worker_serve(process, &p->tests, error) : status;
+    status = status == STATUS_OK
+                 ? worker_repeat(process, RESULTS_SWEEP_MS, results_sweep, worker, error)
+                 : status;
     return status == STATUS_OK
                ? worker_repeat(process, WORKER_POLL_MS, deliveries_reconcile, worker, error)
                : status;

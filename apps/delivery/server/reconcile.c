@@ -110,6 +110,10 @@ static bool on_definitions(void *context, const struct weir_definitions *list)
     struct worker *worker = context;
     bool has_targets = targets_refresh(worker), is_done = has_targets;
     end_deleted(worker, list);
+    if (list->revision != worker->swept_revision) {
+        worker->swept_revision = list->revision;
+        atomic_store(&worker->sweep_due_ms, 0);
+    }
     /* A window takes a target that it does not find for a deleted one. */
     for (size_t i = 0; i < list->count && has_targets; i++) {
         is_done &= reconcile(worker, &list->definitions[i]);

@@ -1,11 +1,13 @@
 /* Processes the records of error objects again, under the newest definition and from the step at
  * which they failed, and then marks each object by another name. One worker does it, the one that
  * weirctl has chosen. Names, ids and database marks follow from the error object, so a redrive that
- * is repeated after a crash writes the same once more. */
+ * is repeated after a crash writes the same once more. It has no lease and no note, so a function's
+ * results lie beside the error object until that is marked. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/record/saved.h"
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -15,6 +17,7 @@
 
 enum {
     TIME_TEXT_BYTES = 20,
+    RESULTS_KEY_BYTES = NAME_BYTES_MAX + 1,
     REDRIVE_PART = WINDOW_MOVES_MAX + 1, /* name_origin.part, which no window has */
 };
 
@@ -120,6 +123,84 @@ static const struct plan *plan_of(struct redrive *r, const char *key)
     return version == r->plan->version || r->old_plan == NULL ? r->plan : r->old_plan;
 }
 
+static bool append_saved(void *buf, struct bytes bytes)
+{
+    return bytes.size == 0 || buf_append(buf, bytes.data, bytes.size) == STATUS_OK;
+}
+
+static bool take_saved(void *reader, void *out, size_t size)
+{
+    struct bytes bytes = reader_take(reader, size);
+    if (bytes.size == size) {
+        memcpy(out, bytes.data, size);
+    }
+    return bytes.size == size;
+}
+
+/* Query engines skip names that begin with an underscore. */
+static struct object results_object(const struct redrive *r, const char *key,
+                                    char room[RESULTS_KEY_BYTES])
+{
+    uint8_t digest[SHA256_BYTES];
+    const char *slash = strrchr(key, '/');
+    sha256_of(bytes_of_string(key), digest);
+    (void)snprintf(room, RESULTS_KEY_BYTES, "%.*s_%016llx.results",
+                   slash == NULL ? 0 : (int)(slash + 1 - key), key,
+                   (unsigned long long)get_u64(digest));
+    return (struct object){
+        .bucket = r->bucket, .kms_key = r->kms_key, .key = bytes_of_string(room)};
+}
+
+/* As bundle_load(), for an error object of so many lines. */
+static enum status load_redriven(struct reader *in, size_t lines, struct bundle *out)
+{
+    enum status status = bundle_load(take_saved, in, out);
+    for (size_t g = 0; g < out->count; g++) {
+        for (size_t i = 0; i < out->groups[g].records; i++) {
+            status = out->groups[g].items[i].index < lines ? status : STATUS_CORRUPT;
+        }
+    }
+    return status;
+}
+
+/* As transfer_reenter(), with an earlier attempt's results for the same lines and version. */
+static bool reenter_once(struct redrive *r, const char *key, struct transfer *t,
+                         const struct reentry *from)
+{
+    AUTO(buf_release) struct buf body = {0};
+    char name[RESULTS_KEY_BYTES];
+    struct object object = results_object(r, key, name);
+    struct error error = {0};
+    uint8_t head[12];
+    put_u64(head, t->parcel.origin.shard);
+    put_u32(head + 8, r->plan->version);
+    enum status status = read_earlier_object(r->sink, &r->place->target, &object, &body, &error);
+    struct reader in = reader_of(buf_bytes(&body));
+    if (status == STATUS_OK &&
+        bytes_equal(reader_take(&in, sizeof(head)), bytes_of(head, sizeof(head)))) {
+        status = load_redriven(&in, from->records[0], t->bundle);
+        if (status != STATUS_OK) {
+            (void)error_set(&error, status, "cannot load %s; if it is damaged, delete it", name);
+        }
+    } else if (status == STATUS_OK || status == STATUS_NOT_FOUND ||
+               status ==
+                   STATUS_DENIED) { /* S3's response for a missing object, with limited listing */
+        if (!transfer_reenter(t, from)) {
+            return false;
+        }
+        body.size = 0;
+        bool is_saved = append_saved(&body, bytes_of(head, sizeof(head))) &&
+                        bundle_save(t->bundle, append_saved, &body);
+        object.body = buf_bytes(&body);
+        status = is_saved ? objects_put(sink_objects(r->sink), &r->place->target, &object, &error)
+                          : error_set(&error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (status != STATUS_OK) {
+        (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
+    }
+    return status == STATUS_OK;
+}
+
 /* *out_failed: how many are errors again. False: told. */
 static bool deliver(struct redrive *r, const char *key, struct bytes body,
                     const struct errors *errors, uint64_t *out_failed)
@@ -149,7 +230,9 @@ static bool deliver(struct redrive *r, const char *key, struct bytes body,
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct reentry from = {
         .spec = &old->spec, .bundle = &errors->bundle, .records = &errors->count, .count = 1};
-    bool is_done = transfer_reenter(&t, &from) && transfer_send(&t);
+    bool is_done = (r->plan->spec.function[0] != '\0' ? reenter_once(r, key, &t, &from)
+                                                      : transfer_reenter(&t, &from)) &&
+                   transfer_send(&t);
     if (!is_done) {
         say(r, t.trouble, false);
     }
@@ -203,6 +286,12 @@ static bool redrive_object(struct redrive *r, const char *key)
     if (mark(r->sink, &r->place->target, &object, &error) != STATUS_OK) {
         say(r, error.text, false);
         return false;
+    }
+    if (r->plan->spec.function[0] != '\0') {
+        char name[RESULTS_KEY_BYTES];
+        const struct object results = results_object(r, key, name);
+        status_ignore(objects_delete(sink_objects(r->sink), &r->place->target, &results, &error),
+                      "nothing reads it again");
     }
     (void)pthread_mutex_lock(&r->lock);
     r->report.records += errors.count;

@@ -6,7 +6,6 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
-#include "base/trace.h"
 #include "lib/delivery/spec/usable.h"
 
 enum { GROUPS_A_HELPER = 8, HELPERS_MAX = 7 };
@@ -117,9 +116,16 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         struct place *place = place_of(s, role, &error);
         bool is_there = place != NULL, fits = is_there && target_has_objects(place->target.type);
         struct error why = {0};
-        bool may_repeat =
-            fits && earlier.size == 0 && /* a key that may only write must still deliver */
-            find_earlier_object(s, &place->target, group, object, &earlier, &why) != STATUS_OK;
+        enum status search =
+            fits && earlier.size == 0
+                ? find_earlier_object(s, &place->target, group, object, &earlier, &why)
+                : STATUS_OK;
+        if (status_is_retryable(search) || search == STATUS_CANCELLED) {
+            place_drop(place);
+            (void)error_set(&error, search, "cannot look for an earlier attempt's object: %s",
+                            why.text);
+            continue;
+        }
         if (earlier.size > 0) {
             object.key = buf_bytes(&earlier);
         }
@@ -134,11 +140,9 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
             transfer_retry_done(s, &retry);
             return SENT_BAD_NAME;
         }
-        if (status == STATUS_OK && may_repeat) {
-            trace(
-                TRACE_WARNING, "delivery",
-                "%s, %s: cannot list or read objects, so these records are stored twice if the function's results have changed: %s",
-                t->parcel.delivery, t->range, why.text);
+        if (status == STATUS_OK &&
+            search != STATUS_OK) { /* a key that may only write must deliver */
+            transfer_warn_of_repeats(t, why.text);
         }
         if (status == STATUS_OK) {
             transfer_retry_done(s, &retry);

@@ -2,7 +2,8 @@
  * contents of an error object that is redriven.
  *
  *     send.c      the parts in their order, and objects
- *     earlier.c   the objects of an earlier attempt at a window
+ *     results.h   a function's results, for the next attempt at a window
+ *     earlier.c   the objects of an attempt whose results are not stored
  *     requests.c  targets that take records
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
@@ -58,6 +59,7 @@ struct transfer {
     atomic_bool is_orphaned;  /* the target was deleted */
     atomic_int failure;       /* enum objects_failure of the last attempt */
     bool is_repeated;         /* an earlier worker may have delivered any part */
+    bool has_same_results;    /* ... but only with these results of the function */
 
     pthread_mutex_t lock;
     char trouble[TROUBLE_BYTES]; /* `lock`: why a function below has returned false */
@@ -125,10 +127,17 @@ struct object object_of(const struct sending *s, enum place_role role,
 
 /* Appends the name under which an earlier worker has stored the group's `object`, if a function's results
  * or an upgrade can have changed it. `out` stays empty if there is none. Blocks.
- * Errors as objects_each() and objects_get(). */
+ * EXISTS: it has other contents, and must stay. Other errors as objects_each() and objects_get(). */
 NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
                                           const struct group *group, struct object object,
                                           struct buf *out, struct error *error);
+
+/* As objects_get(), but NOT_FOUND if the object is missing. */
+NODISCARD enum status read_earlier_object(struct sink *sink, const struct target *target,
+                                          const struct object *object, struct buf *out,
+                                          struct error *error);
+/* Reports that an earlier attempt may have stored some of the records too. */
+void transfer_warn_of_repeats(const struct transfer *transfer, const char *why);
 
 /* ---- counts.c; any thread of the transfer ---- */
 

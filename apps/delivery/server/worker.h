@@ -14,6 +14,7 @@
 
 #include <weir/weir.h>
 
+#include "apps/analytics/snapshots/snapshots.h"
 #include "apps/delivery/catalog/commit.h"
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/record/bundle.h"
@@ -51,6 +52,7 @@ struct worker {
     atomic_ullong records, bytes, objects, object_bytes, failures, early_cuts, again, errors;
     atomic_uint deliveries, lanes;
     atomic_bool is_stopping;
+    atomic_ullong sweep_due_ms; /* steady: of results_sweep() */
 
     pthread_mutex_t lock;
     pthread_mutex_t refresh_lock; /* of targets_refresh(); taken before `lock` */
@@ -61,6 +63,7 @@ struct worker {
     struct waiting *waiting;      /* `lock`: of all deliveries, for the metrics */
     size_t waiting_count;
     struct worker_watch watch;
+    uint64_t swept_revision; /* reconcile.c's */
     uint64_t reported_ms;
     struct members members;
 };
@@ -155,6 +158,8 @@ struct delivery {
     char bad_record[REPORT_RECORD_BYTES];  /* release_order.record */
     uint64_t blocked_ms;                   /* steady: since when; 0: nothing does */
     uint64_t behind_records, behind_bytes; /* of a queue */
+    char warning[TROUBLE_BYTES];           /* see delivery_warn() */
+    uint64_t warning_until_ms;             /* steady */
 };
 
 static inline bool delivery_is_open(const struct delivery *delivery)
@@ -175,6 +180,8 @@ void delivery_open(struct delivery *delivery, uint64_t now_ms);
 void delivery_update(struct delivery *delivery, struct plan *plan, uint32_t run);
 /* Tells a trouble of the whole delivery that keeps it from delivering; "": that is over. */
 void delivery_block(struct delivery *delivery, const char *trouble);
+/* Logs a risk that does not keep it from delivering, and reports that as its trouble for `ms`. */
+void delivery_warn(struct delivery *delivery, uint32_t ms, const char *text);
 /* The longest time for which it, or one of its shards, has been trying the same again. */
 uint64_t delivery_waiting_ms(struct delivery *delivery, uint64_t now_ms);
 /* What it says to the controllers. False: nothing new, or out of memory. */
@@ -325,6 +332,15 @@ void redrives_end(struct worker *worker);
 
 /* lane.c */
 
+/* For results.h. */
+struct lane_results {
+    const char *source;
+    uint32_t retention_hours; /* 0: the streams have not been listed */
+    struct snapshot_ref last;
+    uint32_t pruned;    /* generations before it are deleted */
+    uint64_t resume_ms; /* steady: storing has failed, and is not tried before; 0: it works */
+};
+
 struct lane {
     struct list node; /* delivery.lanes */
     struct delivery *delivery;
@@ -338,6 +354,7 @@ struct lane {
     uint32_t noise;      /* for window_tag() */
     struct window window;
     struct bundle open, sent;
+    struct lane_results results; /* its thread's */
     uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
     uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */

@@ -12,3 +12,9 @@ enum {
     MUTANT_NEWEST_VERSION,     /* W5: ... or delivered under the newest definition */
     MUTANT_COUNT
 };
+
+/* Only tests/sim/delivery has a function. */
+enum {
+    MUTANT_RESULTS_NOT_NOTED = MUTANT_COUNT, /* W12: they are sent before the note names them */
+    MUTANT_RESULTS_FORGOTTEN,                /* W12: a repetition calls the function again */
+};

@@ -1,9 +1,12 @@
 #include "apps/delivery/window/window.h"
 
+#include <string.h>
+
 #include "apps/delivery/window/mutant.h"
 #include "base/check.h"
 
-enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, DIGESTS_FORMAT = 3, NOTE_BYTES = 12, MOVE_BYTES = 8 };
+enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, FUNCTION_FORMAT = 3, NOTE_BYTES = 12, MOVE_BYTES = 8 };
+enum { REF_BYTES = sizeof(struct window_results), FUNCTION_BYTES = 4 + 2 * REF_BYTES };
 enum { PART_BITS = 2 }; /* a move's checksum is stored above its part */
 
 int window_mark_compare(struct window_mark a, struct window_mark b)
@@ -29,30 +32,47 @@ uint32_t window_naming_run(const struct window_note *note)
     return note->tag != 0 ? note->tag : note->run;
 }
 
+bool window_has_results(const struct window_results *results)
+{
+    static const struct window_results none;
+    return memcmp(results->ref, none.ref, REF_BYTES) != 0;
+}
+
+bool window_may_send(const struct window_note *note)
+{
+    return note->function != WINDOW_SAME_RESULTS || window_has_results(&note->results) ||
+           WINDOW_MUTANT(MUTANT_RESULTS_NOT_NOTED);
+}
+
 bool window_note_move(struct window_note *note, uint32_t version, enum window_part waiting)
 {
     if (note->move_count > 0 && waiting != WINDOW_ERRORS) {
         struct window_move *last = &note->moves[note->move_count - 1];
         last->version = version;
         last->first = waiting > last->first ? waiting : last->first;
+        note->results = (struct window_results){0};
         return true;
     }
     if (note->move_count == WINDOW_MOVES_MAX) {
         return false;
     }
     note->moves[note->move_count++] = (struct window_move){.version = version, .first = waiting};
+    if (waiting == WINDOW_ERRORS) {
+        note->before_move = note->results;
+    }
+    note->results = (struct window_results){0};
     return true;
 }
 
-static uint32_t note_format(bool has_digests, bool has_moves)
+static uint32_t note_format(bool has_function, bool has_moves)
 {
-    return has_digests ? DIGESTS_FORMAT : has_moves ? MOVED_FORMAT : NOTE_FORMAT;
+    return has_function ? FUNCTION_FORMAT : has_moves ? MOVED_FORMAT : NOTE_FORMAT;
 }
 
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX])
 {
     CHECK(note->move_count <= WINDOW_MOVES_MAX);
-    put_u32(out, note_format(note->has_digests, note->move_count > 0));
+    put_u32(out, note_format(note->function != WINDOW_NO_FUNCTION, note->move_count > 0));
     put_u32(out + 4, note->version);
     put_u32(out + 8, window_naming_run(note));
     for (size_t i = 0; i < note->move_count; i++) {
@@ -60,18 +80,36 @@ size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE
         put_u32(out + NOTE_BYTES + i * MOVE_BYTES + 4,
                 note->moves[i].checksum << PART_BITS | (uint32_t)note->moves[i].first);
     }
-    return NOTE_BYTES + (size_t)note->move_count * MOVE_BYTES;
+    size_t size = NOTE_BYTES + (size_t)note->move_count * MOVE_BYTES;
+    if (note->function == WINDOW_NO_FUNCTION) {
+        return size;
+    }
+    put_u32(out + size, (uint32_t)note->function);
+    memcpy(out + size + 4, note->results.ref, REF_BYTES);
+    memcpy(out + size + 4 + REF_BYTES, note->before_move.ref, REF_BYTES);
+    return size + FUNCTION_BYTES;
 }
 
 enum status window_note_read(struct bytes bytes, struct window_note *out)
 {
-    if (bytes.size < NOTE_BYTES || bytes.size > WINDOW_NOTE_BYTES_MAX ||
+    bool has_function =
+        bytes.size >= NOTE_BYTES + FUNCTION_BYTES && get_u32(bytes.data) == FUNCTION_FORMAT;
+    bytes.size -= has_function ? FUNCTION_BYTES : 0;
+    if (bytes.size < NOTE_BYTES || bytes.size > NOTE_BYTES + WINDOW_MOVES_MAX * MOVE_BYTES ||
         (bytes.size - NOTE_BYTES) % MOVE_BYTES != 0) {
         return STATUS_INVALID;
     }
     struct window_note note = {.version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8)};
-    note.has_digests = get_u32(bytes.data) == DIGESTS_FORMAT;
-    if (get_u32(bytes.data) != note_format(note.has_digests, bytes.size > NOTE_BYTES)) {
+    if (has_function) {
+        const uint8_t *tail = bytes.data + bytes.size;
+        if (get_u32(tail) != WINDOW_SAME_RESULTS && get_u32(tail) != WINDOW_ANY_RESULTS) {
+            return STATUS_INVALID;
+        }
+        note.function = (enum window_function)get_u32(tail);
+        memcpy(note.results.ref, tail + 4, REF_BYTES);
+        memcpy(note.before_move.ref, tail + 4 + REF_BYTES, REF_BYTES);
+    }
+    if (get_u32(bytes.data) != note_format(has_function, bytes.size > NOTE_BYTES)) {
         return STATUS_INVALID;
     }
     if (note.run >= TAG_MIN) {
@@ -104,6 +142,9 @@ static void begin(struct window *w, const struct window_input *in)
         w->open.again = true;
         w->open.end = in->end;
         w->open.note = WINDOW_MUTANT(MUTANT_NEWEST_VERSION) ? w->newest : in->note;
+        if (WINDOW_MUTANT(MUTANT_RESULTS_FORGOTTEN)) {
+            w->open.note.results = (struct window_results){0};
+        }
         /* After a restore it may have lost records, and is named by the new run (W10). */
         if (w->open.note.tag % TAG_MODULUS != w->newest.run % TAG_MODULUS) {
             w->open.note.tag = 0;

@@ -16,6 +16,8 @@
  * that may have lost records gets other names, because its first objects are now their only copy.
  * W11: each lease prepares its windows with a random tag, which takes the run's place in names. After
  * a rollback of the cluster, other windows begin at the same offsets, and must not pass for repeats.
+ * W12: a function's results are stored, and named in the note, before any of them is sent; whoever finds
+ * them there sends those.
  *
  * Pure: no I/O, no clock, no threads. A zeroed struct is a shard without a lease. */
 #pragma once
@@ -49,15 +51,33 @@ struct window_move {
 
 enum { WINDOW_MOVES_MAX = 8, WINDOW_CHECKSUM_MAX = (1 << 30) - 1 };
 
+/* Where a function's results are stored. Zeroed: nowhere. */
+struct window_results {
+    uint8_t ref[32];
+};
+
+enum window_function {
+    WINDOW_NO_FUNCTION,  /* or a worker of 1.0 has written the note */
+    WINDOW_SAME_RESULTS, /* no results were sent but those that the note names */
+    WINDOW_ANY_RESULTS,  /* an attempt may have sent others */
+};
+
 /* What a prepared window is delivered by; stored beside its end. */
 struct window_note {
     uint32_t version; /* of the definition that gathers it */
     uint32_t run;     /* how often the delivery was told to begin again */
     uint32_t tag;     /* 0: none. It is stored in place of the run, which is then read as 0 */
-    bool has_digests; /* its partitions are named by their records */
+    enum window_function function;
+    struct window_results results; /* under the last version */
+    struct window_results
+        before_move; /* if the last move has only errors: the results that have them */
     uint32_t move_count;
     struct window_move moves[WINDOW_MOVES_MAX]; /* each applies to what the one before has made */
 };
+
+bool window_has_results(const struct window_results *results);
+/* False: the function's results must be stored and noted first. */
+bool window_may_send(const struct window_note *note);
 
 /* A tag for the windows of one lease in `run`. Never 0. */
 uint32_t window_tag(uint32_t run, uint32_t noise);
@@ -68,9 +88,9 @@ uint32_t window_naming_run(const struct window_note *note);
  * `version`. A move that has delivered no data is replaced. False: there is no room for it. */
 bool window_note_move(struct window_note *note, uint32_t version, enum window_part waiting);
 
-enum { WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX };
+enum { WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX + 4 + 2 * sizeof(struct window_results) };
 /* Returns its size. Only a note with moves has format 2, which releases up to 557dabd reject.
- * Release 1.0 rejects a move with a checksum, and format 3, which stands for `has_digests`. */
+ * Release 1.0 rejects a move with a checksum, and format 3, which a window with a function has. */
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX]);
 /* INVALID: of a newer format, or none. */
 NODISCARD enum status window_note_read(struct bytes bytes, struct window_note *out);

@@ -14,7 +14,7 @@ static void say_why(const struct rights_request *request, const struct iam_decis
                                                      "identity-based policy",
                                                      "permissions boundary", "session policy"};
     if (rights_request_is_reserved(request)) {
-        (void)snprintf(out, size, "because the stream is reserved for SQL workers");
+        (void)snprintf(out, size, "because the stream is reserved for workers");
     } else if (decision->why == IAM_EXPLICIT) {
         (void)snprintf(out, size, "with an explicit deny in %s", sources[decision->source]);
     } else if (decision->why == IAM_UNJUDGED || decision->why == IAM_INCOMPLETE) {

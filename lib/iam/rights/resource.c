@@ -5,7 +5,7 @@
 bool rights_stream_is_reserved(const char *name)
 {
     static const char *const prefixes[] = {"_weir_sql_rows_", "_weir_sql_state_",
-                                           "_weir_sql_tasks_"};
+                                           "_weir_sql_tasks_", "_weir_results_"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;
@@ -16,7 +16,7 @@ bool rights_stream_is_reserved(const char *name)
 
 bool rights_request_is_reserved(const struct rights_request *request)
 {
-    const char *at = strstr(request->resource, ":stream/" RIGHTS_SQL_SLOTS);
+    const char *at = strstr(request->resource, ":stream/_weir_");
     if (at == NULL || request->caller.kind == RIGHTS_ROOT) {
         return false;
     }

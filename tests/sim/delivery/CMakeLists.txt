@@ -17,7 +17,7 @@ if(SANITIZE STREQUAL thread) # it has none
     return()
 endif()
 add_test(NAME sim/deliveries COMMAND weir_delivery_sim --count 200)
-foreach(mutant RANGE 1 3)
+foreach(mutant RANGE 1 5)
     add_test(NAME sim/deliveries_without_rule_${mutant} COMMAND weir_delivery_sim_mutants --count 50 --mutant ${mutant})
     set_tests_properties(sim/deliveries_without_rule_${mutant} PROPERTIES WILL_FAIL TRUE)
 endforeach()

@@ -4,7 +4,8 @@
  * The real core of deliveries (apps/delivery/window) on hundreds of records, some of them aggregated: with
  * workers that die, freeze and go on after another one has their shard, requests that arrive at any
  * later time, changes of the definition, rewinds, short memory and the end of the shard. At the end
- * each record is in exactly one object of its run, and the objects have them in order. */
+ * each record is in exactly one object of its run, and the objects have them in order. Every other
+ * version has a function, which returns other partition keys at each call. */
 #include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ struct object {
     uint32_t run, version, part;
     struct window_mark from;
     unsigned first, end; /* its records: those of its part among [first, end) */
+    uint32_t call;       /* of the function, whose results it has; 0: none */
 };
 
 struct worker {
@@ -38,6 +40,7 @@ struct worker {
     struct window window;
     unsigned fed;   /* the next record that it is given */
     unsigned acked; /* parts of .sent, as bits */
+    uint32_t call;  /* of the function for .sent; 0: none yet */
 };
 
 struct world {
@@ -74,9 +77,9 @@ __attribute__((format(printf, 2, 3))) static void note(const struct world *w, co
 
 /* ---- records ---- */
 
-static unsigned part_of(unsigned record)
+static unsigned part_of(unsigned record, uint32_t call)
 {
-    return record * 7 / 3 % PARTS;
+    return (record * 7 / 3 + (call >> record % 16)) % PARTS;
 }
 
 /* How many records lie below the mark. */
@@ -142,6 +145,27 @@ static void arrive_late(struct world *w)
 
 static const struct window_limits limits = {.bytes = 60, .records = 25, .interval_ms = 40};
 
+/* One step towards the results that are sent. True: it has them. The number of a call stands for its
+ * stored results. */
+static bool settle_results(struct world *w, struct worker *worker)
+{
+    struct window_note *own = &worker->window.sent.note;
+    if (window_has_results(&own->results)) {
+        worker->call = get_u32(own->results.ref);
+    }
+    if (own->function != WINDOW_NO_FUNCTION && worker->call == 0) {
+        worker->call = (uint32_t)rng_between(&w->rng, 1, INT32_MAX);
+    } else if (window_may_send(own)) {
+        return true;
+    } else if (worker->lease == w->lease) {
+        put_u32(own->results.ref, worker->call);
+        w->note = *own;
+    } else {
+        worker->there = false;
+    }
+    return false;
+}
+
 static void deliver(struct world *w, struct worker *worker)
 {
     const struct window_span *sent = &worker->window.sent;
@@ -152,7 +176,8 @@ static void deliver(struct world *w, struct worker *worker)
                                       .part = part,
                                       .from = sent->from,
                                       .first = first,
-                                      .end = end};
+                                      .end = end,
+                                      .call = worker->call};
         if ((worker->acked >> part & 1) != 0) {
             continue;
         }
@@ -168,7 +193,7 @@ static void deliver(struct world *w, struct worker *worker)
             return; /* others take a step in between */
         }
     }
-    worker->acked = 0;
+    worker->acked = worker->call = 0;
     (void)window_step(&worker->window, w->now_ms, &(struct window_input){.type = WINDOW_DONE});
 }
 
@@ -221,10 +246,11 @@ static void gather(struct world *w, struct worker *worker)
 static void work(struct world *w, struct worker *worker)
 {
     if (worker->window.newest.version != w->newest.version && rng_once_in(&w->rng, 5)) {
-        const struct window_input update = {
-            .type = WINDOW_UPDATE,
-            .note = {.version = w->newest.version, .run = worker->window.newest.run},
-            .limits = limits};
+        const struct window_input update = {.type = WINDOW_UPDATE,
+                                            .note = {.version = w->newest.version,
+                                                     .run = worker->window.newest.run,
+                                                     .function = w->newest.function},
+                                            .limits = limits};
         (void)window_step(&worker->window, w->now_ms, &update);
     }
     if (!w->quiet && rng_once_in(&w->rng, 50)) {
@@ -235,7 +261,9 @@ static void work(struct world *w, struct worker *worker)
     } else if (worker->window.under_way == WINDOW_WAIT) {
         (void)window_step(&worker->window, w->now_ms, &(struct window_input){.type = WINDOW_TICK});
     } else if (worker->window.under_way == WINDOW_DELIVER) {
-        deliver(w, worker);
+        if (settle_results(w, worker)) {
+            deliver(w, worker);
+        }
     } else {
         store(w, worker);
     }
@@ -266,6 +294,7 @@ static void operate(struct world *w)
 {
     if (rng_once_in(&w->rng, 400)) {
         w->newest.version++;
+        w->newest.function = w->newest.version % 2 == 0 ? WINDOW_SAME_RESULTS : WINDOW_NO_FUNCTION;
         note(w, "version %u", w->newest.version);
     }
     if (rng_once_in(&w->rng, 6000)) { /* with the lease's position, in one step */
@@ -303,7 +332,7 @@ static const char *check(const struct world *w)
     for (size_t i = 0; i < w->objects; i++) {
         const struct object *object = &w->object[i];
         for (unsigned r = object->first; r < object->end && object->run == w->newest.run; r++) {
-            seen[r] = (unsigned char)(seen[r] + (part_of(r) == object->part));
+            seen[r] = (unsigned char)(seen[r] + (part_of(r, object->call) == object->part));
         }
     }
     for (unsigned r = 0; r < RECORDS; r++) {

@@ -12,7 +12,9 @@ static struct window_note written_and_read(const struct window_note *note, size_
     assert_int_equal(read.version, note->version);
     assert_int_equal(read.run, note->run);
     assert_int_equal(read.tag, note->tag);
-    assert_int_equal(read.has_digests, note->has_digests);
+    assert_int_equal(read.function, note->function);
+    assert_memory_equal(&read.results, &note->results, sizeof(read.results));
+    assert_memory_equal(&read.before_move, &note->before_move, sizeof(read.before_move));
     assert_int_equal(read.move_count, note->move_count);
     assert_memory_equal(read.moves, note->moves, sizeof(read.moves));
     return read;
@@ -64,15 +66,24 @@ TEST(a_full_note_takes_no_further_move)
         assert_true(window_note_move(&note, i + 2, WINDOW_ERRORS));
     }
     assert_false(window_note_move(&note, 50, WINDOW_ERRORS));
+    (void)written_and_read(&note, 76);
+    note.function = WINDOW_ANY_RESULTS;
     (void)written_and_read(&note, WINDOW_NOTE_BYTES_MAX);
 }
 
-TEST(a_note_keeps_its_naming_with_and_without_moves)
+TEST(a_move_needs_new_results_and_keeps_those_that_have_its_errors)
 {
-    struct window_note note = {.version = 1, .has_digests = true};
-    (void)written_and_read(&note, 12);
+    struct window_note note = {.version = 1, .function = WINDOW_SAME_RESULTS, .results = {{1}}};
+    (void)written_and_read(&note, 80);
     assert_true(window_note_move(&note, 2, WINDOW_DATA));
-    (void)written_and_read(&note, 20);
+    assert_false(window_may_send(&note) || window_has_results(&note.before_move));
+    note.results.ref[0] = 2;
+    assert_true(window_note_move(&note, 3, WINDOW_ERRORS));
+    note.results.ref[0] = 3;
+    assert_true(window_note_move(&note, 4, WINDOW_DATA));
+    note = written_and_read(&note, 96);
+    assert_false(window_may_send(&note));
+    assert_int_equal(note.before_move.ref[0], 2);
 }
 
 TEST(a_note_of_another_format_or_size_is_rejected)

@@ -1,0 +1,25 @@
+/* What a function has made of a window, stored in an internal stream of its shard, so that every attempt
+ * sends the same (window.h, W12; docs/decisions/0161-stored-results.md). All functions block.
+ * Those with a lane run on its thread, without its lock. `input` is a checksum of the window. */
+#pragma once
+
+#include "apps/delivery/server/worker.h"
+
+/* They count once the note has *out. False: the shard is lost, or the cluster has not taken them for a
+ * minute, which is reported. */
+bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundle,
+                   struct window_results *out);
+/* Also restores lane->sent.filtered. *out is empty before, and the caller releases it in any case.
+ * NOT_FOUND: they are gone, or are of other input. UNAVAILABLE: try again. */
+NODISCARD enum status results_load(struct lane *lane, uint32_t input,
+                                   const struct window_results *results, struct bundle *out,
+                                   struct error *error);
+
+/* Once the note names only what was stored last: deletes the shard's older streams. */
+void results_prune(struct lane *lane);
+/* Once the shard's end is checkpointed: deletes all of its streams. */
+void results_finish(struct lane *lane);
+
+/* A step for worker_repeat(), with the worker: deletes the streams of deleted deliveries. */
+enum { RESULTS_SWEEP_MS = 5000 };
+void results_sweep(void *context);
