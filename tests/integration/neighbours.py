@@ -253,13 +253,21 @@ def checkpoints(cluster, application):
     return {int(item["leaseKey"]["S"][-1]): item for item in items}
 
 
+def leases_with_lags(cluster, application):
+    """A lag is unknown if the shard's leader does not respond within a second."""
+    def described():
+        leases = cluster.json("weirctl", "app", "describe", application)["leases"]
+        return all(row["lag_records"] is not None for row in leases) and leases
+    return wait_until(described, 20, f"the lags of {application} stay unknown")
+
+
 def test_applications_are_operated(cluster):
     """weirctl app describe, adopt, reset and delete, of an application whose leases are in a table."""
     numbers = make_application(cluster, "kcl-app", "kept")
-    leases = cluster.json("weirctl", "app", "describe", "kcl-app")["leases"]
+    leases = leases_with_lags(cluster, "kcl-app")
     expect([(lease["stream"], lease["owner"], lease["lag_records"]) for lease in leases] == [("kept", "worker", 2)] * 2, f"leases: {leases}")
     cluster.run("weirctl", "app", "adopt", "kcl-app", "ours")
-    ours = cluster.json("weirctl", "app", "describe", "ours")["leases"]
+    ours = leases_with_lags(cluster, "ours")
     expect([lease["lag_records"] for lease in ours] == [3, 3] and [lease["sub_sequence"] for lease in ours] == [1, 1], f"adopted: {ours}")
     got = cluster.run("weir", "consume", "ours", "kept", "--count", "4").stdout.split()
     expect(sorted(got) == ["0-1", "0-2", "1-1", "1-2"], f"an adopted application goes on with {got}")
