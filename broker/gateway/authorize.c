@@ -61,11 +61,9 @@ static const Weir__StreamAttributes *find_stream(const void *route, uint32_t id)
 static void each_source(const void *catalog, const char *name, access_visit_queue *visit,
                         void *context)
 {
-    for (const Weir__QueueRow *row = catalog_seek(catalog, bytes_of_string("")); row != NULL;
-         row = catalog_next(catalog, row)) {
-        if (strcmp(row->settings->dead_letter_queue, name) == 0) {
-            visit(context, row);
-        }
+    for (const Weir__QueueRow *row = catalog_seek_source(catalog, name, bytes_of_string(""));
+         row != NULL; row = catalog_next_source(catalog, row)) {
+        visit(context, row);
     }
 }
 

@@ -110,6 +110,3 @@ void sqs_batch_respond(struct sqs_request *q, const struct sqs_batch *batch);
 struct bytes sqs_name_in_task_handle(struct bytes handle);
 
 /* ---- queues.c ---- */
-
-/* Whether `row` sends its dead letters to the request's queue. Never rejects. */
-bool sqs_is_source(const struct sqs_request *q, const Weir__QueueRow *row);

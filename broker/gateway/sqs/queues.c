@@ -67,11 +67,6 @@ void sqs_purge_queue(struct sqs_request *q, const Weir__QueueRow *row)
 
 /* ---- lists ---- */
 
-bool sqs_is_source(const struct sqs_request *q, const Weir__QueueRow *row)
-{
-    return strcmp(row->settings->dead_letter_queue, q->name) == 0;
-}
-
 static bool has_prefix(struct bytes name, struct bytes prefix)
 {
     return name.size >= prefix.size && bytes_equal(bytes_of(name.data, prefix.size), prefix);
@@ -95,11 +90,12 @@ static void list(struct sqs_request *q, bool only_sources)
     struct value *output = value_new(q->arena, VALUE_STRUCT),
                  *urls = value_new(q->arena, VALUE_LIST);
     int64_t room = value_int(q->input, "MaxResults", PAGE_QUEUES);
-    const Weir__QueueRow *row = catalog_seek(catalog, token.size > 0 ? token : prefix);
+    struct bytes first = token.size > 0 ? token : prefix;
+    const Weir__QueueRow *row =
+        only_sources ? catalog_seek_source(catalog, q->name, first) : catalog_seek(catalog, first);
     for (; row != NULL && has_prefix(bytes_of_string(row->name), prefix);
-         row = catalog_next(catalog, row)) {
-        if (row->kind == WEIR__QUEUE_ROW__KIND__STREAM ||
-            (only_sources && !sqs_is_source(q, row))) {
+         row = only_sources ? catalog_next_source(catalog, row) : catalog_next(catalog, row)) {
+        if (row->kind == WEIR__QUEUE_ROW__KIND__STREAM) {
             continue;
         }
         if (room-- == 0) {

@@ -43,9 +43,9 @@ static bool check_destinations(struct sqs_request *q, Weir__QueueTask *task)
     const struct catalog *catalog = q->r->options->catalog;
     struct bytes arn = value_bytes(q->input, "DestinationArn");
     if (arn.size == 0) {
-        for (const Weir__QueueRow *row = catalog_seek(catalog, bytes_of_string("")); row != NULL;
-             row = catalog_next(catalog, row)) {
-            if (sqs_is_source(q, row) && !allows_sending(q, row->name, row)) {
+        for (const Weir__QueueRow *row = catalog_seek_source(catalog, q->name, bytes_of_string(""));
+             row != NULL; row = catalog_next_source(catalog, row)) {
+            if (!allows_sending(q, row->name, row)) {
                 return false;
             }
         }

@@ -1,5 +1,6 @@
 #include "broker/queue/catalog/catalog.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/cleanup.h"
@@ -12,6 +13,7 @@
 enum {
     BEHIND_MS = 500,        /* half of what the controllers wait for a broker */
     PEER_VERSION_MS = 6000, /* it counts for so long: after a restore, versions may begin again */
+    SOURCE_KEY_BYTES = 512,
 };
 
 struct shared_settings {
@@ -20,12 +22,20 @@ struct shared_settings {
     Weir__QueueSettings settings; /* its strings follow */
 };
 
+/* Of a queue that has a dead-letter queue. */
+struct source_node {
+    struct name_node by_key;
+    const Weir__QueueRow *row;
+    char key[]; /* "DEAD-LETTER-QUEUE NAME" */
+};
+
 /* One allocation: what the row points to follows the parts. A deleted queue has an entry while it
  * has parts to drop. */
 struct entry {
     Weir__QueueRow row;
     struct idmap_node by_id;
     struct name_node by_name;
+    struct source_node *source; /* or NULL */
     struct list pending;
     uint32_t generation, part_count;
     struct part_node {
@@ -36,7 +46,7 @@ struct entry {
 
 struct catalog {
     struct idmap queues, parts, settings;
-    struct name_node *names;
+    struct name_node *names, *sources;
     size_t count;
     struct topic_table topics;
     struct list pending, listeners;
@@ -123,6 +133,14 @@ static struct catalog_part part_at(const Weir__QueueRow *row, size_t index)
     return out;
 }
 
+static struct bytes source_key(const char *dead_letter_queue, struct bytes name,
+                               char out[SOURCE_KEY_BYTES])
+{
+    (void)snprintf(out, SOURCE_KEY_BYTES, "%s %.*s", dead_letter_queue, (int)name.size,
+                   name.size == 0 ? "" : (const char *)name.data);
+    return bytes_of_string(out);
+}
+
 static struct entry *entry_new(struct catalog *c, const Weir__QueueRow *row)
 {
     Weir__QueueRow own = *row;
@@ -131,12 +149,25 @@ static struct entry *entry_new(struct catalog *c, const Weir__QueueRow *row)
     for (size_t l = 0; l < row->n_layouts; l++) {
         parts += row->layouts[l]->n_parts;
     }
-    struct entry *e = malloc(sizeof(*e) + parts * sizeof(e->parts[0]) + copy_size(&own.base));
+    char key[SOURCE_KEY_BYTES];
+    bool is_source =
+        !row->deleted && row->topic == 0 && row->settings->dead_letter_queue[0] != '\0';
+    size_t key_size =
+        is_source
+            ? source_key(row->settings->dead_letter_queue, bytes_of_string(row->name), key).size + 1
+            : 0;
+    struct entry *e = malloc(sizeof(*e) + parts * sizeof(e->parts[0]) + copy_size(&own.base) +
+                             (is_source ? sizeof(*e->source) + key_size : 0));
     if (e == NULL) {
         return NULL;
     }
     *e = (struct entry){.row = own, .generation = c->generation, .part_count = (uint32_t)parts};
-    (void)copy_members(&e->row.base, (uint8_t *)&e->parts[parts]);
+    void *rest = copy_members(&e->row.base, (uint8_t *)&e->parts[parts]);
+    if (is_source) {
+        e->source = rest;
+        e->source->row = &e->row;
+        e->source->by_key.name = memcpy(e->source->key, key, key_size);
+    }
     if (!row->deleted && (e->row.settings = settings_share(c, row->settings)) == NULL) {
         free(e);
         return NULL;
@@ -158,6 +189,9 @@ static void entry_link(struct catalog *c, struct entry *e)
         name_index_add(&c->names, &e->by_name);
         c->count++;
     }
+    if (e->source != NULL) {
+        name_index_add(&c->sources, &e->source->by_key);
+    }
     list_init(&e->pending);
     if (row->n_dropped > 0 || row->n_layouts > 1 || row->topic != 0 ||
         (row->n_tasks > 0 && row->tasks[0]->n_parts > 0)) {
@@ -174,6 +208,9 @@ static void entry_unlink(struct catalog *c, struct entry *e)
     if (e->by_name.name != NULL) {
         name_index_remove(&c->names, &e->by_name);
         c->count--;
+    }
+    if (e->source != NULL) {
+        name_index_remove(&c->sources, &e->source->by_key);
     }
     list_remove(&e->pending);
 }
@@ -295,6 +332,30 @@ const Weir__QueueRow *catalog_find(const struct catalog *catalog, struct bytes n
 {
     const Weir__QueueRow *row = catalog_seek(catalog, name);
     return row != NULL && bytes_equal(bytes_of_string(row->name), name) ? row : NULL;
+}
+
+static const Weir__QueueRow *seek_source(const struct catalog *c, const char *dead_letter_queue,
+                                         struct bytes name, bool is_inclusive)
+{
+    char key[SOURCE_KEY_BYTES];
+    struct name_node *node =
+        name_index_seek(c->sources, source_key(dead_letter_queue, name, key), is_inclusive);
+    const Weir__QueueRow *row =
+        node == NULL ? NULL : CONTAINER_OF(node, struct source_node, by_key)->row;
+    return row != NULL && strcmp(row->settings->dead_letter_queue, dead_letter_queue) == 0 ? row
+                                                                                           : NULL;
+}
+
+const Weir__QueueRow *catalog_seek_source(const struct catalog *catalog,
+                                          const char *dead_letter_queue, struct bytes name)
+{
+    return seek_source(catalog, dead_letter_queue, name, true);
+}
+
+const Weir__QueueRow *catalog_next_source(const struct catalog *catalog, const Weir__QueueRow *row)
+{
+    return seek_source(catalog, row->settings->dead_letter_queue, bytes_of_string(row->name),
+                       false);
 }
 
 bool catalog_part(const struct catalog *catalog, uint64_t id, struct catalog_part *out)

@@ -35,6 +35,10 @@ const Weir__QueueRow *catalog_find(const struct catalog *catalog, struct bytes n
  * `row`. Each takes logarithmic time. */
 const Weir__QueueRow *catalog_seek(const struct catalog *catalog, struct bytes name);
 const Weir__QueueRow *catalog_next(const struct catalog *catalog, const Weir__QueueRow *row);
+/* The same among the queues that have one dead-letter queue, by an index. */
+const Weir__QueueRow *catalog_seek_source(const struct catalog *catalog,
+                                          const char *dead_letter_queue, struct bytes name);
+const Weir__QueueRow *catalog_next_source(const struct catalog *catalog, const Weir__QueueRow *row);
 
 /* ---- parts ---- */
 
