@@ -296,6 +296,29 @@ static bool denies_source(const struct check *c, struct rights_request request)
     return probe(c, request).why == IAM_EXPLICIT;
 }
 
+/* Dead letters may come from any queue, so each Deny that could be meant for one holds. */
+static enum access_verdict decide_any_source(const struct check *c, struct rights_request request)
+{
+    const struct bytes queues[] = {bytes_of_string(iam_unknown_value), bytes_of_string(c->arn)};
+    const struct iam_fact facts[] = {{.key = IAM_KMS_CONTEXT,
+                                      .tag = bytes_of_string("aws:sqs:arn"),
+                                      .values = queues,
+                                      .count = 2},
+                                     {.key = IAM_KMS_REQUEST_ALIAS, .values = queues, .count = 1}};
+    request.facts = facts;
+    request.fact_count = strcmp(request.via_key, ANY_KEY) == 0 ? 2 : 1;
+    enum access_verdict verdict =
+        probe(c, request).why == IAM_EXPLICIT ? decide(c, &request) : ACCESS_ALLOWED;
+    if (verdict != ACCESS_ALLOWED && c->why != NULL) {
+        size_t size = strlen(c->why);
+        (void)snprintf(
+            c->why + size, RIGHTS_TEXT_BYTES - size,
+            " (the sources of some dead letters are not known, so a Deny for any queue applies: "
+            "empty this queue first, or use an identity without that Deny)");
+    }
+    return verdict;
+}
+
 static enum access_verdict decide_key_use(const struct check *c, const struct key_use *use)
 {
     const struct access_resource *r = c->resource;
@@ -316,6 +339,9 @@ static enum access_verdict decide_key_use(const struct check *c, const struct ke
     bool is_current = use->queue[0] != '\0' && strcmp(use->id, access_current_key(r->stream)) == 0;
     if (is_current || use->name[0] == '=') {
         request.via_key = is_current ? key_name(r) : use->name + 1;
+        if (strcmp(use->queue, ANY_QUEUE) == 0) {
+            return decide_any_source(c, request);
+        }
         return denies_source(c, request) ? decide(c, &request) : ACCESS_ALLOWED;
     }
     /* Named by its id or ARN, it needs no Allow either. A Deny holds, as in 1.0.0. */

@@ -116,7 +116,18 @@ static void require_hidden_stream(struct decision *d, uint32_t id, const char *k
     require(d, (struct key_use){access_current_key(stream), key_name, ""});
 }
 
-/* A row lists neither the contexts of release 1.0's dead letters, nor more than 65 for a part. */
+/* A decision on ANY_KEY itself meets neither a key's policy, nor a Deny of one key or context. */
+static void require_each_key(struct decision *d)
+{
+    const Weir__RightsRow *key;
+    for (size_t i = 0; (key = rights_at(d->caller->rights, WEIR__RIGHTS_ROW__KIND__KEY, i)) != NULL;
+         i++) {
+        require(d, (struct key_use){key->name, "=" ANY_KEY, ANY_QUEUE});
+        require(d, (struct key_use){key->name, "", ANY_QUEUE});
+    }
+}
+
+/* A row does not list the contexts of release 1.0's dead letters from its current sources. */
 static void require_source(void *context, const Weir__QueueRow *source)
 {
     struct decision *d = context;
@@ -140,6 +151,9 @@ static void require_queue(struct decision *d, const Weir__QueueRow *row)
     }
     for (size_t i = 0; i < row->n_foreign_keys; i++) {
         require_label(d, row->foreign_keys[i]->label);
+        if (strcmp(row->foreign_keys[i]->label, ANY_KEY) == 0) {
+            require_each_key(d);
+        }
     }
     if (d->caller->each_source != NULL && access_current_key(d->resource->stream)[0] != '\0') {
         d->caller->each_source(d->caller->queues, row->name, require_source, d);

@@ -240,6 +240,8 @@ enum status conditions_compile(struct arena *arena, const struct node *node, boo
 
 /* ---- judging ---- */
 
+const char iam_unknown_value[] = "(unknown)";
+
 static bool compare(enum relation relation, int64_t a, int64_t b)
 {
     switch (relation) {
@@ -299,6 +301,9 @@ static bool value_holds(struct judge *judge, const struct condition *condition, 
     const struct operation *operation = condition->operation;
     enum match found = MATCH_NO;
     struct operand asked = {0};
+    if (text.data == (const uint8_t *)iam_unknown_value) {
+        return denies;
+    }
     if (text.size > TEMPLATE_TEXT_MAX) {
         judge->failed = true;
         return false;

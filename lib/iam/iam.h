@@ -121,6 +121,9 @@ struct iam_fact {
     uint32_t count; /* 0: as if it were not there */
 };
 
+/* A fact's value at this address could be any text: it meets the tests of a Deny, and none of an Allow. */
+extern const char iam_unknown_value[];
+
 enum iam_caller_kind {
     IAM_ROOT,    /* may do everything */
     IAM_USER,    /* also who has a certificate and no name */

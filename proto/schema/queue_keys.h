@@ -17,6 +17,8 @@ enum {
     FOREIGN_KEYS_MAX = 64, /* of a part, without context labels; ANY_KEY stands for more */
 };
 #define ANY_KEY "*"
+/* As the QUEUE of a context label in a row: sources that the row does not name. */
+#define ANY_QUEUE "*"
 
 static inline bool key_labels_share_key(const char *a, const char *b)
 {
@@ -28,6 +30,15 @@ static inline bool key_label_is_context(const char *label)
 {
     const char *space = strchr(label, ' ');
     return space != NULL && space[1] == '=';
+}
+
+/* Replaces the QUEUE of a context label with ANY_QUEUE. */
+static inline void key_label_widen(char *label)
+{
+    char *space = strrchr(label, ' ');
+    if (space != NULL && space[1] != '\0') {
+        memcpy(space + 1, ANY_QUEUE, sizeof(ANY_QUEUE));
+    }
 }
 
 /* Whether a closed part is known to have no message any more. */

@@ -217,19 +217,43 @@ ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct
 
 /* ---- a part's foreign keys, for its row ---- */
 
+static bool is_listed(const struct extras *extras, const char *label)
+{
+    for (uint32_t i = 0; i < extras->foreign_key_count; i++) {
+        if (strcmp(extras->foreign_keys[i], label) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The label, or a wider one if the list has too many of its kind. It may be in `room`. */
+static const char *label_within_limit(const struct extras *extras, const char *label,
+                                      char room[KEY_LABEL_BYTES])
+{
+    bool is_context = key_label_is_context(label);
+    uint32_t alike = 0;
+    for (uint32_t i = 0; i < extras->foreign_key_count; i++) {
+        alike += key_label_is_context(extras->foreign_keys[i]) == is_context;
+    }
+    if (alike < FOREIGN_KEYS_MAX) {
+        return label;
+    }
+    (void)snprintf(room, KEY_LABEL_BYTES, "%s", label);
+    key_label_widen(room);
+    return is_context && alike < 2 * FOREIGN_KEYS_MAX ? room : ANY_KEY;
+}
+
 static void list_label(struct part *part, const char *label)
 {
-    if (label == NULL || !part_extend(part)) {
+    if (label == NULL || !part_extend(part) || is_listed(part->extras, label)) {
         return;
     }
     struct extras *extras = part->extras;
-    bool is_context = key_label_is_context(label);
-    for (uint32_t i = 0, alike = 0; i < extras->foreign_key_count; i++) {
-        alike += key_label_is_context(extras->foreign_keys[i]) == is_context;
-        /* One more than a row takes makes it list ANY_KEY. Further context labels are not listed. */
-        if (alike > FOREIGN_KEYS_MAX || strcmp(extras->foreign_keys[i], label) == 0) {
-            return;
-        }
+    char room[KEY_LABEL_BYTES];
+    label = label_within_limit(extras, label, room);
+    if (is_listed(extras, label)) {
+        return;
     }
     char *copy =
         ARRAY_ROOM(extras->foreign_keys, extras->foreign_key_count, extras->foreign_key_capacity)
@@ -249,6 +273,21 @@ void keys_on_transfer(struct part *part, struct bytes encoded)
     keys_split(&content);
     list_label(part, content.foreign_key);
     list_label(part, content.context_key);
+}
+
+/* A mark of release 1.0 has no time of its source, and the name of a part ends with zeros. */
+uint64_t ledger_next_old_source(const struct ledger *ledger, uint64_t part, uint32_t *index)
+{
+    check_ledger_home(ledger);
+    const struct part *found = part_find(ledger, part);
+    while (found != NULL && found->messages > 0 && *index < found->extras->mark_count) {
+        const struct mark *mark = &found->extras->marks[(*index)++];
+        if (mark->newest_ms == 0 && get_u64(mark->from + 8) == 0 &&
+            mark->arrived_ms + CLOCK_TOLERANCE_MS >= found->oldest_ms) {
+            return get_u64(mark->from);
+        }
+    }
+    return 0;
 }
 
 void keys_forget(struct extras *extras)

@@ -305,6 +305,10 @@ bool ledger_find_part(const struct ledger *ledger, uint64_t part, struct ledger_
 /* The part after `after`, which must still be there; 0: the first. false: there are no more. */
 bool ledger_next_part(const struct ledger *ledger, uint64_t after, struct ledger_part *out);
 
+/* The parts from which release 1.0 has moved messages that this one may still have. *index begins
+ * at 0. Returns 0 after the last. */
+uint64_t ledger_next_old_source(const struct ledger *ledger, uint64_t part, uint32_t *index);
+
 /* Periodic reports skip idle parts. A part is watched until ledger_rest(), and again after any input
  * that concerns it. This is ledger_next_part() among the watched ones. */
 bool ledger_next_watched(const struct ledger *ledger, uint64_t after, struct ledger_part *out);

@@ -1,5 +1,6 @@
 /* QUEUE_LOADS: at each tick the active controller is told which parts are busy or large, how far
  * its orders are, and which parts have no row. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -103,6 +104,50 @@ static void add_busy(struct report *r, uint64_t period_ms)
 
 /* ---- keys ---- */
 
+/* Whether dead letters of release 1.0 may have a context that the queue's current sources and key
+ * do not give (docs/decisions/0138-context-of-dead-letters.md). */
+static bool has_unknown_source(const struct leadership *l, const struct catalog_part *part)
+{
+    const struct catalog *catalog = l->set->options.catalog;
+    uint32_t index = 0;
+    for (uint64_t id; (id = ledger_next_old_source(l->core, part->id, &index)) != 0;) {
+        struct catalog_part from;
+        if (!catalog_part(catalog, id, &from) || from.is_dropped) {
+            return true;
+        }
+        bool is_source = strcmp(from.row->settings->dead_letter_queue, part->row->name) == 0;
+        bool was_redriven =
+            !is_source && strcmp(part->row->settings->dead_letter_queue, from.row->name) == 0;
+        bool is_unchanged = is_source && part->layout->closed_ms == 0 &&
+                            (from.layout->closed_ms == 0 || from.row->settings->key[0] != '\0');
+        if (!was_redriven && (!is_unchanged || catalog_seek_source(catalog, from.row->name,
+                                                                   bytes_of_string("")) != NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The label for such dead letters, if the row lacks it; else NULL. */
+static char *unknown_source_label(struct report *r, const struct catalog_part *part)
+{
+    const struct route_stream *ledger =
+        route_stream(r->leadership->set->options.route, (uint32_t)(part->ledger >> 32));
+    if (ledger == NULL || access_current_key(ledger->attributes)[0] == '\0' ||
+        !has_unknown_source(r->leadership, part)) {
+        return NULL;
+    }
+    char own[KEY_LABEL_BYTES], label[KEY_LABEL_BYTES + 2];
+    access_layout_key(part->row, part->layout, ledger->attributes, own);
+    int id_size = (int)strcspn(own, " ");
+    (void)snprintf(label, sizeof(label), "%.*s =%.440s", id_size < 64 ? id_size : 64, own,
+                   own + id_size + 1);
+    key_label_widen(label);
+    return queue_foreign_key(part->row, part->id, label) != NULL
+               ? NULL
+               : (char *)(uintptr_t)arena_copy(r->arena, bytes_of_string(label)).data;
+}
+
 /* What the row lacks about the keys of a part's messages. */
 static void add_keys(struct report *r, const struct catalog_part *part,
                      const struct ledger_part *state)
@@ -120,8 +165,10 @@ static void add_keys(struct report *r, const struct catalog_part *part,
         listed++;
     }
     uint32_t count = (uint32_t)min_u64(state->foreign_key_count - listed, KEYS_MAX - r->key_count);
+    char *unknown = r->key_count + count < KEYS_MAX ? unknown_source_label(r, part) : NULL;
     Weir__QueueLoads__Part *entry =
-        (has_news || count > 0) && route_settings(route)->command_version >= COMMAND_VERSION_5
+        (has_news || count > 0 || unknown != NULL) &&
+                route_settings(route)->command_version >= COMMAND_VERSION_5
             ? entry_for(r, part->queue, part->id)
             : NULL;
     if (entry != NULL) {
@@ -130,6 +177,10 @@ static void add_keys(struct report *r, const struct catalog_part *part,
         entry->foreign_keys = r->keys + r->key_count;
         for (; entry->n_foreign_keys < count; entry->n_foreign_keys++) {
             r->keys[r->key_count++] = state->foreign_keys[listed++];
+        }
+        if (unknown != NULL) {
+            r->keys[r->key_count++] = unknown;
+            entry->n_foreign_keys++;
         }
     }
 }

@@ -281,14 +281,16 @@ static void note_expiry(const struct queue_change *c, Weir__QueueRow *row, uint3
     }
 }
 
-static void list_context(struct queue_change *c, Weir__QueueRow *row, uint64_t part,
-                         const char *label)
+static void list_context(struct queue_change *c, Weir__QueueRow *row, uint64_t part, char *label)
 {
     size_t count = 0;
     for (size_t i = 0; i < row->n_foreign_keys; i++) {
         count += row->foreign_keys[i]->part == part;
     }
-    if (count < FOREIGN_KEYS_MAX && queue_foreign_key(row, part, label) == NULL) {
+    if (count >= FOREIGN_KEYS_MAX && queue_foreign_key(row, part, label) == NULL) {
+        key_label_widen(label);
+    }
+    if (queue_foreign_key(row, part, label) == NULL) {
         Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
         key->part = part;
         key->label = queue_text(c, label);
