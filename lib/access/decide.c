@@ -310,11 +310,11 @@ static enum access_verdict decide_any_source(const struct check *c, struct right
     enum access_verdict verdict =
         probe(c, request).why == IAM_EXPLICIT ? decide(c, &request) : ACCESS_ALLOWED;
     if (verdict != ACCESS_ALLOWED && c->why != NULL) {
-        size_t size = strlen(c->why);
         (void)snprintf(
-            c->why + size, RIGHTS_TEXT_BYTES - size,
-            " (the sources of some dead letters are not known, so a Deny for any queue applies: "
-            "empty this queue first, or use an identity without that Deny)");
+            c->why, RIGHTS_TEXT_BYTES,
+            "An explicit deny of kms:Decrypt may apply, because the sources of some dead letters are not known. "
+            "Use an identity without that Deny, or first empty %.600s",
+            c->arn);
     }
     return verdict;
 }

@@ -146,6 +146,39 @@ def test_dead_letters_keep_their_context_under_the_same_key(admin):
     assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
 
 
+def leave_dead_letter(admin, source, key, dead):
+    def count():
+        return admin.sqs.get_queue_attributes(QueueUrl=dead, AttributeNames=["ApproximateNumberOfMessages"])["Attributes"]
+    before = count()
+    admin.sqs.create_queue(QueueName=source, Attributes={"KmsMasterKeyId": key, **redrive_to(admin.sqs, dead)})
+    admin.sqs.send_message(QueueUrl=source, MessageBody="secret")
+    receive(admin, source)
+    wait_for("the dead letter", 20, lambda: not receive(admin, source) and count() != before)
+    admin.sqs.delete_queue(QueueUrl=source)
+
+
+def delivery_error(user, queue):
+    return user.run("weirctl", "delivery", "create", unique("out"), "--queue", queue, "--invoke", "own", check=False).stderr
+
+
+@pytest.mark.parametrize("has_same_key", [True, False])
+def test_a_deny_holds_beyond_the_listed_sources(own_admin, own_cluster, subscribers, has_same_key):
+    admin = own_admin
+    key, other = (admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    admin.sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
+    for number in range(67):
+        leave_dead_letter(admin, f"source-{number}", key if has_same_key else other, "dead")
+    own_cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
+    denied = admin.user(policy("*"), decrypt("Deny", "source-66"))
+    dead = json.loads(redrive_to(admin.sqs, "dead")["RedrivePolicy"])["deadLetterTargetArn"]
+
+    def is_denied():  # the destination does not exist, so nothing moves
+        return error_of(denied.sqs.start_message_move_task, SourceArn=dead, DestinationArn=dead + "-none") == KEY_DENIED
+    wait_for("a redrive is denied", 5, is_denied)
+    assert "sources of some dead letters are not known" in delivery_error(denied, "dead")
+    assert "kms:Decrypt" not in delivery_error(admin.user(policy("*")), "dead")
+
+
 @pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
 def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
     with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
@@ -156,6 +189,8 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         sqs.create_queue(QueueName="source", Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, "dead")})
         sqs.send_message(QueueUrl="source", MessageBody="secret")
         wait_for("the dead letter", 20, lambda: not receive(admin, "source") and receive(admin, "dead"))
+        sqs.create_queue(QueueName="orphans", Attributes={"KmsMasterKeyId": key})
+        leave_dead_letter(admin, "deleted", key, "orphans")
         cluster.local("rolling-restart", "--bin", bin_dir)
 
         denied = admin.user(policy("*"), decrypt("Deny", "source"))
@@ -166,6 +201,14 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         assert error_of(denied.sqs.start_message_move_task, SourceArn=dead) == KEY_DENIED
         cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
         assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
+        of_deleted = admin.user(policy("*"), decrypt("Deny", "deleted"))
+        orphans = dead.replace(":dead", ":orphans")
+        wait_for("the leader has reported", 5, lambda: error_of(
+            of_deleted.sqs.start_message_move_task, SourceArn=orphans, DestinationArn=dead + "-none") == KEY_DENIED)
+        assert "sources of some dead letters are not known" in delivery_error(of_deleted, "orphans")
+        assert error_of(of_deleted.sqs.start_message_move_task, SourceArn=dead, DestinationArn=dead + "-none") == "ResourceNotFoundException"
+        only_orphans = admin.user(policy("*"), decrypt("Deny", "orphans").replace("StringLike", "StringNotLike"))
+        assert "kms:Decrypt" not in delivery_error(only_orphans, "orphans")
         sqs.delete_queue(QueueUrl="source")
         assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
         assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED

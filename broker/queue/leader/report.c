@@ -105,7 +105,7 @@ static void add_busy(struct report *r, uint64_t period_ms)
 /* ---- keys ---- */
 
 /* Whether dead letters of release 1.0 may have a context that the queue's current sources and key
- * do not give (docs/decisions/0138-context-of-dead-letters.md). */
+ * do not give (docs/decisions/0164-unknown-sources.md). */
 static bool has_unknown_source(const struct leadership *l, const struct catalog_part *part)
 {
     const struct catalog *catalog = l->set->options.catalog;

@@ -40,7 +40,7 @@ static int tear_down(void **state)
 /* A page with one row, whose part has its id plus 100. Without a name it is deleted. */
 struct page {
     uint64_t id, row_version, topic;
-    char name[16], policy[16];
+    char name[16], policy[16], dead[16];
     bool has_drop, is_full, has_more, lacks_layout;
 };
 
@@ -56,6 +56,7 @@ static enum status try_page(struct page page)
     layout.parts = row.dropped = &parts;
     layout.n_parts = reply.n_rows = 1;
     settings.policy = page.policy;
+    settings.dead_letter_queue = page.dead;
     reply.version = ++version;
     reply.newest = version + page.has_more;
     reply.full = page.is_full;
@@ -214,4 +215,31 @@ TEST_IN(set_up, tear_down, a_deleted_fifo_topic_stays_as_long_as_its_hidden_entr
     assert_int_equal(catalog_topic_find(catalog, bytes_of_string("t"))->id, 2);
     apply_topic(2, 0, 1000);
     assert_null(catalog_topic_get(catalog, 2));
+}
+
+static const char *sources_of(const char *dead, const char *from)
+{
+    static char text[64];
+    text[0] = '\0';
+    for (const Weir__QueueRow *row = catalog_seek_source(catalog, dead, bytes_of_string(from));
+         row != NULL; row = catalog_next_source(catalog, row)) {
+        (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s ", row->name);
+    }
+    return text;
+}
+
+TEST_IN(set_up, tear_down, the_index_of_sources_follows_changes)
+{
+    APPLY(.id = 1, .name = "c", .dead = "dead");
+    APPLY(.id = 2, .name = "b", .dead = "dead-2");
+    APPLY(.id = 3, .name = "a", .dead = "dead");
+    assert_string_equal(sources_of("dead", ""), "a c ");
+    assert_string_equal(sources_of("dead", "c"), "c ");
+    assert_string_equal(sources_of("dea", ""), "");
+
+    APPLY(.id = 2, .name = "b", .dead = "dead");
+    APPLY(.id = 1, .has_drop = true);
+    APPLY(.id = 4, .name = "a");
+    assert_string_equal(sources_of("dead", ""), "b ");
+    assert_string_equal(sources_of("dead-2", ""), "");
 }
