@@ -1,6 +1,6 @@
 # weir-archivist. The simulator compiles the core once more, with the mutants of lib/archive/mutant.h in it.
 weir_library(archivist_core
-    SOURCES core/job.c core/name.c core/object.c core/pack.c core/read.c core/repair.c core/restore.c core/sweep.c
+    SOURCES core/gaps.c core/job.c core/name.c core/object.c core/pack.c core/read.c core/repair.c core/restore.c core/sweep.c
             core/copies.c core/ranges.c core/resume.c core/salvage.c core/scrub.c core/tree.c core/upload.c
     LINK archive proto_wire base)
 weir_library(archivist_cache SOURCES server/cache.c LINK base)

@@ -260,6 +260,13 @@ static void add_loss(struct judge *judge, const struct phrases *p)
                   "%s has lost %" PRIu64 " %s%s, the last %s ago%s%s%s", p->who, flow->dropped,
                   p->wording->unit, flow->dropped == 1 ? "" : "s", ago, has_reason ? ": " : "",
                   has_reason ? counts.reason : "", p->facts);
+    } else if (flow->kind == FLOW_KIND(QUEUE) && strcmp(flow->detail, FLOW_UNCERTAIN) == 0) {
+        judge_add(
+            judge, &p->about, PROBLEM,
+            with_acknowledgement(flow, "check whether records are missing, and send those again",
+                                 todo),
+            "queue %s may have a gap, found %s ago: part of its stream expired unseen, and it is uncertain whether that held records for the queue",
+            flow->name, ago);
     } else {
         const char *advice =
             flow->kind == FLOW_KIND(DELIVERY) || flow->kind == FLOW_KIND(SQL)

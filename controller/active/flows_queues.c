@@ -49,7 +49,10 @@ static void add_lane(struct flows *all, const Weir__QueueLane *from, const char 
         /* The parts of a FIFO queue wait for those before them. */
         lane.position += row->kind == WEIR__QUEUE_ROW__KIND__FIFO ? task->moved : 0;
     }
-    flow_track_lane(&all->tracker, flow_of_queue(all, from->kind, row, &arena), &lane);
+    struct flow *flow = from->is_uncertain
+                            ? flow_track(&all->tracker, from->kind, row->name, FLOW_UNCERTAIN)
+                            : flow_of_queue(all, from->kind, row, &arena);
+    flow_track_lane(&all->tracker, flow, &lane);
 }
 
 static struct flow_lane ledger_lane(const struct controller *c, uint64_t ledger)

@@ -8,6 +8,9 @@
 
 #define FLOW_KIND(name) WEIR__FLOW__KIND__##name
 
+/* The `detail` of a QUEUE flow whose losses are gaps that may have held no record. */
+#define FLOW_UNCERTAIN "uncertain"
+
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
 #define FLOW_ROLE_RESHARD "reshard" /* a stream */

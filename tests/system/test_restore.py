@@ -27,7 +27,7 @@ from archive_restore import (
     wait_safe,
 )
 from archived import PREFIX, Records, archived, offset_of
-from harness.base import FAKETIME
+from harness.base import FAKETIME, expect
 from harness.clients import Administrator
 from harness.cluster import Cluster
 from harness.running import Running
@@ -90,6 +90,7 @@ def states(archive, *options):
 
 def wait_states(archive, count, *options):
     """Until so many more were uploaded."""
+    archive.wait("a first state", lambda: states(archive, *options), through=["there is no archived state"])
     seen = {row["state"] for row in states(archive, *options)}
     archive.wait("states are uploaded", lambda: len({row["state"] for row in states(archive, *options)} - seen) >= count)
 
@@ -210,6 +211,124 @@ def test_a_drained_queue_counts_no_archived_control_batches(archive):
     wait_counts(archive, "orders/tasks", visible=0)
 
 
+def test_an_archived_backlog_is_counted_exactly(archive):
+    def visible(queue):
+        return cluster.json("weir", "queue", "describe", f"orders/{queue}")["visible"]
+
+    def restart_brokers():
+        for command in "term", "start":
+            for name in BROKERS:
+                cluster.local(command, name)
+
+    cluster, records = archive.cluster, archive.create("orders", local="24h", size=20000)
+    cluster.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
+    for _ in range(3):  # epochs begin in the middle of one piece
+        for _ in range(5):
+            records.put(4)
+        restart_brokers()
+    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    for _ in range(3):  # roll batches
+        records.put(10)
+        records.wait_dropped()
+    wait_counts(archive, "orders/tasks", visible=90)
+    cluster.run("weir", "queue", "create", "orders/late", "--from", "trim-horizon")
+    assert visible("late") == 90
+    cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "30", "--wait", "20s")
+    assert visible("tasks") == 60
+    restart_brokers()
+    wait_counts(archive, "orders/tasks", visible=60)
+
+
+def wait_health(archive, *texts, seconds=30):
+    def has_all():
+        health = archive.cluster.run("weirctl", "health", check=False).stdout
+        expect(all(text in health for text in texts), health)
+        return health
+    return archive.wait(f"health says {texts}", has_all, seconds=seconds)
+
+
+def test_a_queue_knows_of_a_gap_from_its_first_seconds(archive, set_clocks):
+    cluster = archive.cluster
+    cluster.create("orders", 1)
+    ctl(archive, "stream retention orders 1")
+    records = Records(archive, "orders")
+    records.put(1)
+    for number in range(6):  # until all ledgers have a leader
+        cluster.run("weir", "queue", "create", f"orders/old-{number}", "--from", "trim-horizon")
+        wait_counts(archive, f"orders/old-{number}", visible=1)
+    wait_states(archive, 1)
+    cluster.run("weir", "queue", "create", "orders/before")
+    records.put(1)
+    cluster.run("weir", "queue", "create", "orders/after")
+    wait_counts(archive, "orders/after", visible=0)
+    for name in BROKERS:
+        cluster.local("kill", name)
+    cluster.run("weir", "queue", "create", "orders/unserved")
+    set_clocks("+2h", while_down=["controller-1"], start=BROKERS)
+    wait_health(archive, "queue orders/before has a gap", "queue orders/unserved may have a gap")
+    wait_states(archive, 2)
+    ctl(archive, "acknowledge queue/orders/unserved")
+    health = wait_health(archive)
+    assert "orders/after" not in health and "orders/unserved" not in health
+
+
+def serve_queues_apart(archive):
+    """Places the ledgers on brokers 4 to 6, and stops those. Returns their names."""
+    for name in BROKERS:
+        ctl(archive, f"broker drain {name}")
+    archive.cluster.create("first", 1)
+    for number in range(6):  # two ledgers for each broker
+        archive.cluster.run("weir", "queue", "create", f"first/places-the-ledgers-{number}")
+    for name in BROKERS:
+        ctl(archive, f"broker undrain {name}")
+    names = [f"broker-{n}" for n in (4, 5, 6)]
+    for name in names:
+        archive.cluster.local("term", name)
+    return names
+
+
+@pytest.mark.cluster(brokers=6)
+def test_what_expires_while_a_queue_has_no_leader(archive, set_clocks):
+    def advance(minutes, **options):
+        set_clocks(f"+{minutes}m", while_down=["controller-1", *BROKERS], **options)
+
+    cluster, of_queues = archive.cluster, serve_queues_apart(archive)
+    records, streams = archive.create("archived", local="24h"), ("archived", "raised", "split")
+    for stream in "raised", "split":
+        cluster.create(stream, 1)
+    for stream in streams:
+        ctl(archive, f"stream retention {stream} 1")
+    set_clocks("+0", start=of_queues)
+    archive.wait_healthy()
+    for name in BROKERS:  # or they would get new ledgers
+        cluster.local("term", name)
+    for stream in streams:
+        cluster.run("weir", "queue", "create", f"{stream}/tasks")
+    set_clocks("+0", start=BROKERS)
+    for stream in streams:
+        cluster.run("weir", "put", stream, stdin="one")
+        cluster.run("weir", "queue", "receive", f"{stream}/tasks", "--count", "1", "--wait", "20s")
+    for name in of_queues:
+        cluster.local("term", name)
+    for stream in "raised", "split":
+        cluster.run("weir", "put", stream, stdin="two")
+    ctl(archive, "stream reshard split 2")
+    advance(0)  # only the start of this epoch expires ahead of the archived stream's queue
+    archive.wait("it has a leader", lambda: records.by_get("--from", "latest") == [])
+    advance(25)
+    records.put(1)
+    ctl(archive, "stream archive archived --local 5s --allow-clear")
+    records.wait_dropped()
+    advance(75)
+    archive.wait("the parent expires", lambda: "closed shards are older" in cluster.log("controller-1"), seconds=150)
+    ctl(archive, "stream retention raised 24")
+    set_clocks("+75m", start=of_queues)
+    wait_counts(archive, "archived/tasks", visible=1)
+    wait_states(archive, 2)
+    health = wait_health(archive, "queue raised/tasks has a gap", "queue split/tasks may have a gap")
+    assert "archived/tasks has a gap" not in health and "archived/tasks may" not in health
+
+
 def test_health_reports_the_expired_backlog_of_a_queue(archive, set_clocks):
     cluster, kinesis = archive.cluster, Administrator(archive.cluster).kinesis
     cluster.create("orders", 1)
@@ -255,7 +374,7 @@ def test_health_reports_a_backlog_that_expired_while_the_brokers_were_down(archi
 
 
 @pytest.mark.folder  # S3 rejects an archivist whose clock is ahead
-@pytest.mark.cluster(keep="2s", brokers=6)
+@pytest.mark.cluster(keep="2s", brokers=6, controller_settings=["replace-after=24h"])  # a rebuilt replica could not be certain
 def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(archive, set_clocks):
     def stop(names):
         for name in names:
@@ -307,7 +426,7 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
     count()
     assert "has a gap" not in health()
     expire_unseen("+3h", records.last_offsets()[0])
-    archive.wait("health names the gap", lambda: "queue orders/tasks has a gap" in health(), seconds=20)
+    wait_health(archive, "queue orders/tasks has a gap", seconds=20)
 
 
 def test_a_reader_passes_a_closed_shard_that_has_expired(archive, set_clocks):

@@ -160,7 +160,9 @@ struct archive_reading {
         time_ms;        /* in: the first batch that ends above one, and is as recent as the other */
     uint32_t max_bytes; /* in; 0: only seek */
     uint64_t next;      /* after the batches; of a seek where that batch begins */
-    uint64_t behind_bytes; /* from there to the tip */
+    uint64_t behind_bytes;   /* from there to the tip */
+    uint64_t control_before; /* of a seek: as in ArchiveReadReply */
+    bool follows_record;
     struct archive_range damage;
 };
 
@@ -171,6 +173,10 @@ struct archive_reading {
  * CORRUPT   an object is missing or damaged: `damage` is for archive_report() */
 NODISCARD enum status archive_read(struct archive_job *job, struct archive_reading *reading,
                                    struct buf *out);
+
+/* Appends the control batches from *offset to the end of a piece, as pairs of uint64_t (base/gaps.h),
+ * and moves *offset there. Passes what has expired or is known as damaged. MORE: the row ends before it. */
+NODISCARD enum status archive_list_gaps(struct archive_job *job, uint64_t *offset, struct buf *out);
 
 /* Raises the alarm for a range, unless the row has it already. It leaves job->error as it is. */
 void archive_report(struct archive_job *job, struct archive_range range);

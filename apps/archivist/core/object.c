@@ -11,7 +11,6 @@ enum {
     MAGIC_PACK = 0x4b504157,  /* "WAPK" */
     FORMAT_PLAIN = 1,
     FORMAT_WITH_HOLES = 2, /* workers of format 1 would sweep the pieces that belong there */
-    STRETCH_BYTES = 64 * 1024,
     INDEX_ENTRY_BYTES = 20,
     PRODUCER_ID_AT = 56, /* in a batch header */
     PRODUCER_MS_AT = 48,
@@ -275,7 +274,7 @@ bool archive_batch_find(struct bytes in, size_t *place, struct batch_header *out
 size_t archive_piece_room(void)
 {
     return ARCHIVE_OBJECT_BYTES - ARCHIVE_TRAILER_BYTES -
-           (ARCHIVE_OBJECT_BYTES / STRETCH_BYTES + 1) * INDEX_ENTRY_BYTES;
+           (ARCHIVE_OBJECT_BYTES / ARCHIVE_STRETCH_BYTES + 1) * INDEX_ENTRY_BYTES;
 }
 
 enum status archive_piece_finish(struct buf *piece)
@@ -289,7 +288,7 @@ enum status archive_piece_finish(struct buf *piece)
             write_u64(&w, h.base_offset);
             write_u64(&w, h.append_ms);
             write_u32(&w, (uint32_t)at);
-            next = at + STRETCH_BYTES;
+            next = at + ARCHIVE_STRETCH_BYTES;
         }
         at += batch_bytes(&h);
     }

@@ -26,6 +26,7 @@
 enum {
     ARCHIVE_OBJECT_BYTES = 32 * 1024 * 1024, /* at most; larger ones would be uploaded in parts */
     ARCHIVE_BLOCK_BYTES = 4 * 1024 * 1024,
+    ARCHIVE_STRETCH_BYTES = 64 * 1024,
     ARCHIVE_LEVELS = 4,
     ARCHIVE_TRAILER_BYTES = 12,
     ARCHIVE_FRAGMENT_BYTES = 28,

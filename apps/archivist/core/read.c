@@ -115,13 +115,16 @@ static void scan_pass(struct scan *scan, const struct batch_header *h)
 }
 
 /* Stops before the first batch that is wanted. */
-static enum status scan_to(struct scan *scan, const struct archive_reading *reading)
+static enum status scan_to(struct scan *scan, struct archive_reading *reading)
 {
     size_t from = scan->kept;
     struct batch_header h;
     enum status status = STATUS_OK;
     while ((status = scan_header(scan, &h)) == STATUS_OK &&
            (batch_end(&h) <= reading->offset || h.append_ms < reading->time_ms)) {
+        bool is_control = (h.flags & BATCH_CONTROL) != 0;
+        reading->control_before = is_control ? reading->control_before + h.count : 0;
+        reading->follows_record |= !is_control;
         scan_pass(scan, &h);
     }
     if (status == STATUS_OK && scan->kept > from) {

@@ -101,7 +101,9 @@ static bool is_of_same_log(const struct salvage *s, const struct batch_header *h
 static enum status take_batch(struct salvage *s, const struct batch_header *h, const uint8_t *data)
 {
     struct chain *chain = &s->chain;
-    bool continues = !chain->is_full && h->base_offset == chain->tip.end &&
+    /* gaps.c looks for roll batches only where a piece begins. */
+    bool is_roll = h->control_type == BATCH_EPOCH_START && h->epoch == chain->tip.epoch;
+    bool continues = !chain->is_full && !is_roll && h->base_offset == chain->tip.end &&
                      h->prev_crc == chain->tip.crc &&
                      chain->batches.size + batch_bytes(h) <= archive_piece_room();
     enum status status = continues ? STATUS_OK : upload(s);

@@ -15,6 +15,7 @@ enum {
     READ_BYTES = 1024 * 1024,
     READ_BYTES_MAX = 8 * 1024 * 1024,
     REFRESH_MS = 1000,
+    LIST_MS = 250,       /* a list of gaps ends with the piece at which it has taken so long */
     READER_NICENESS = 2, /* uploads go before reads */
 };
 
@@ -24,7 +25,7 @@ struct read {
     struct session_call *call;
     Weir__ArchiveRead *request;
     Weir__ArchiveReadReply reply;
-    struct buf batches;
+    struct buf batches, gaps;
     struct error error;
 };
 
@@ -34,6 +35,23 @@ static void yield_to_uploads(void)
 {
     id_t self = (id_t)gettid();
     (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + READER_NICENESS);
+}
+
+/* What follows a good piece fails the next call. Damage is left to reads and the scrubber. */
+static enum status list_gaps(struct read *read, struct archive_job *job)
+{
+    uint64_t offset = read->request->offset, until_ms = clock_steady_ms() + LIST_MS;
+    enum status status;
+    do {
+        status = archive_list_gaps(job, &offset, &read->gaps);
+    } while (status == STATUS_OK && offset < read->request->log_start &&
+             clock_steady_ms() < until_ms);
+    read->reply.gaps = (void *)read->gaps.data;
+    read->reply.n_gaps = read->gaps.size / sizeof(uint64_t);
+    read->reply.gaps_end = offset;
+    return offset > read->request->offset ? STATUS_OK
+           : status == STATUS_MORE        ? STATUS_MORE
+                                          : STATUS_UNAVAILABLE;
 }
 
 /* MORE: the worker has no row that reaches the broker's log. */
@@ -47,6 +65,9 @@ static enum status try_read(struct lane *lane, struct read *read, struct archive
     worker_unlock(lane->worker);
     if (!is_known) {
         return STATUS_MORE;
+    }
+    if (in->lists_gaps) {
+        return list_gaps(read, job);
     }
     uint32_t max_bytes = in->max_bytes == 0 ? READ_BYTES : in->max_bytes;
     *reading =
@@ -91,6 +112,8 @@ static void answer(struct lane *lane, struct read *read)
     uint32_t values = archive_row_gaps(&job.row, gaps);
     read->reply.offset = reading.next;
     read->reply.end = job.row.tip.end;
+    read->reply.control_before = reading.control_before;
+    read->reply.follows_record = reading.follows_record;
     read->reply.behind_bytes = reading.behind_bytes;
     read->reply.behind_gaps =
         end - reading.next - gaps_count_records(gaps, values, reading.next, end);
@@ -149,6 +172,7 @@ static void read_free(struct read *read)
 {
     weir__archive_read__free_unpacked(read->request, NULL);
     buf_release(&read->batches);
+    buf_release(&read->gaps);
     free(read);
 }
 

@@ -309,6 +309,12 @@ static inline void count_dropped(struct part *part, uint64_t *counter, uint64_t 
     }
 }
 
+static inline void count_possible_gap(struct part *part)
+{
+    part->counters.possible_gaps++;
+    part->counters.possible_gap_ms = part->used_ms = part->ledger->now_ms;
+}
+
 /* ---- keys.c ---- */
 
 /* Which messages the client of one run may get. Zero the last three fields. */

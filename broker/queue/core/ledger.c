@@ -266,6 +266,16 @@ void ledger_on_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part)
     leave_ledger(ledger);
 }
 
+void ledger_on_possible_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part)
+{
+    enter_ledger(ledger, now_ms);
+    struct part *found = part_find(ledger, part);
+    if (found != NULL) {
+        count_possible_gap(found);
+    }
+    leave_ledger(ledger);
+}
+
 void ledger_set_conditions(struct ledger *ledger, const struct ledger_conditions *conditions)
 {
     check_ledger_home(ledger);
@@ -319,6 +329,21 @@ void ledger_move_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, u
         emit_source(found, KIND_GONE, &head, &before);
     }
     leave_ledger(ledger);
+}
+
+bool ledger_end_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, uint32_t shard,
+                       uint64_t *out_offset)
+{
+    enter_ledger(ledger, now_ms);
+    struct part *found = part_find(ledger, part);
+    const struct ledger_cursor *cursor = found == NULL ? NULL : part_find_cursor(found, shard);
+    bool has_cursor = cursor != NULL;
+    if (has_cursor) {
+        *out_offset = cursor->offset;
+        emit_cursor(found, *cursor, true);
+    }
+    leave_ledger(ledger);
+    return has_cursor;
 }
 
 /* ---- the turn ---- */

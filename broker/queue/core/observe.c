@@ -65,6 +65,18 @@ bool ledger_next_part(const struct ledger *ledger, uint64_t after, struct ledger
     return next != &ledger->part_list && report(CONTAINER_OF(next, struct part, ledger_node), out);
 }
 
+bool ledger_find_cursor(const struct ledger *ledger, uint64_t part, uint32_t shard,
+                        struct ledger_cursor *out)
+{
+    check_ledger_home(ledger);
+    struct part *found = part_find(ledger, part);
+    const struct ledger_cursor *cursor = found == NULL ? NULL : part_find_cursor(found, shard);
+    if (cursor != NULL) {
+        *out = *cursor;
+    }
+    return cursor != NULL;
+}
+
 bool ledger_next_watched(const struct ledger *ledger, uint64_t after, struct ledger_part *out)
 {
     check_ledger_home(ledger);

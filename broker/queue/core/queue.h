@@ -110,6 +110,8 @@ struct ledger_stream_record {
     uint64_t lost;          /* ranges before it that were skipped because of a forced recovery */
     uint32_t data_key;      /* the version that encrypted it; 0: none did */
     bool skips_expired; /* records at the position have expired. Set once, and with any status */
+    bool
+        may_skip_expired; /* the same, but it is not known whether they were records of the queue */
 };
 
 /* What a hook is given is valid until it returns. What it returns must stay valid until the
@@ -213,6 +215,8 @@ void ledger_on_reply(struct ledger *ledger, uint64_t now_ms, uint64_t from_part,
 void ledger_on_change(struct ledger *ledger, uint64_t part);
 /* A cursor of the part skips records of its stream: counts one of its `lost_ranges`. */
 void ledger_on_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part);
+/* The same for `possible_gaps`. */
+void ledger_on_possible_gap(struct ledger *ledger, uint64_t now_ms, uint64_t part);
 
 /* All zero at first. */
 struct ledger_conditions {
@@ -254,6 +258,9 @@ void ledger_add_cursors(struct ledger *ledger, uint64_t now_ms, uint64_t queue, 
 /* Moves a cursor that is still at `from` to `to.offset`. No record of the queue lies between. */
 void ledger_move_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, uint64_t from,
                         struct ledger_cursor to);
+/* Removes the cursor of a shard that no longer exists, and gives its offset. False: there is none. */
+bool ledger_end_cursor(struct ledger *ledger, uint64_t now_ms, uint64_t part, uint32_t shard,
+                       uint64_t *out_offset);
 
 /* Does a bounded amount of what is due: wake-ups, pages, transfers, expiry, snapshots, trims.
  * Returns when to call it again at the latest; now_ms or less: in the next turn of the loop. */
@@ -265,8 +272,9 @@ uint64_t ledger_turn(struct ledger *ledger, uint64_t now_ms);
 struct ledger_counters {
     uint64_t calls, receives, empty_receives;
     uint64_t sent, sent_bytes, received, deleted, expired, dead_lettered, deduplicated;
-    uint64_t lost_ranges; /* of the stream */
-    uint64_t dropped_ms;  /* when that or `expired` last rose */
+    uint64_t lost_ranges;                    /* of the stream */
+    uint64_t dropped_ms;                     /* when that or `expired` last rose */
+    uint64_t possible_gaps, possible_gap_ms; /* that may have held no record; when that last rose */
 };
 
 enum ledger_redrive_state {
@@ -308,6 +316,10 @@ bool ledger_next_part(const struct ledger *ledger, uint64_t after, struct ledger
 /* The parts from which release 1.0 has moved messages that this one may still have. *index begins
  * at 0. Returns 0 after the last. */
 uint64_t ledger_next_old_source(const struct ledger *ledger, uint64_t part, uint32_t *index);
+
+/* False: the part has no cursor in that shard. */
+bool ledger_find_cursor(const struct ledger *ledger, uint64_t part, uint32_t shard,
+                        struct ledger_cursor *out);
 
 /* Periodic reports skip idle parts. A part is watched until ledger_rest(), and again after any input
  * that concerns it. This is ledger_next_part() among the watched ones. */

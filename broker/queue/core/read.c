@@ -89,6 +89,9 @@ enum status fetch_at_cursor(struct part *part, uint32_t stream, struct ledger_cu
     struct ledger_stream_record record;
     enum status status = read_stream(part, stream, cursor, false, &record);
     count_dropped(part, &part->counters.lost_ranges, record.skips_expired);
+    if (record.may_skip_expired) {
+        count_possible_gap(part);
+    }
     if (status == STATUS_OK) {
         *out = (struct ref){.id = stream_message_id(cursor.shard, record.offset),
                             .location = record.offset,

@@ -8,6 +8,7 @@
 
 enum {
     IDLE_MS = 3 * 60 * 1000,
+    LIST_WAIT_US = 1500 * 1000, /* less than a call may wait: a slow archive must fail no count */
     FAILURE_REPORTED_MS = 8 * 1000, /* a read that is still needed has failed again by then */
 };
 
@@ -98,6 +99,7 @@ static void source_free(struct leadership *l, struct source *source)
     l->set->source_count--;
     cache_log_clear(&source->cached);
     free(source->gaps);
+    buf_release(&source->archived.spans);
     free(source);
 }
 
@@ -142,6 +144,28 @@ enum status source_find(struct leadership *l, uint64_t part, uint32_t shard, str
     return STATUS_OK;
 }
 
+static bool is_shard_deleted(const struct leadership *l, uint64_t shard)
+{
+    const struct route_stream *stream =
+        route_stream(l->set->options.route, (uint32_t)(shard >> 32));
+    return stream != NULL && (uint32_t)shard < stream->shard_count &&
+           !exists(stream, (uint32_t)shard);
+}
+
+void source_note_deleted(struct leadership *l, const struct ledger_position *position)
+{
+    uint64_t shard = (uint64_t)position->stream << 32 | position->shard;
+    struct catalog_part listed;
+    struct source *source =
+        is_shard_deleted(l, shard) && catalog_part(l->set->options.catalog, position->part, &listed)
+            ? use_source(l, &listed, shard)
+            : NULL;
+    if (source != NULL) {
+        source->cursor = position->offset;
+        source->had_cursor = true;
+    }
+}
+
 static bool lacks_cursor(const struct leadership *l, uint64_t part,
                          const struct route_stream *stream, struct share share)
 {
@@ -171,14 +195,26 @@ static bool add_cursors(struct leadership *l, const struct catalog_part *part)
     if (cursors == NULL) {
         return false;
     }
+    struct ledger_part state;
+    uint64_t next_shard = ledger_find_part(l->core, part->id, &state) ? state.next_shard : 0;
+    bool has_missed_shard = false;
     size_t count = 0;
     for (uint64_t n = share.first; n < share.end; n += share.step) {
         if (exists(stream, n)) {
             cursors[count++].shard = (uint32_t)n;
+        } else {
+            has_missed_shard |= n >= next_shard;
         }
     }
     ledger_add_cursors(l->core, ledgers_cluster_ms(l->set), part->queue, part->id, cursors, count);
     free(cursors);
+    /* A shard is deleted an hour after its last record at the earliest. */
+    if (has_missed_shard && ledgers_cluster_ms(l->set) > part->row->created_ms + HOUR_MS) {
+        ledger_on_possible_gap(l->core, ledgers_cluster_ms(l->set), part->id);
+    }
+    if (next_shard == 0) {
+        (void)cursors_are_measured(l, part, net_clock_us()); /* which stores where it starts */
+    }
     return true;
 }
 
@@ -197,7 +233,8 @@ bool cursors_are_measured(struct leadership *l, const struct catalog_part *part,
     for (uint64_t n = share.first; n < end; n += share.step) {
         struct source *source;
         if (source_find(l, part->id, (uint32_t)n, &source) == STATUS_OK) {
-            all = source_is_measured(l, source, since_us) && all;
+            all = source_is_measured(l, source, since_us) &&
+                  (backlog_is_listed(l, source) || net_clock_us() > since_us + LIST_WAIT_US) && all;
         }
     }
     return all;
@@ -232,8 +269,15 @@ static void tick_sources(struct leadership *l, struct stream_part *part, bool is
     size_t kept = 0;
     for (size_t i = 0; i < part->count; i++) {
         struct source *source = part->sources[i];
-        bool is_busy = source->is_polling || source->is_resolving || source->is_measuring ||
-                       source->is_checking || source->is_reading[0] || source->is_reading[1];
+        bool is_deleted = is_shard_deleted(l, source->shard);
+        if (is_deleted) {
+            expired_end_shard(l, source);
+        } else if (!is_idle) {
+            (void)backlog_is_listed(l, source);
+        }
+        bool is_busy = source->archived.is_listing || source->is_polling || source->is_resolving ||
+                       source->is_measuring || source->is_checking || source->is_reading[0] ||
+                       source->is_reading[1];
         if (source->move.end != 0 && !is_idle) {
             const struct ledger_cursor to = {.shard = (uint32_t)source->shard,
                                              .offset = source->move.end};
@@ -244,7 +288,8 @@ static void tick_sources(struct leadership *l, struct stream_part *part, bool is
         if (!source->is_polling) {
             source_notify(l, source);
         }
-        if (!is_busy && (is_idle || route_shard(l->set->options.route, source->shard) == NULL)) {
+        if (!is_busy &&
+            (is_idle || is_deleted || route_shard(l->set->options.route, source->shard) == NULL)) {
             source_free(l, source);
         } else {
             part->sources[kept++] = source;

@@ -102,12 +102,17 @@ static uint64_t steady_until_ms(const Weir__QueueRow *row, const Weir__QueueCoun
 static uint64_t sample(struct ledgers *set, struct gauge *gauge)
 {
     const Weir__QueueRow *row = catalog_get(set->options.catalog, gauge->node.key);
-    const struct leadership *l = row == NULL ? NULL : ledgers_serving(set, first_part(row)->ledger);
+    struct leadership *l = row == NULL ? NULL : ledgers_serving(set, first_part(row)->ledger);
     uint64_t now_ms = ledgers_cluster_ms(set);
     if (l == NULL) {
         return 0;
     }
     if (!owns_minute(l, row, now_ms)) {
+        struct catalog_part part; /* it may have been created while its ledger had no leader */
+        if (row->stream != 0 && catalog_part(set->options.catalog, first_part(row)->id, &part)) {
+            (void)cursors_ensure(l, &part);
+            host_wake(l->host);
+        }
         return EVERY_MS;
     }
     if (row->n_layouts > 1 || row->layouts[0]->n_parts > 1 ||

@@ -28,9 +28,8 @@ static uint64_t age_ms(const struct lanes *all, uint64_t time_ms)
 }
 
 /* Not before the clock was set back. */
-static bool has_dropped_lately(const struct lanes *all, const struct ledger_part *part)
+static bool is_recent_drop(const struct lanes *all, uint64_t at_ms)
 {
-    uint64_t at_ms = part->counters.dropped_ms;
     return at_ms != 0 && at_ms < all->now_ms + LEDGERS_TICK_MS &&
            age_ms(all, at_ms) < DROP_REPORTED_MS;
 }
@@ -38,7 +37,8 @@ static bool has_dropped_lately(const struct lanes *all, const struct ledger_part
 static enum rank rank_of(const struct lanes *all, const struct ledger_part *part)
 {
     if (part->transfer_ms != 0 || part->redrive_state == LEDGER_REDRIVE_RUNNING ||
-        part->limit != NULL || has_dropped_lately(all, part)) {
+        part->limit != NULL || is_recent_drop(all, part->counters.dropped_ms) ||
+        is_recent_drop(all, part->counters.possible_gap_ms)) {
         return RANK_MOVING;
     }
     if (part->messages == 0 && part->cursors == 0) {
@@ -93,7 +93,7 @@ static void add_messages(struct lanes *all, const struct ledger_part *part,
     Weir__QueueCounts counts = WEIR__QUEUE_COUNTS__INIT;
     ledger_count(all->leadership->core, all->now_ms, part->id, &counts);
     Weir__QueueLane lane = {.waiting = counts.visible + counts.in_flight};
-    if (has_dropped_lately(all, part)) {
+    if (is_recent_drop(all, counters->dropped_ms)) {
         lane.dropped = counters->expired + counters->lost_ranges;
         lane.dropped_ms = age_ms(all, counters->dropped_ms);
     }
@@ -141,6 +141,12 @@ static void add_part(struct lanes *all, uint64_t id)
                  (Weir__QueueLane){.kind = WEIR__FLOW__KIND__DEAD_LETTERS,
                                    .position = part.transfer_number,
                                    .has_work = true});
+    } else if (is_recent_drop(all, part.counters.possible_gap_ms)) {
+        add_lane(all, &part,
+                 (Weir__QueueLane){.kind = WEIR__FLOW__KIND__QUEUE,
+                                   .is_uncertain = true,
+                                   .dropped = part.counters.possible_gaps,
+                                   .dropped_ms = age_ms(all, part.counters.possible_gap_ms)});
     }
 }
 

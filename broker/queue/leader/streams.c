@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/gaps.h"
 #include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/text.h"
@@ -15,7 +14,6 @@
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/stream_expiry.h"
-#include "proto/wire/batch.h"
 
 enum {
     READ_BYTES = 256 * 1024,
@@ -25,12 +23,7 @@ enum {
     /* Of a broker: its sessions to others carry a limited number of calls. */
     READS_MAX = 256,
     POLLS_MAX = 1024, /* further shards are asked at each tick */
-    SIZE_FRESH_US = 1000 * 1000,
-    CLOCK_SKEW_MS = 1000,
-    NEW_QUEUE_MS = 60 * 1000,
 };
-
-static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
 
 void source_notify(struct leadership *l, struct source *source)
 {
@@ -183,6 +176,7 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
     const Weir__ShardStatus *shard = message->shards[0];
     check_cursor(call->leadership, source, shard->commit);
     source->commit = max_u64(source->commit, shard->commit);
+    source->local_start = shard->local_start;
     const struct route_stream *stream =
         route_stream(call->leadership->set->options.route, (uint32_t)(source->shard >> 32));
     /* A replica that has just started may not know of the archive. */
@@ -210,16 +204,17 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
         source->floor = max_u64(source->floor, position->offset);
         if (position->records_end != 0 && position->offset >= source->resolved.end) {
             source->resolved = (struct offset_span){position->records_end, position->offset};
+            source->is_resolved_exact = position->is_records_end_exact;
         }
         source->is_floor_stale = false;
+        expired_store_start(call->leadership, source);
     } else if (source->is_floor_stale) {
         note_failure(call->leadership, source, status, reason_of(reply, status));
     }
     ledger_on_read(call->leadership->core);
 }
 
-/* The queue's start, or what had expired when the stream's retention was raised. */
-static uint64_t earliest_ms(struct leadership *l, const struct source *source)
+uint64_t source_earliest_ms(struct leadership *l, const struct source *source)
 {
     const struct route_stream *row =
         route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
@@ -232,7 +227,7 @@ static void resolve(struct leadership *l, struct source *source)
 {
     Weir__Resolve message = WEIR__RESOLVE__INIT;
     message.shard = source->shard;
-    message.timestamp_ms = earliest_ms(l, source);
+    message.timestamp_ms = source_earliest_ms(l, source);
     message.type = message.timestamp_ms == 0 ? WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON
                                              : WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
     struct outgoing_call *call =
@@ -261,24 +256,6 @@ bool source_is_measured(struct leadership *l, struct source *source, uint64_t si
         source->is_measuring = true;
     }
     return min_u64(source->resolved_us, source->measured_us) >= since_us;
-}
-
-uint64_t streams_backlog(void *context, const struct ledger_position *position)
-{
-    struct source *source;
-    if (source_find(context, position->part, position->shard, &source) != STATUS_OK) {
-        return 0;
-    }
-    source->cursor = position->offset;
-    (void)source_is_measured(context, source, net_clock_us() - SIZE_FRESH_US);
-    /* The gaps lack some control batches, and a cursor stays before those that end a shard. */
-    uint64_t offset = max_u64(position->offset, source->floor);
-    struct cached_record found;
-    while (offset < source->commit && cache_find(&source->cached, offset, &found) &&
-           found.is_control) {
-        offset = found.batch_end;
-    }
-    return gaps_count_records(source->gaps, source->gap_values, offset, source->commit);
 }
 
 /* The core removes messages by this, so a shortening counts only when it cannot be undone. */
@@ -413,127 +390,7 @@ static uint64_t horizon_ms(struct leadership *l, const struct source *source)
     uint64_t retention_ms = row == NULL ? 0 : row->retention_hours * HOUR_MS;
     uint64_t now_ms = ledgers_cluster_ms(l->set);
     bool expires = l->replicas.clock_confirmed && retention_ms != 0 && now_ms > retention_ms;
-    return max_u64(earliest_ms(l, source), expires ? now_ms - retention_ms : 0);
-}
-
-/* Whether the replica cannot rule out an expired record at or after `offset`. One of 1.0 does not
- * tell: then more offsets must have expired unseen than consecutive control batches can take, which
- * are the start and a roll batch of each epoch, a LINEAGE of each generation, and a SEAL. */
-static bool has_unseen_records(struct leadership *l, const struct source *source, uint64_t offset)
-{
-    const struct route *route = l->set->options.route;
-    const struct route_stream *stream = route_stream(route, (uint32_t)(source->shard >> 32));
-    const struct route_shard *shard = route_shard(route, source->shard);
-    if (stream == NULL || shard == NULL ||
-        ledgers_cluster_ms(l->set) < source->start_ms + stream->retention_hours * HOUR_MS) {
-        return false; /* the floor has only moved to the queue's start */
-    }
-    return offset < source->resolved.begin ||
-           source->expired_unseen >
-               2 * (uint64_t)shard->epoch + (uint64_t)shard->generation * BATCH_LINEAGE_OFFSETS + 1;
-}
-
-/* Whether no record of the shard can lie before the queue's start, or have expired before its creation. */
-static bool has_whole_shard(const struct leadership *l, const struct source *source)
-{
-    const struct route_shard *shard = route_shard(l->set->options.route, source->shard);
-    return shard != NULL && shard->created_s * 1000 >= source->start_ms &&
-           shard->created_s * 1000 + HOUR_MS >= source->created_ms;
-}
-
-static uint64_t skip_span(struct offset_span span, uint64_t offset)
-{
-    return offset >= span.begin ? max_u64(offset, span.end) : offset;
-}
-
-/* The first offset from `offset` on that may hold a record. */
-static uint64_t skip_control(const struct source *source, uint64_t offset)
-{
-    return skip_span(source->resolved, skip_span(source->control, offset));
-}
-
-/* Moves the cursor past expired control batches, which a later leader could take for records. Newer
- * ones stay ahead of it, because a rollback can give their offsets to records. */
-static void note_control(struct leadership *l, struct source *source,
-                         const struct ledger_position *position)
-{
-    uint64_t end = min_u64(skip_control(source, position->offset), source->floor);
-    if (end > position->offset && source->unchecked.newest_ms == 0 &&
-        (position->offset > 0 || has_whole_shard(l, source))) {
-        source->move = (struct offset_span){position->offset, end};
-    }
-    uint64_t begin = max_u64(position->offset, source->reported_floor);
-    struct cached_record found;
-    end = begin;
-    while (cache_find(&source->cached, end, &found) && found.is_control &&
-           found.batch_end == end + 1) {
-        end++;
-    }
-    if (end > max_u64(begin, source->control.end)) {
-        source->control.begin = begin > source->control.end ? begin : source->control.begin;
-        source->control.end = end;
-    }
-}
-
-/* Whether the floor has newly passed what may be a record of the queue, at or after the position.
- * The periodic counts usually keep the next record in the cache. Otherwise the replica tells. */
-static bool report_expired(struct leadership *l, struct source *source,
-                           const struct ledger_position *position)
-{
-    uint64_t offset = max_u64(position->offset, source->reported_floor);
-    if (position->is_reread || offset >= source->floor) {
-        return false;
-    }
-    if (offset == position->offset) {
-        source->expired_unseen = 0;
-    }
-    /* A new cursor is 0, wherever the queue starts. */
-    bool knows_start = offset > 0 || has_whole_shard(l, source);
-    bool has_record = false;
-    offset = skip_control(source, offset);
-    struct cached_record found;
-    for (; !has_record && offset < source->floor && cache_find(&source->cached, offset, &found);
-         offset = found.batch_end) {
-        has_record = !found.is_control && found.append_ms >= source->start_ms;
-    }
-    if (!has_record && knows_start && offset < source->floor) {
-        source->expired_unseen += source->floor - offset;
-        has_record = has_unseen_records(l, source, offset);
-    }
-    if (has_record) {
-        source->expired_unseen = 0;
-    }
-    source->reported_floor = source->floor;
-    return has_record;
-}
-
-/* Whether all that a cursor at 0 skips now is deleted or was never the queue's, so that no undo can be
- * meant for it. */
-static bool skips_only_to_start(struct leadership *l, const struct source *source)
-{
-    const struct route_stream *row =
-        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
-    uint64_t now_ms = ledgers_cluster_ms(l->set);
-    if (row == NULL || !l->replicas.clock_confirmed || now_ms < source->start_ms + CLOCK_SKEW_MS) {
-        return false;
-    }
-    uint64_t retention_ms = row->retention_hours * HOUR_MS;
-    if (now_ms + CLOCK_SKEW_MS < source->start_ms + retention_ms &&
-        earliest_ms(l, source) == source->start_ms) {
-        return true;
-    }
-    return skip_span(source->resolved, source->deleted_end) >= source->floor ||
-           (now_ms < source->created_ms + NEW_QUEUE_MS &&
-            streams_retention_ms(l, (uint32_t)(source->shard >> 32)) == retention_ms);
-}
-
-/* `offset` is the next record, or the tip. Once that has expired, no leader could find the start. */
-static void note_start(struct leadership *l, struct source *source,
-                       const struct ledger_position *position, uint64_t offset)
-{
-    if (position->offset == 0 && !has_whole_shard(l, source) && skips_only_to_start(l, source)) {
-        source->move = (struct offset_span){0, offset};
-    }
+    return max_u64(source_earliest_ms(l, source), expires ? now_ms - retention_ms : 0);
 }
 
 enum status streams_read(void *context, const struct ledger_position *position,
@@ -542,6 +399,9 @@ enum status streams_read(void *context, const struct ledger_position *position,
     struct leadership *l = context;
     struct source *source;
     enum status status = source_find(l, position->part, position->shard, &source);
+    if (status == STATUS_SEALED && !position->is_reread) {
+        source_note_deleted(l, position);
+    }
     if (status != STATUS_OK) {
         return status;
     }
@@ -551,7 +411,7 @@ enum status streams_read(void *context, const struct ledger_position *position,
         source->passed = source->passed.end < position->offset ? source->unchecked : source->passed;
     }
     if (!position->is_reread && position->offset == source->cursor) {
-        note_control(l, source, position);
+        expired_note_control(l, source, position);
     }
     uint64_t offset = max_u64(position->offset, source->floor), lost = 0;
     struct cached_record found;
@@ -562,22 +422,22 @@ enum status streams_read(void *context, const struct ledger_position *position,
             source->floor = found.batch_end;
             source->is_floor_stale = true;
         } else {
-            note_start(l, source, position, lost == 0 ? offset : 0);
+            expired_note_start(l, source, position, lost == 0 ? offset : 0);
             *out = (struct ledger_stream_record){
                 .offset = offset,
                 .arrival_ms = found.append_ms,
                 .key = record_has_key(&found.record) ? found.record.key : (struct bytes){0},
                 .data = found.record.data,
                 .lost = lost,
-                .data_key = found.key_id,
-                .skips_expired = report_expired(l, source, position)};
+                .data_key = found.key_id};
+            expired_report(l, source, position, out);
             return STATUS_OK;
         }
     }
-    out->skips_expired = report_expired(l, source, position);
+    expired_report(l, source, position, out);
     status = fetch(l, source, offset);
     if (status == STATUS_NOT_FOUND && lost == 0) {
-        note_start(l, source, position, offset);
+        expired_note_start(l, source, position, offset);
     }
     return status;
 }

@@ -202,7 +202,7 @@ void journal_state_encode(const struct journal_state *state, uint8_t *at)
     put_u32(at, state->disk_gen);
     put_u32(at + 4, state->promised);
     put_u32(at + 8, (state->uncertain ? 1U : 0) | (state->starts_with_roll ? 2U : 0) |
-                        state->control_below << 8);
+                        (state->is_control_exact ? 4U : 0) | state->control_below << 8);
     put_u32(at + 12, state->history_count);
     put_point(at + 16, &state->last);
     put_u64(at + 32, state->log_start);
@@ -242,6 +242,7 @@ enum status journal_state_decode(struct bytes body, struct epoch_pair *history,
         .promised = get_u32(at + 4),
         .uncertain = (get_u32(at + 8) & 1) != 0,
         .starts_with_roll = (get_u32(at + 8) & 2) != 0,
+        .is_control_exact = (get_u32(at + 8) & 4) != 0,
         .control_below = get_u32(at + 8) >> 8,
         .start_epoch = count > 0 ? get_u32(at + STATE_FIXED_BYTES + 4) : 0,
         .history_count = count,

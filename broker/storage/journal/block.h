@@ -102,7 +102,7 @@ bool journal_record_batch_is_good(const struct journal_record *record);
  *  72 u64 segment_base  80 u64 segment_bytes  88 u64 last_at
  *  96 u64 seal_end
  * 104 pairs: u32 epoch, u32 start_epoch in the first and zero in the others, u64 start
- * Flags: 1 uncertain, 2 starts_with_roll; the upper 24 bits are control_below. Release 557dabd
- * writes zeros for all but `uncertain`, and ignores them. */
+ * Flags: 1 uncertain, 2 starts_with_roll, 4 is_control_exact; the upper 24 bits are control_below.
+ * Release 557dabd writes zeros for all but `uncertain`, and ignores them. So does 1.0 for flag 4. */
 enum { STATE_FIXED_BYTES = 104, STATE_PAIR_BYTES = 16 };
 void journal_state_encode(const struct journal_state *state, uint8_t *at);

@@ -54,6 +54,7 @@ struct journal_state {
     uint64_t log_start, commit_hint;
     uint32_t start_epoch;   /* of the batch before log_start; 0: not known */
     uint32_t control_below; /* at least so many offsets right below log_start held no record */
+    bool is_control_exact;  /* the offset below those held one */
     bool
         starts_with_roll; /* the batch at log_start is a roll batch (broker/storage/log/expiry.h) */
     bool uncertain;

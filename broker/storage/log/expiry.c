@@ -113,6 +113,11 @@ uint64_t shard_log_dropped_end(const struct shard_log *log)
     return log->log_start - min_u64(log->control_below, log->log_start);
 }
 
+bool shard_log_dropped_end_is_exact(const struct shard_log *log)
+{
+    return log->is_control_exact;
+}
+
 uint64_t shard_log_roll_end(const struct shard_log *log)
 {
     return log->roll_end;

@@ -88,6 +88,7 @@ struct shard_log {
     uint64_t segment_ms;    /* for about so long a segment takes batches; 0: until it is full */
     uint32_t local_s;       /* of an archived stream; 0: it is not */
     uint32_t control_below; /* at least so many offsets right below log_start held no record */
+    bool is_control_exact;  /* the offset below those held one */
     bool is_reading_age;
     bool uncertain;
     bool listed;  /* its CREATE is journaled: states of shards include it */

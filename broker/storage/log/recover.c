@@ -79,12 +79,13 @@ static enum status shard_begin(struct recovery *recovery, uint64_t shard, struct
 
 /* The log begins at `offset`, unless it is known to begin later. */
 static void raise_start(struct shard_log *log, uint64_t offset, uint32_t epoch,
-                        uint32_t control_below, bool with_roll)
+                        uint32_t control_below, bool is_exact, bool with_roll)
 {
     if (offset >= log->log_start) {
         log->log_start = offset;
         log->recovering->start_epoch = epoch;
         log->control_below = control_below <= JOURNAL_CONTROL_BELOW_MAX ? control_below : 0;
+        log->is_control_exact = is_exact;
         log->roll_end = with_roll && log->roll_end <= offset ? offset + 1 : log->roll_end;
     }
 }
@@ -101,7 +102,7 @@ static enum status state_first(struct recovery *recovery, uint64_t shard,
     log->disk_gen = state->disk_gen;
     log->promised = state->promised;
     raise_start(log, state->log_start, state->start_epoch, state->control_below,
-                state->starts_with_roll);
+                state->is_control_exact, state->starts_with_roll);
     log->commit_hint = state->commit_hint;
     log->uncertain = state->uncertain;
     log->uncertain_end = state->uncertain_end;
@@ -127,7 +128,7 @@ static enum status state_again(struct shard_log *log, const struct journal_state
     struct recovering *r = log->recovering;
     log->promised = state->promised > log->promised ? state->promised : log->promised;
     raise_start(log, state->log_start, state->start_epoch, state->control_below,
-                state->starts_with_roll);
+                state->is_control_exact, state->starts_with_roll);
     log->commit_hint =
         state->commit_hint > log->commit_hint ? state->commit_hint : log->commit_hint;
     log->uncertain = state->uncertain;
@@ -230,6 +231,7 @@ static enum status on_install(struct shard_log *log, const struct journal_record
     log->log_start = record->a;
     log->seal_end = log->roll_end = 0;
     log->control_below = 0;
+    log->is_control_exact = false;
     return STATUS_OK;
 }
 
@@ -258,7 +260,10 @@ static void on_shard_record(struct shard_log *log, const struct journal_record *
          * found lies below the journal's oldest block by the time that its mark is cleared. */
         return;
     case JOURNAL_LOG_START:
-        raise_start(log, record->a, record->b, record->c >> 1, (record->c & 1) != 0);
+        raise_start(log, record->a, record->b, record->c >> 1,
+                    log->is_control_exact ||
+                        (record->b != 0 && record->a > log->log_start + (record->c >> 1)),
+                    (record->c & 1) != 0);
         return;
     case JOURNAL_COMMIT_HINT:
         log->commit_hint = record->a > log->commit_hint ? record->a : log->commit_hint;

@@ -482,6 +482,7 @@ enum status shard_log_install(struct shard_log *log, const struct log_point *sta
     log_history_note(log, start->epoch, start->end - 1); /* where it began nobody asks any more */
     log->seal_end = log->roll_end = 0;
     log->control_below = 0;
+    log->is_control_exact = false;
     log->last = *start;
     log_arrivals_cut(log, 0);
     log->cut_lsn = span.lsn;
@@ -521,6 +522,7 @@ enum status shard_log_trim(struct shard_log *log, uint64_t offset, uint64_t *out
     }
     log->log_start = offset;
     log->control_below = control;
+    log->is_control_exact |= records.count > 0;
     for (uint32_t i = 0; i < drop; i++) {
         struct op op = {.type = OP_UNLINK,
                         .lsn = span.lsn,

@@ -177,6 +177,7 @@ enum status store_write_state(void *context, struct journal *journal)
             .log_start = log->log_start,
             .start_epoch = log_history_before(log, log->log_start),
             .control_below = log->control_below,
+            .is_control_exact = log->is_control_exact,
             .starts_with_roll = log->roll_end == log->log_start + 1,
             .commit_hint = log->commit_hint,
             .uncertain = log->uncertain,

@@ -102,15 +102,23 @@ static void reply_offset(struct api *api, struct session_call *call, const struc
 
 static void search_log(const struct search *search, struct shard *shard);
 
-/* `records_end` is an upper bound: in the archive, or below a rebuilt log, any offset may be a record. */
-static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset)
+/* `found`: what a worker has said, or NULL. */
+static void reply_found(struct session_call *call, const struct shard *shard, uint64_t offset,
+                        const Weir__ArchiveReadReply *found)
 {
     Weir__Position position = WEIR__POSITION__INIT;
     position.offset = offset;
-    position.records_end = min_u64(offset, shard_log_dropped_end(shard->log));
-    if (offset >= shard->log_start) {
+    position.records_end = shard_log_dropped_end(shard->log);
+    position.is_records_end_exact = shard_log_dropped_end_is_exact(shard->log);
+    uint64_t bound = offset - (found == NULL ? 0 : min_u64(found->control_before, offset));
+    bool follows_record = found != NULL && found->follows_record;
+    if (bound < position.records_end || follows_record) {
+        position.records_end = bound;
+        position.is_records_end_exact = follows_record;
+    } else if (offset >= shard->log_start) {
         const struct log_records below = shard_log_records(shard->log, offset, shard->seal_end);
         position.records_end = below.count > 0 ? below.end : position.records_end;
+        position.is_records_end_exact |= below.count > 0;
     }
     session_reply(call, (struct session_payload){.body = &position.base});
 }
@@ -124,7 +132,7 @@ static enum status on_archive_searched(struct worker_read *read,
     const struct search *search = &CONTAINER_OF(read, struct archive_search, read)->search;
     struct shard *shard = api_shard(search->api, search->call, search->shard);
     if (shard != NULL && found->offset < search->searched_end) {
-        reply_found(search->call, shard, found->offset);
+        reply_found(search->call, shard, found->offset, found);
     } else if (shard != NULL) {
         search_log(search, shard);
     }
@@ -174,7 +182,7 @@ static void finish_search(const struct search *search, const struct shard *shard
         /* Nothing that recent here; a leader may know better. */
         confirm_tip(search->api, search->call, shard, search->time_ms, on_search_confirmed);
     } else {
-        reply_found(search->call, shard, offset);
+        reply_found(search->call, shard, offset, NULL);
     }
 }
 
@@ -224,6 +232,38 @@ static void search_log(const struct search *search, struct shard *shard)
     }
 }
 
+/* ---- the control batches in the archive ---- */
+
+static enum status on_gaps_listed(struct worker_read *read, const Weir__ArchiveReadReply *found,
+                                  struct bytes batches, struct error *error)
+{
+    (void)batches;
+    (void)error;
+    Weir__Position position = WEIR__POSITION__INIT;
+    position.gaps = found->gaps;
+    position.n_gaps = found->n_gaps;
+    position.gaps_end = found->gaps_end;
+    session_reply(read->call, (struct session_payload){.body = &position.base});
+    return STATUS_OK;
+}
+
+static void list_archived_gaps(struct api *api, struct session_call *call,
+                               const struct shard *shard, uint64_t offset)
+{
+    struct worker_read *read = malloc(sizeof(*read));
+    if (read == NULL) {
+        api_refuse(api, call, shard->id, STATUS_BUSY, status_text(STATUS_NO_MEMORY));
+        return;
+    }
+    *read = (struct worker_read){.call = call, .on_reply = on_gaps_listed};
+    Weir__ArchiveRead message = WEIR__ARCHIVE_READ__INIT;
+    message.shard = shard->id;
+    message.offset = offset;
+    message.is_seek = message.lists_gaps = true;
+    message.log_start = shard->log_start;
+    workers_ask(&api->workers, read, &message);
+}
+
 /* ---- the call ---- */
 
 static bool may_lie_below_log(const struct shard *shard, const Weir__Resolve *request)
@@ -251,7 +291,11 @@ static void resolve(struct api *api, struct session_call *call, struct shard *sh
         confirm_tip(api, call, shard, 0, tip_confirmed);
         return;
     case WEIR__POSITION_TYPE__POSITION_AT_OFFSET:
-        reply_offset(api, call, shard, request->offset);
+        if (request->lists_gaps && shard_retention(shard).local_s != 0) {
+            list_archived_gaps(api, call, shard, request->offset);
+        } else {
+            reply_offset(api, call, shard, request->offset);
+        }
         return;
     case WEIR__POSITION_TYPE__POSITION_AFTER_OFFSET:
         reply_offset(api, call, shard,
