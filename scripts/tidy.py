@@ -130,7 +130,7 @@ PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
-                      "client/producer",
+                      "client/admin client/producer",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "apps/analytics/snapshots lib/function lib/record client/consumer client/handle client/queue client/reader",
@@ -152,7 +152,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
-          "client/consumer/memo.h", "lib/function/attempt.h",
+          "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
           "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",

@@ -1,7 +1,12 @@
 /* A stream's settings, from the cached metadata. */
+#include <stdio.h>
+#include <string.h>
+
 #include <weir/metadata.h>
 
+#include "base/cleanup.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_key.h"
 #include "client/handle/result.h"
 #include "proto/schema/in_arena.h"
 
@@ -70,4 +75,32 @@ enum weir_status weir_stream_settings_cached(struct weir_client *client, const c
     struct asking a = {{.stream = admin_text(name), .prepare = fill, .arena = result_arena(result)},
                        result};
     return result_give(result, broker_calls_run(client, &a.calls, timeout_ms, error), out, error);
+}
+
+struct key_lookup {
+    struct broker_calls calls;
+    char key[WEIR_RING_KEY_ID_BYTES];
+};
+
+static enum status copy_ring_key(struct broker_calls *all, const struct cluster *cluster,
+                                 const struct route_stream *stream, struct error *error)
+{
+    (void)cluster;
+    (void)error;
+    struct key_lookup *lookup = CONTAINER_OF(all, struct key_lookup, calls);
+    (void)snprintf(lookup->key, sizeof(lookup->key), "%s",
+                   stream->attributes->encrypted ? stream->attributes->ring_key : "");
+    return STATUS_OK;
+}
+
+enum weir_status admin_stream_key_cached(struct weir_client *client, const char *name,
+                                         uint32_t timeout_ms, char out[WEIR_RING_KEY_ID_BYTES],
+                                         struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct key_lookup lookup = {
+        .calls = {.stream = admin_text(name), .prepare = copy_ring_key, .arena = &arena}};
+    enum weir_status status = broker_calls_run(client, &lookup.calls, timeout_ms, error);
+    memcpy(out, lookup.key, sizeof(lookup.key));
+    return status;
 }

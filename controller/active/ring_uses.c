@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
@@ -157,7 +158,7 @@ void ring_uses(struct controller *c, const char *id, struct arena *arena, Weir__
     for (size_t i = 0; i < count; i++) {
         if (stream_is_hidden(streams[i]->name)) {
             has_messages = has_messages || writes_under(&s, streams[i]->id);
-        } else {
+        } else if (!stream_is_of_results(streams[i]->name)) {
             add_stream(&s, streams[i]);
         }
     }

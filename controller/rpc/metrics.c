@@ -142,7 +142,8 @@ static void write_limits(const struct controller *c, struct metrics *m)
         const char *name;
         uint64_t used, most;
     } limits[] = {
-        {"shard-limit", db_shards_open(c->db), most},
+        {"shard-limit", db_shards_in_quota(c->db, settings == NULL ? 0 : settings->command_version),
+         most},
         {"access keys", db_key_count(c->db), COMMAND_ACCESS_KEYS_MAX},
         {"applications", db_application_count(c->db), COMMAND_APPLICATIONS_MAX},
         {"tables-bytes", db_tables_bytes(c->db), c->options.tables.bytes},

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/random.h"
+#include "client/admin/stream_key.h"
 
 enum {
     CHUNK_BYTES = 256 * 1024,
@@ -18,6 +19,7 @@ enum {
     SNAPSHOT_KIB_MIN = GENERATION_KIB / 64, /* so that small ones go, too */
     RETENTION_HOURS = 8760,
     WAIT_MS = 500,
+    MS_PER_HOUR = 3600 * 1000,
     KEY_BYTES = 33,
 };
 
@@ -107,6 +109,21 @@ static enum weir_status find_key(const struct snapshot_owner *owner, const char 
     return WEIR_OK;
 }
 
+static enum weir_status find_input_key(const struct snapshot_owner *owner,
+                                       char out[WEIR_RING_KEY_ID_BYTES], struct weir_error *error)
+{
+    if (!owner->uses_cache) {
+        return find_key(owner, owner->inputs, owner->input_count, out, error);
+    }
+    out[0] = '\0';
+    enum weir_status status = WEIR_OK;
+    for (size_t i = 0; i < owner->input_count && status == WEIR_OK && out[0] == '\0'; i++) {
+        status =
+            admin_stream_key_cached(owner->client, owner->inputs[i], owner->timeout_ms, out, error);
+    }
+    return status;
+}
+
 /* IN_USE: somebody else is changing the stream, and its brokers may not know the key yet. */
 static enum weir_status set_key(const struct snapshot_owner *owner, const char *name,
                                 const char *key, struct weir_error *error)
@@ -130,7 +147,7 @@ enum weir_status snapshots_encrypt_stream(const struct snapshot_owner *owner, co
                                           struct weir_error *error)
 {
     char key[WEIR_RING_KEY_ID_BYTES];
-    enum weir_status status = find_key(owner, owner->inputs, owner->input_count, key, error);
+    enum weir_status status = find_input_key(owner, key, error);
     if (status != WEIR_OK || key[0] == '\0') {
         return status;
     }
@@ -157,14 +174,16 @@ static enum weir_status choose_stream(const struct snapshot_owner *owner, struct
 {
     const struct weir_create_options options = {
         .shards = 1,
-        .retention_hours = owner->retention_hours ? owner->retention_hours : RETENTION_HOURS,
+        .retention_hours = owner->retention_hours
+                               ? (uint32_t)min_u64(owner->retention_hours, RETENTION_HOURS)
+                               : RETENTION_HOURS,
         .allow_fewer_zones = true,
         .timeout_ms = owner->timeout_ms};
     char wanted[WEIR_RING_KEY_ID_BYTES], actual[WEIR_RING_KEY_ID_BYTES];
     format_name(owner, (struct stream_id){owner->application, owner->task, ref->generation}, name);
     if (ref->generation > 0 &&
         ref->filled_kib < (owner->generation_kib ? owner->generation_kib : GENERATION_KIB) &&
-        find_key(owner, owner->inputs, owner->input_count, wanted, error) == WEIR_OK &&
+        find_input_key(owner, wanted, error) == WEIR_OK &&
         find_key(owner, &(const char *){name}, 1, actual, error) == WEIR_OK &&
         strcmp(wanted, actual) == 0) {
         return WEIR_OK;
@@ -173,6 +192,28 @@ static enum weir_status choose_stream(const struct snapshot_owner *owner, struct
     format_name(owner, (struct stream_id){owner->application, owner->task, ++ref->generation},
                 name);
     return snapshots_create_stream(owner, name, &options, error);
+}
+
+static enum weir_status delete_stream(const struct snapshot_owner *owner, const char *name,
+                                      struct weir_error *error)
+{
+    enum weir_status status =
+        weir_stream_delete(owner->client, name, false, owner->timeout_ms, error);
+    return status == WEIR_NOT_FOUND || status == WEIR_IN_USE ? WEIR_OK : status;
+}
+
+enum weir_status snapshots_delete_generation(const struct snapshot_owner *owner,
+                                             uint32_t generation, struct weir_error *error)
+{
+    char name[WEIR_STREAM_NAME_BYTES];
+    format_name(owner, (struct stream_id){owner->application, owner->task, generation}, name);
+    return delete_stream(owner, name, error);
+}
+
+static bool is_abandoned(const struct snapshot_owner *owner, const struct weir_stream *stream)
+{
+    uint64_t hours = (uint64_t)stream->retention_hours + owner->abandoned_hours;
+    return owner->abandoned_hours > 0 && clock_unix_ms() > stream->created_ms + hours * MS_PER_HOUR;
 }
 
 /* Of the streams before `generation`. */
@@ -186,9 +227,9 @@ static enum weir_status delete_streams(const struct snapshot_owner *owner, uint3
         const char *name = list->streams[i].name;
         struct stream_id id;
         if (parse_name(owner, name, &id) && id.generation < generation &&
-            is_chosen(context, id.application, id.task)) {
-            status = weir_stream_delete(owner->client, name, false, owner->timeout_ms, error);
-            status = status == WEIR_NOT_FOUND || status == WEIR_IN_USE ? WEIR_OK : status;
+            (is_abandoned(owner, &list->streams[i]) ||
+             is_chosen(context, id.application, id.task))) {
+            status = delete_stream(owner, name, error);
         }
     }
     weir_stream_list_free(list);
@@ -201,17 +242,22 @@ static bool is_same_task(void *context, uint64_t application, uint32_t task)
     return id->application == application && id->task == task;
 }
 
-uint32_t snapshots_newest_generation(const struct snapshot_owner *owner,
-                                     const struct weir_stream_list *list)
+const struct weir_stream *snapshots_newest_stream(const struct snapshot_owner *owner,
+                                                  const struct weir_stream_list *list,
+                                                  uint32_t *out_generation)
 {
-    uint32_t newest = 0;
+    char start[WEIR_STREAM_NAME_BYTES];
+    format_name(owner, (struct stream_id){owner->application, owner->task, 0}, start);
+    size_t size = strlen(start) - 1; /* without the generation */
+    const struct weir_stream *newest = NULL;
+    *out_generation = 0;
     for (size_t i = 0; i < list->count; i++) {
         const struct weir_stream *stream = &list->streams[i];
         struct stream_id id;
-        if ((stream->state == WEIR_STREAM_ACTIVE || stream->state == WEIR_STREAM_UPDATING) &&
-            parse_name(owner, stream->name, &id) &&
-            is_same_task(&id, owner->application, owner->task) && id.generation > newest) {
-            newest = id.generation;
+        if (strncmp(stream->name, start, size) == 0 && stream->state != WEIR_STREAM_DELETING &&
+            parse_name(owner, stream->name, &id) && id.generation > *out_generation) {
+            newest = stream;
+            *out_generation = id.generation;
         }
     }
     return newest;

@@ -26,6 +26,10 @@ struct snapshot_owner {
     /* Of its streams; zero: as for SQL. */
     const char *prefix;
     uint32_t generation_kib, retention_hours;
+    /* The inputs' keys come from the client's cache: a controller's response has all their shards. */
+    bool uses_cache;
+    /* snapshots_delete() also takes streams that are older than their retention by this; 0: none. */
+    uint32_t abandoned_hours;
 };
 
 /* Encrypts a stream as the owner's inputs are now. Several tasks may do so at once. */
@@ -81,16 +85,20 @@ bool snapshot_read(void *reader, void *out, size_t size);
 /* Frees the reader. CORRUPT: a part was missing. */
 enum weir_status snapshot_reader_close(struct snapshot_reader *reader, struct weir_error *error);
 
-/* Of the task's usable streams in the list; 0: it has none. Pure. */
-uint32_t snapshots_newest_generation(const struct snapshot_owner *owner,
-                                     const struct weir_stream_list *list);
+/* The task's newest stream in the list, and its generation; NULL and 0: it has none. Pure. */
+const struct weir_stream *snapshots_newest_stream(const struct snapshot_owner *owner,
+                                                  const struct weir_stream_list *list,
+                                                  uint32_t *out_generation);
+/* OK also if there is none, or if it cannot be deleted in its state. */
+enum weir_status snapshots_delete_generation(const struct snapshot_owner *owner,
+                                             uint32_t generation, struct weir_error *error);
 
 /* Deletes the task's streams of generations before that of `stored`. Call it when a reference of a
  * new generation is durable. What fails is deleted by the next call. */
 void snapshots_prune(const struct snapshot_owner *owner, const struct snapshot_ref *stored);
 
 /* Deletes all streams of the tasks for which `is_gone` is true. It is asked after they were listed.
- * `all` gives the client, the prefix and the timeout. */
+ * `all` gives the client, the prefix, the timeout and `abandoned_hours`. */
 typedef bool snapshot_owner_fn(void *context, uint64_t application, uint32_t task);
 enum weir_status snapshots_delete(const struct snapshot_owner *all, snapshot_owner_fn *is_gone,
                                   void *context, struct weir_error *error);

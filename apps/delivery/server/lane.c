@@ -255,6 +255,7 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
     }
     lane->delivery = delivery;
     lane->lease = lease;
+    lane->results.leased_ms = clock_steady_ms();
     lane->noise = (uint32_t)random_u64();
     lane->shard_created_s = start->shard_created_s;
     lane->shard = start->shard_created_s << 32 | weir_lease_shard_number(lease);

@@ -133,6 +133,7 @@ void deliveries_init(struct worker *worker, struct worker_process *process, uint
                               .client = process->client,
                               .memory = memory,
                               .lock = PTHREAD_MUTEX_INITIALIZER,
+                              .streams_lock = PTHREAD_MUTEX_INITIALIZER,
                               .refresh_lock = PTHREAD_MUTEX_INITIALIZER,
                               .watch = {.client = process->client,
                                         .kind = SPEC_KIND,
@@ -169,4 +170,5 @@ void deliveries_stop(struct worker *worker)
         clock_sleep_ms(10);
     }
     free(worker->waiting);
+    weir_stream_list_free(worker->streams);
 }

@@ -1,20 +1,24 @@
 /* Results are snapshots: the input's checksum u32, the window's filtered records u64, and a saved bundle.
+ * That layout is part of the note's format: a change takes a new one (window.c).
  * A lease goes on with its shard's newest stream, so a former owner deletes none that is in use. */
 #include "apps/delivery/server/results.h"
 
 #include <string.h>
 
+#include <weir/metadata.h>
+
 #include "apps/delivery/record/saved.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/minmax.h"
-
-#define RESULTS_STREAM_PREFIX "_weir_results_"
+#include "base/results_stream.h"
 
 enum {
     RESULTS_HEAD_BYTES = 12,
     RESULTS_GENERATION_KIB = 128 * 1024,
     RESULTS_HOURS_MIN = 7 * 24, /* the source's retention may be raised while a window waits */
+    RESULTS_GENERATION_MS = 24 * 3600 * 1000,
+    RESULTS_ABANDONED_HOURS = 7 * 24, /* a stream's replacement can fail for days */
     RESULTS_PATIENCE_MS = 60000,
     SWEEP_AGAIN_MS = 600000,
 };
@@ -32,26 +36,22 @@ static struct snapshot_owner results_owner(struct lane *lane)
         .task = crc32c(0, source, strlen(source)) ^ weir_lease_shard_number(lane->lease),
         .inputs = &lane->results.source,
         .input_count = 1,
+        .uses_cache = true,
         .generation_kib = RESULTS_GENERATION_KIB,
         .retention_hours = lane->results.retention_hours,
         .timeout_ms = WORKER_CALL_MS};
 }
 
-/* Once for each lease. */
-static enum weir_status find_results_stream(struct lane *lane, struct weir_error *error)
+static void continue_from(struct lane *lane, const struct weir_stream_list *list)
 {
     struct lane_results *results = &lane->results;
-    if (results->retention_hours != 0) {
-        return WEIR_OK;
-    }
     const struct snapshot_owner owner = results_owner(lane);
-    struct weir_stream_list *list = NULL;
-    enum weir_status status = weir_stream_list(owner.client, owner.timeout_ms, &list, error);
-    if (status != WEIR_OK) {
-        return status;
-    }
-    results->last.generation = snapshots_newest_generation(&owner, list);
+    const struct weir_stream *newest =
+        snapshots_newest_stream(&owner, list, &results->last.generation);
+    results->replace_ms =
+        (newest != NULL ? newest->created_ms : clock_unix_ms()) + RESULTS_GENERATION_MS;
     results->last.filled_kib = RESULTS_GENERATION_KIB / 2; /* not known */
+    results->pruned = (uint32_t)max_u64(results->last.generation, 2) - 1;
     results->retention_hours = RESULTS_HOURS_MIN;
     for (size_t i = 0; i < list->count; i++) {
         if (strcmp(list->streams[i].name, results->source) == 0) {
@@ -59,8 +59,28 @@ static enum weir_status find_results_stream(struct lane *lane, struct weir_error
                 (uint32_t)max_u64(RESULTS_HOURS_MIN, list->streams[i].retention_hours);
         }
     }
-    weir_stream_list_free(list);
-    return WEIR_OK;
+}
+
+/* Once for each lease. Thousands can begin together, so any list that is newer than the lease serves. */
+static enum weir_status find_results_stream(struct lane *lane, struct weir_error *error)
+{
+    struct worker *worker = lane->delivery->worker;
+    enum weir_status status = WEIR_OK;
+    if (lane->results.retention_hours != 0) {
+        return WEIR_OK;
+    }
+    (void)pthread_mutex_lock(&worker->streams_lock);
+    if (worker->streams == NULL || worker->streams_ms <= lane->results.leased_ms) {
+        weir_stream_list_free(worker->streams);
+        worker->streams = NULL;
+        worker->streams_ms = clock_steady_ms();
+        status = weir_stream_list_cached(worker->client, WORKER_CALL_MS, &worker->streams, error);
+    }
+    if (status == WEIR_OK) {
+        continue_from(lane, worker->streams);
+    }
+    (void)pthread_mutex_unlock(&worker->streams_lock);
+    return status;
 }
 
 static enum weir_status write_results(struct lane *lane, uint32_t input,
@@ -68,6 +88,10 @@ static enum weir_status write_results(struct lane *lane, uint32_t input,
 {
     const struct snapshot_owner owner = results_owner(lane);
     struct snapshot_writer *writer = NULL;
+    if (clock_unix_ms() >= lane->results.replace_ms) {
+        lane->results.replace_ms = clock_unix_ms() + RESULTS_GENERATION_MS;
+        lane->results.last.filled_kib = RESULTS_GENERATION_KIB;
+    }
     enum weir_status status = snapshot_writer_open(&owner, &lane->results.last, &writer, error);
     if (status != WEIR_OK) {
         return status;
@@ -100,7 +124,13 @@ bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundl
         }
         if (results->last.filled_kib >= RESULTS_GENERATION_KIB) {
             results->last.filled_kib = 0; /* the full stream serves until another can be created */
-        } else if (clock_steady_ms() < until_ms) {
+            continue;
+        }
+        if (retry.attempts > 0 || results->resume_ms != 0) {
+            /* It may have no replicas, as after a restore, so the next attempt begins with a new one. */
+            results->last.filled_kib = RESULTS_GENERATION_KIB;
+        }
+        if (clock_steady_ms() < until_ms) {
             (void)error_set(&error, STATUS_UNAVAILABLE, "cannot store the function's results: %s",
                             why.text);
             retry_wait(&retry, lane, NULL, error.text);
@@ -150,10 +180,12 @@ enum status results_load(struct lane *lane, uint32_t input, const struct window_
 
 void results_prune(struct lane *lane)
 {
-    if (lane->results.last.generation > max_u64(lane->results.pruned, 1)) {
-        const struct snapshot_owner owner = results_owner(lane);
-        snapshots_prune(&owner, &lane->results.last);
-        lane->results.pruned = lane->results.last.generation;
+    struct lane_results *results = &lane->results;
+    const struct snapshot_owner owner = results_owner(lane);
+    while (results->pruned < results->last.generation &&
+           snapshots_delete_generation(&owner, results->pruned, &(struct weir_error){0}) ==
+               WEIR_OK) {
+        results->pruned++;
     }
 }
 
@@ -193,8 +225,10 @@ void results_sweep(void *context)
     }
     atomic_store(&worker->sweep_due_ms, clock_steady_ms() + SWEEP_AGAIN_MS);
     struct sweep sweep = {.client = worker->client};
-    const struct snapshot_owner all = {
-        .client = worker->client, .prefix = RESULTS_STREAM_PREFIX, .timeout_ms = WORKER_CALL_MS};
+    const struct snapshot_owner all = {.client = worker->client,
+                                       .prefix = RESULTS_STREAM_PREFIX,
+                                       .abandoned_hours = RESULTS_ABANDONED_HOURS,
+                                       .timeout_ms = WORKER_CALL_MS};
     (void)snapshots_delete(&all, is_delivery_gone, &sweep, &(struct weir_error){0});
     weir_definitions_free(sweep.deliveries);
 }

@@ -20,6 +20,7 @@ void results_prune(struct lane *lane);
 /* Once the shard's end is checkpointed: deletes all of its streams. */
 void results_finish(struct lane *lane);
 
-/* A step for worker_repeat(), with the worker: deletes the streams of deleted deliveries. */
+/* A step for worker_repeat(), with the worker: deletes the streams of deleted deliveries, and those
+ * whose results have all expired, as after a change of the source or the removal of the function. */
 enum { RESULTS_SWEEP_MS = 5000 };
 void results_sweep(void *context);

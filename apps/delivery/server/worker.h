@@ -54,6 +54,10 @@ struct worker {
     atomic_bool is_stopping;
     atomic_ullong sweep_due_ms; /* steady: of results_sweep() */
 
+    pthread_mutex_t streams_lock;
+    struct weir_stream_list *streams; /* `streams_lock`: shared by new lanes; may be NULL */
+    uint64_t streams_ms;              /* `streams_lock`; steady: when they were listed */
+
     pthread_mutex_t lock;
     pthread_mutex_t refresh_lock; /* of targets_refresh(); taken before `lock` */
     struct list all;              /* struct delivery; reconcile.c's */
@@ -336,9 +340,11 @@ void redrives_end(struct worker *worker);
 struct lane_results {
     const char *source;
     uint32_t retention_hours; /* 0: the streams have not been listed */
+    uint64_t leased_ms;       /* steady */
     struct snapshot_ref last;
-    uint32_t pruned;    /* generations before it are deleted */
-    uint64_t resume_ms; /* steady: storing has failed, and is not tried before; 0: it works */
+    uint64_t replace_ms; /* Unix: when its stream counts as full */
+    uint32_t pruned;     /* generations before it are deleted */
+    uint64_t resume_ms;  /* steady: storing has failed, and is not tried before; 0: it works */
 };
 
 struct lane {

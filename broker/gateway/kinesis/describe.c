@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "broker/gateway/kinesis/internal.h"
 #include "broker/gateway/kinesis/queues.h"
@@ -207,7 +208,8 @@ static void answer_limits(struct gateway_request *r)
     int64_t shards = 0, on_demand = 0;
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *s = route_stream_at(route, i);
-        if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_hidden(s->name)) {
+        if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_hidden(s->name) ||
+            stream_is_of_results(s->name)) {
             continue;
         }
         on_demand += s->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;

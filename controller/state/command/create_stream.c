@@ -2,11 +2,13 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/stream_control.h"
 #include "controller/state/db/indexes.h"
 #include "proto/schema/cluster_limits.h"
+#include "proto/schema/command_version.h"
 
 bool command_name_is_good(const char *name, struct db_result *result)
 {
@@ -81,6 +83,13 @@ static void count_creating(const struct db_stream *stream, void *context)
     *(uint32_t *)context += !stream_is_hidden(stream->name);
 }
 
+static void count_creating_but_results(const struct db_stream *stream, void *context)
+{
+    if (!stream_is_of_results(stream->name)) {
+        count_creating(stream, context);
+    }
+}
+
 /* The limits of the account, and its texts. */
 static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
 {
@@ -93,7 +102,10 @@ static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
                        in->name, settings_account(s));
         return false;
     }
-    db_stream_each_in_state(c->db, DB_STREAM_CREATING, count_creating, &creating);
+    db_stream_each_in_state(c->db, DB_STREAM_CREATING,
+                            s->command_version < COMMAND_VERSION_6 ? count_creating
+                                                                   : count_creating_but_results,
+                            &creating);
     if (creating_limit != UINT32_MAX && creating >= creating_limit) {
         command_refuse(c->result, STATUS_LIMIT,
                        "Account %s has %u streams in state CREATING; the limit is %u. "
@@ -101,7 +113,7 @@ static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
                        settings_account(s), creating, creating_limit);
         return false;
     }
-    uint64_t open = db_shards_open(c->db);
+    uint64_t open = db_shards_in_quota(c->db, s->command_version);
     if (shard_limit != UINT32_MAX && open + in->shards > shard_limit) {
         command_refuse(c->result, STATUS_LIMIT,
                        "This request would exceed the shard limit for the account %s in %s. "

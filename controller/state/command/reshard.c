@@ -199,7 +199,8 @@ static bool account_allows(struct request *r, size_t target)
     if (!r->in->limited || limit == UINT32_MAX || target <= r->open.count) {
         return true;
     }
-    uint64_t now = db_shards_open(r->db), more = target - r->open.count;
+    uint64_t now = db_shards_in_quota(r->db, r->settings->command_version);
+    uint64_t more = target - r->open.count;
     if (now + more <= limit) {
         return true;
     }

@@ -4,7 +4,10 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
+#include "base/results_stream.h"
 #include "controller/state/db/internal.h"
+#include "proto/schema/command_version.h"
 
 /* When so many streams change without a question, as in the loss of a zone, all are counted anew. */
 enum { CHANGED_MIN = 1024, CHANGED_PART = 32 };
@@ -92,6 +95,16 @@ static const struct db_counts *current(struct db *db)
 uint64_t db_shards_open(struct db *db)
 {
     return current(db)->open_shards;
+}
+
+uint64_t db_shards_in_quota(struct db *db, uint32_t command_version)
+{
+    const char *prefix = RESULTS_STREAM_PREFIX;
+    uint64_t open = db_shards_open(db);
+    if (command_version < COMMAND_VERSION_6) {
+        return open;
+    }
+    return open - min_u64(open, DB_NUMBER(db, DB_STREAMS_NAMED, prefix, DB_STREAM_DELETING));
 }
 
 uint32_t db_streams_on_demand(struct db *db)

@@ -357,6 +357,8 @@ void db_shard_each(struct db *db, uint32_t stream,
 
 /* Shards that take records, or will: neither sealed nor deleted, nor of hidden streams. */
 uint64_t db_shards_open(struct db *db);
+/* Those that count against the quota while the controllers have that version of commands. */
+uint64_t db_shards_in_quota(struct db *db, uint32_t command_version);
 
 /* Messages as rows. A get gives an empty message when there is no row; it is the caller's to free,
  * and NULL when out of memory (then db_commit() will not commit). */
