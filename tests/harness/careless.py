@@ -23,6 +23,7 @@ RESTART_S = 1  # between two starts of a process that exits, as in the systemd u
 ADVICE_S = 1  # between two looks at health
 REPEAT_S = 5  # until the same advice is followed again
 EMPTY_CLUSTER_ERRORS = "there is no stream", "ResourceNotFound", "NonExistentQueue", "QueueDoesNotExist"
+EMPTY_CONTROLLERS_ERROR = "weir: there is no stream"  # unlike brokers and workers, native clients accept any origin
 TIMEOUT = "--timeout", f"{patient(5):.0f}s"
 
 
@@ -52,6 +53,11 @@ class Slip:
     def hides_cluster(self) -> bool:
         """For a while, no server knows of the true directories."""
         return (self.role, self.extent, self.fate) == ("machine", "all", "unmounted")
+
+    @property
+    def empties_metadata(self) -> bool:
+        """A majority of the controllers starts without it."""
+        return self.directory == "empty" and self.role != "broker" and self.extent in ("two", "all") and self.fate != "running"
 
     @classmethod
     def draw(cls, rng: Random) -> "Slip":
@@ -384,6 +390,10 @@ class Operator:
         self.prepare(slip, everyone)
         if copied:
             self.streams.pop()
+        if slip.empties_metadata:
+            s.tolerated.add(EMPTY_CONTROLLERS_ERROR)
+        else:
+            s.tolerated.discard(EMPTY_CONTROLLERS_ERROR)
         if slip.hides_cluster:
             s.tolerated.update(EMPTY_CLUSTER_ERRORS if slip.directory == "empty" else ())
             s.pause_all()  # nothing tells this from the true cluster, and the mounts will hide what it acknowledges
