@@ -154,14 +154,49 @@ static const struct node *returned_zone(const struct binder *binder, const struc
     return constant_zone(zone);
 }
 
-/* Whether `t ± interval` removes the offset of t's zone, and that has no summer time. The text may then
- * convert to UTC by itself. */
-static bool removes_offset(struct planner *planner, const struct node *node,
-                           const struct node *zone)
+/* Of literal integers and intervals (in milliseconds), and their products. False: it is something else. */
+static bool find_constant(const struct node *node, double *out)
+{
+    struct node *const *list = node->arguments.list;
+    double a = 0, b = -1;
+    if (node->kind == NODE_LITERAL) {
+        *out = (double)node->value.integer;
+        return node->type.kind == TYPE_INTERVAL || type_is_integer(node->type);
+    }
+    bool is_known =
+        node->arguments.count == 2
+            ? is_call(node, "*") && find_constant(list[0], &a) && find_constant(list[1], &b)
+            : node->arguments.count == 1 && is_call(node, "NEGATE") && find_constant(list[0], &a);
+    *out = a * b;
+    return is_known;
+}
+
+static bool is_whole_days(const struct node *node)
+{
+    if (is_call(node, "*") && node->arguments.count == 2) {
+        return is_whole_days(node->arguments.list[0]) || is_whole_days(node->arguments.list[1]);
+    }
+    return node->kind == NODE_LITERAL && node->type.kind == TYPE_INTERVAL &&
+           node->value.integer % MS_DAY == 0;
+}
+
+static bool is_shift(const struct node *node)
+{
+    return (is_call(node, "+") || is_call(node, "-")) && node->arguments.count == 2;
+}
+
+/* The index of the time among the operands of a shift. */
+static size_t shifted_operand(const struct node *node)
+{
+    return is_call(node, "+") && node->arguments.list[0]->type.kind == TYPE_INTERVAL;
+}
+
+/* Whether adding `ms` removes the offset of the zone, and that has no summer time. */
+static bool removes_offset(struct planner *planner, double ms, const struct node *zone)
 {
     enum { JANUARY_2026_S = 1767225600, JULY_2026_S = 1782864000 };
     struct zone_argument rules = {.loaded = &planner->plan->zones};
-    if (!zone || zone->kind != NODE_LITERAL || !type_is_text(zone->type) ||
+    if (zone->kind != NODE_LITERAL || !type_is_text(zone->type) ||
         zone_select(&rules, zone->value.text, &(struct error){0}) != STATUS_OK) {
         return false;
     }
@@ -170,9 +205,28 @@ static bool removes_offset(struct planner *planner, const struct node *node,
         zone_find(rules.zone, JANUARY_2026_S, &january);
         zone_find(rules.zone, JULY_2026_S, &july);
     }
-    int64_t offset_ms = (int64_t)january.offset_s * MS_SECOND;
-    return january.offset_s == july.offset_s &&
-           node->arguments.list[1]->value.integer == (is_call(node, "-") ? offset_ms : -offset_ms);
+    return january.offset_s == july.offset_s && -ms == (double)january.offset_s * MS_SECOND;
+}
+
+/* Of `t ± a ± b …`. It is uncertain if the last terms may be the text's own conversion to UTC. */
+static const struct node *shifted_zone(const struct binder *binder, const struct node *node)
+{
+    const struct node *zone = local_zone(binder, node->arguments.list[shifted_operand(node)]);
+    double sum_ms = 0;
+    for (; zone && is_shift(node) && plan_spend(binder->planner, 1);
+         node = node->arguments.list[shifted_operand(node)]) {
+        const struct node *term = node->arguments.list[1 - shifted_operand(node)];
+        double ms = 0;
+        if (is_whole_days(term)) {
+            continue;
+        }
+        bool is_known = find_constant(term, &ms);
+        sum_ms += is_call(node, "-") ? -ms : ms;
+        if (!is_known || removes_offset(binder->planner, sum_ms, zone)) {
+            return &uncertain_zone;
+        }
+    }
+    return zone;
 }
 
 static const struct node *find_local_zone(const struct binder *binder, const struct node *node)
@@ -180,15 +234,10 @@ static const struct node *find_local_zone(const struct binder *binder, const str
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
            (is_among(node->name, " FLOOR CEIL CEILING STEP CAST MIN MAX + - ") ||
             is_call(node, "START OF QUARTER") || is_call(node, "ADD MONTHS"))) {
-        const struct node *last = node->arguments.list[node->arguments.count - 1];
-        if (is_among(node->name, " + - ") && node->arguments.count == 2 &&
-            last->kind == NODE_LITERAL && last->type.kind == TYPE_INTERVAL) {
-            const struct node *zone = local_zone(binder, node->arguments.list[0]);
-            return removes_offset(binder->planner, node, zone) ? &uncertain_zone : zone;
+        if (is_shift(node)) {
+            return shifted_zone(binder, node);
         }
-        bool is_turned = is_call(node, "+") && node->arguments.count == 2 &&
-                         node->arguments.list[0]->type.kind == TYPE_INTERVAL;
-        node = node->arguments.list[is_turned];
+        node = node->arguments.list[0];
     }
     for (const struct parameter *p = binder->parameters; p && node->kind == NODE_NAME;
          p = p->next) {

@@ -544,3 +544,22 @@ TEST(a_time_whose_offset_the_text_has_removed_counts_as_utc)
     assert_string_equal(value(SQL_RULES_3, STANDARD, "(ts" TOKYO " + INTERVAL '9' HOUR)" TOKYO),
                         "2026-03-01 19:00:05.678");
 }
+
+TEST(any_conversion_to_utc_by_arithmetic_keeps_its_result)
+{
+    static const char *const texts[] = {
+        "TIMESTAMPADD(HOUR, -9, ts" TOKYO ")" TOKYO,
+        "(ts" TOKYO " - 9 * INTERVAL '1' HOUR)" TOKYO,
+        "(ts" TOKYO " - INTERVAL '8' HOUR - INTERVAL '60' MINUTE)" TOKYO,
+        "TIMESTAMPADD(MINUTE, TIMESTAMPDIFF(MINUTE, ts" TOKYO ", ts), ts" TOKYO ")" TOKYO,
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        assert_string_equal(value(SQL_RULES_2, STANDARD, texts[i]), "2026-03-01 19:00:05.678");
+        assert_string_equal(value(SQL_RULES_3, STANDARD, texts[i]), "2026-03-01 19:00:05.678");
+    }
+    assert_string_equal(value(SQL_RULES_3, STANDARD, "TIMESTAMPADD(HOUR, -2, ts" TOKYO ")" TOKYO),
+                        "2026-03-01 08:00:05.678");
+    assert_string_equal(
+        value(SQL_RULES_3, STANDARD, "TIMESTAMPADD(DAY, EXTRACT(DAY FROM ts), ts" TOKYO ")" TOKYO),
+        "2026-03-02 10:00:05.678");
+}
