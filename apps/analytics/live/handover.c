@@ -356,8 +356,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
-    uint32_t rewinding = 0;
-    bool is_traced = plan_diff(&diff, true), may_reject = false, writes_errors = false;
+    uint32_t rewinding = 0, errors = 0;
+    bool is_traced = plan_diff(&diff, true), may_reject = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
@@ -378,16 +378,16 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
                        old->streams[old->outputs[p.old].stream].upsert;
-        out->needs_snapshot |= repeats || refills || deletes || p.shortens_within;
+        out->needs_snapshot |= (uint32_t)(repeats || refills || deletes || p.shortens_within) << i;
         out->changes_marks |= p.is_same && old->streams[old->outputs[p.old].stream].op->has_state !=
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
         may_reject |= may_reject_held(&p);
-        writes_errors |= p.b.has_errors;
+        errors |= (uint32_t)p.b.has_errors << i;
     }
-    out->needs_snapshot |= may_reject && writes_errors && changes_state;
+    out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
         drain_plan(&diff, outputs, &out->drain);
     }

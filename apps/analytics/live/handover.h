@@ -27,8 +27,8 @@ struct handover_update {
 
 /* How a worker avoids repeated records. */
 struct transition {
-    bool
-        needs_snapshot; /* of the old version, at the update: some output repeats records without it */
+    /* Bits of the outputs that may repeat records without the old version's snapshot at the update. */
+    uint32_t needs_snapshot;
     bool rewinds;       /* an output that is not drained needs the time of handover_position() */
     bool reroutes;      /* rows move between windows or outputs, even if all state is kept */
     bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */

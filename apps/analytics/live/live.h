@@ -93,8 +93,8 @@ uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size
 /* Of the outputs of final rows whose streams two versions write. */
 struct common_outputs {
     bool exist;
-    bool
-        lose_marks; /* one has another producer identity, so its stream would take old rows again */
+    /* Bits of those with another producer identity, whose streams would take old rows again. */
+    uint32_t lose_marks;
 };
 struct common_outputs live_compare_outputs(const struct plan *old, struct bytes old_generations,
                                            const struct plan *plan, struct bytes generations);

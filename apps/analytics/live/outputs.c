@@ -86,7 +86,7 @@ struct common_outputs live_compare_outputs(const struct plan *old, struct bytes 
         }
         if (existed && !plan->streams[plan->outputs[i].stream].is_updating) {
             common.exist = true;
-            common.lose_marks |= !keeps_marks;
+            common.lose_marks |= (uint32_t)!keeps_marks << i;
         }
     }
     return common;

@@ -92,9 +92,8 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     migration_release(m);
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
     bool rewinds = handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms;
-    if ((stored.from_ms == FROM_MS_DRAINED || rewinds) &&
-        !repeats_allowed(run, "the text of the old version is gone")) {
-        return false;
+    if (stored.from_ms == FROM_MS_DRAINED || rewinds) {
+        repeats_report(run, UINT32_MAX, "the text of the old version is gone");
     }
     if (checkpoint->snapshot_ms != 0) {
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);
@@ -132,11 +131,12 @@ static struct common_outputs common_outputs_of(const struct run *run)
                      : (struct common_outputs){.exist = true};
 }
 
-/* Whether the new version would not recognise such rows. */
-static bool loses_marks(const struct run *run)
+/* Bits of the outputs in which the new version would not recognise such rows. */
+static uint32_t loses_marks(const struct run *run)
 {
-    return (run->migration.old.is_by_shard && run->runner->transition.changes_marks) ||
-           common_outputs_of(run).lose_marks;
+    return run->migration.old.is_by_shard && run->runner->transition.changes_marks
+               ? UINT32_MAX
+               : common_outputs_of(run).lose_marks;
 }
 
 /* The position up to which the old version must run first; 0: it need not. After a crash, its snapshot
@@ -180,16 +180,17 @@ static bool has_had_records(const struct runner *runner)
                                         snapshot_ref_decode(checkpoint->snapshot).generation != 0);
 }
 
-/* After the old version's recovery: why the update could repeat results; NULL: it is exact. It may
- * narrow the `outputs` that this concerns. */
+/* After the old version's recovery: why the update could repeat results; NULL: it is exact. It sets
+ * the `outputs` that this concerns. */
 static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
 {
     const struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct transition *transition = &runner->transition;
     bool needs_snapshot = run->migration.old.plan && transition->needs_snapshot;
-    if ((runner->stops_at_checkpoint && (needs_snapshot || loses_marks(run)) &&
-         repeats_may_be_ahead(run)) ||
+    *outputs = (needs_snapshot ? transition->needs_snapshot : 0) | transition->drain.outputs |
+               loses_marks(run);
+    if ((runner->stops_at_checkpoint && repeats_may_be_ahead(run, *outputs)) ||
         runner->drain_state == DRAIN_FAILED) {
         return runner->old_trouble;
     }
@@ -202,17 +203,18 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
                                               : "the old version has no current snapshot";
     }
     *outputs = transition->repeating | transition->drain.outputs;
-    return transition->repeating != 0
-               ? "an output shares state that cannot be drained; or write it to a new stream"
-               : NULL;
+    return transition->repeating != 0 ? "an output shares state that cannot be drained" : NULL;
 }
 
 /* False: as repeats_allowed(). */
 static bool check_repeats(struct run *run)
 {
-    uint32_t outputs = UINT32_MAX;
+    uint32_t outputs = 0;
     const char *cause = find_repeat_cause(run, &outputs);
-    if (cause && !repeats_allowed_in(run, outputs, cause)) {
+    bool has_failed = cause == run->runner->old_trouble;
+    if (cause && !has_failed) {
+        repeats_report(run, outputs, cause);
+    } else if (has_failed && !repeats_allowed(run, outputs, cause)) {
         return false;
     }
     if (cause && run->has_quiet_outputs) { /* only a drain could cause repeats */
@@ -221,14 +223,14 @@ static bool check_repeats(struct run *run)
     return true;
 }
 
-/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead.
- * False: as repeats_allowed(). */
-static bool check_ahead_version(struct run *run)
+/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead. */
+static void check_ahead_version(struct run *run)
 {
     uint32_t version = run->runner->news.status.ahead_version;
     const struct app_text *found = run->migration.old.plan ? &run->migration.old : &run->text;
-    return version == 0 || !renews_after(found, version) || !repeats_may_be_ahead(run) ||
-           repeats_allowed(run, "the version that wrote the last rows is gone");
+    if (version != 0 && renews_after(found, version) && repeats_may_be_ahead(run, UINT32_MAX)) {
+        repeats_report(run, UINT32_MAX, "the version that wrote the last rows is gone");
+    }
 }
 
 /* Makes the next run the old version's, up to this position. */
@@ -237,6 +239,7 @@ static void begin_recovery(struct run *run, int64_t position_ms)
     run->runner->recovers_ms = position_ms;
     run->runner->recovers_version = run->migration.old_version;
     run->runner->has_tried_recovery = true;
+    run->runner->quiet_outputs = 0; /* it may write rows and then fail */
 }
 
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
@@ -283,8 +286,10 @@ bool migration_plan(struct run *run, struct position *position)
         !compare_texts(run, checkpoint)) {
         return false;
     }
-    if ((m->old.plan && !check_ahead_version(run)) ||
-        !repeats_check_interruptions(run, common_outputs_of(run))) {
+    if (m->old.plan) {
+        check_ahead_version(run);
+    }
+    if (!repeats_check_interruptions(run, common_outputs_of(run))) {
         return false;
     }
     if (!has_state && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
@@ -349,9 +354,7 @@ bool migration_plan_same_text(struct run *run)
             run->error = error;
             return false;
         }
-        if (!check_ahead_version(run)) {
-            return false;
-        }
+        check_ahead_version(run);
     }
     if (is_ahead && common.lose_marks) {
         runner->is_rolling_back = true;
@@ -359,8 +362,9 @@ bool migration_plan_same_text(struct run *run)
         return false;
     }
     migration_release(&run->migration);
-    if (runner->is_rolling_back && runner->stops_at_checkpoint && repeats_may_be_ahead(run) &&
-        !repeats_allowed(run, runner->old_trouble)) {
+    if (runner->is_rolling_back && runner->stops_at_checkpoint &&
+        repeats_may_be_ahead(run, UINT32_MAX) &&
+        !repeats_allowed(run, UINT32_MAX, runner->old_trouble)) {
         return false;
     }
     if (!repeats_check_interruptions(run, common)) {
@@ -490,9 +494,8 @@ bool migration_start(struct run *run)
             return false;
         }
         if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
-            !drain_inherit_skips(m->old.plan, run->text.plan) &&
-            !repeats_allowed(run, "shared state needs records that were drained before")) {
-            return false;
+            !drain_inherit_skips(m->old.plan, run->text.plan)) {
+            repeats_report(run, UINT32_MAX, "shared state needs records that were drained before");
         }
         plan_diff_inherit(&m->diff);
     }

@@ -1,5 +1,6 @@
-/* A task that could write results again waits for the user's consent (docs/decisions/0154). Each
- * attempt starts from the stored checkpoint, so the wait also ends when its cause does. */
+/* A task that could write results again reports that. If a failed version is the cause, it first waits for
+ * the user's consent (docs/decisions/0154). Each attempt starts from the stored checkpoint, so the wait
+ * also ends when its cause does. */
 #include <stdio.h>
 
 #include "apps/analytics/prepare/prepare.h"
@@ -34,39 +35,54 @@ static bool are_quiet(const struct run *run, uint32_t outputs, int64_t from_ms)
     return forecast_outputs_are_quiet(&p, outputs, from_ms);
 }
 
-bool repeats_may_be_ahead(struct run *run)
+bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
 {
     struct runner *runner = run->runner;
-    int64_t position_ms = runner->news.status.checkpoint.time_ms;
-    if (runner->quiet_ms != position_ms && are_quiet(run, UINT32_MAX, position_ms)) {
-        runner->quiet_ms = position_ms;
+    if (!are_quiet(run, outputs & ~runner->quiet_outputs, runner->news.status.checkpoint.time_ms)) {
+        return true;
     }
-    return position_ms == 0 || runner->quiet_ms != position_ms;
+    runner->quiet_outputs |= outputs;
+    return false;
 }
 
-bool repeats_allowed(struct run *run, const char *cause)
-{
-    return repeats_allowed_in(run, UINT32_MAX, cause);
-}
-
-bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
+/* Sets and returns run.has_quiet_outputs. */
+static bool rule_out(struct run *run, uint32_t outputs)
 {
     struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    if (are_quiet(run, outputs,
-                  forecast_repeats_from(run->text.plan, &run->text.body.handover, stored))) {
+    int64_t from_ms = forecast_repeats_from(run->text.plan, &run->text.body.handover, stored);
+    run->has_quiet_outputs = are_quiet(run, outputs, from_ms);
+    if (run->has_quiet_outputs) {
         runner->news.status.interruptions = 0;
-        runner->hold[0] = '\0';
-        run->has_quiet_outputs = true;
+    }
+    return run->has_quiet_outputs;
+}
+
+static void warn_of_repeats(struct runner *runner, const char *cause)
+{
+    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
+          cause);
+    runner->news.status.may_repeat = true;
+    runner->warns_until_ms = 0;
+}
+
+void repeats_report(struct run *run, uint32_t outputs, const char *cause)
+{
+    if (!rule_out(run, outputs)) {
+        warn_of_repeats(run->runner, cause);
+    }
+}
+
+bool repeats_allowed(struct run *run, uint32_t outputs, const char *cause)
+{
+    struct runner *runner = run->runner;
+    runner->hold[0] = '\0';
+    if (rule_out(run, outputs)) {
         return true;
     }
     if (runner->accepts_repeats || input_may_expire(run)) {
-        trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
-              runner->label, cause);
-        runner->news.status.may_repeat = true;
-        runner->warns_until_ms = 0;
-        runner->hold[0] = '\0';
+        warn_of_repeats(runner, cause);
         return true;
     }
     (void)snprintf(
@@ -93,15 +109,20 @@ bool repeats_check_interruptions(struct run *run, struct common_outputs common)
 {
     struct runner *runner = run->runner;
     uint32_t bits = common.exist ? runner->news.status.interruptions : 0;
-    bool needs_all_rows = common.lose_marks || runner->transition.needs_snapshot;
+    uint32_t outputs =
+        common.lose_marks | runner->transition.needs_snapshot | runner->transition.drain.outputs;
     const char *cause = NULL;
-    if (bits & INTERRUPTED_DRAIN) {
+    if ((bits & INTERRUPTED_DRAIN) && repeats_may_be_ahead(run, UINT32_MAX)) {
         cause = "a version was replaced before it had finished its rebuild after a drain";
     } else if ((bits & INTERRUPTED_KEY_MOVE) ||
-               ((bits & INTERRUPTED_WRITERS) && needs_all_rows && repeats_may_be_ahead(run))) {
+               ((bits & INTERRUPTED_WRITERS) && repeats_may_be_ahead(run, outputs))) {
         cause = "the former compute tasks have not stored a checkpoint after their last rows";
     }
-    return !cause || repeats_allowed(run, cause);
+    if (cause && !(bits & INTERRUPTED_FAILING)) {
+        repeats_report(run, UINT32_MAX, cause);
+        return true;
+    }
+    return !cause || repeats_allowed(run, UINT32_MAX, cause);
 }
 
 void repeats_end_wait(struct runner *runner)
@@ -111,7 +132,7 @@ void repeats_end_wait(struct runner *runner)
         runner->news.status.is_stuck = false;
     }
     runner->is_rolling_back = false;
-    runner->quiet_ms = 0;
+    runner->quiet_outputs = 0;
     runner->news.status.ahead_version = 0;
     runner->rejections = runner->old_trouble[0] != '\0' ? 0 : runner->rejections;
     runner->old_trouble[0] = '\0';

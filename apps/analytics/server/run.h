@@ -69,7 +69,7 @@ struct runner {
     char hold[DEFINITION_TROUBLE_BYTES];        /* why it waits for that; "": it does not */
     char old_trouble[DEFINITION_TROUBLE_BYTES]; /* why the last recovery or drain has failed */
     uint64_t warns_until_ms;                    /* steady; see repeats_warning() */
-    int64_t quiet_ms;        /* a position beyond which only a drain has written; 0: unknown */
+    uint32_t quiet_outputs;  /* bits: only a drain has written to them beyond the checkpoint */
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     uint32_t pruned;         /* snapshots before this generation were deleted */
@@ -193,13 +193,13 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
-/* Before a step that could write results again. True sets task_status.may_repeat, or
- * run.has_quiet_outputs. False: the run must end, with run.is_held. */
-NODISCARD bool repeats_allowed(struct run *run, const char *cause);
-/* The same for a step that concerns only these outputs, a bit for each. */
-NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
-/* Of an old version that cannot recover: whether the outputs may have rows beyond its checkpoint. */
-bool repeats_may_be_ahead(struct run *run);
+/* Before a step that could write results again to these outputs, a bit for each. It sets
+ * task_status.may_repeat, or else run.has_quiet_outputs. */
+void repeats_report(struct run *run, uint32_t outputs, const char *cause);
+/* The same if a failed version is the cause, which needs consent. False: the run must end, with run.is_held. */
+NODISCARD bool repeats_allowed(struct run *run, uint32_t outputs, const char *cause);
+/* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
+bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
 const char *repeats_warning(struct runner *runner);
 /* When the new version starts to run. */
