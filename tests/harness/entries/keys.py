@@ -113,6 +113,7 @@ def rotate_ring_keys(s):
 
 
 def replace_access_key(s):
+    s.tolerated.add("access key was disabled or deleted")  # ends the long polls that began with the old key
     old, new = s.site.env["AWS_ACCESS_KEY_ID"], s.site.json("weirctl", "key", "create", "--name", "admin")
     s.site.env.update(AWS_ACCESS_KEY_ID=new["access_key_id"], AWS_SECRET_ACCESS_KEY=new["secret_access_key"])
     s.restart_clients()
