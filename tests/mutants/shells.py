@@ -76,7 +76,7 @@ MUTANTS = {
     "GROUP_FORGETS": Mutant(
         "controller/state/command/register_broker.c", "!db_disk_gen_is_taken(db, in->broker, claimed)", "true", unit("controller/state/command/disks")),
     "PARENT_NOT_ASKED": Mutant(
-        "broker/queue/router/send.c", "is_fifo ? 0 : row->n_layouts - 1", "row->n_layouts - 1", unit("broker/queue/router/send")),
+        "broker/queue/router/send.c", "is_fifo ? 0 :", "is_fifo ? row->n_layouts - 1 :", unit("broker/queue/router/send")),
     "WAIT_OUTLIVES_EPOCH": Mutant(
         "broker/stream/route/attempt.c", "attempt->epoch > attempt->asked_epoch", "false", unit("broker/stream/route/attempt")),
 }
