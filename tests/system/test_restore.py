@@ -233,9 +233,16 @@ def test_an_archived_backlog_is_counted_exactly(archive):
     wait_counts(archive, "orders/tasks", visible=90)
     cluster.run("weir", "queue", "create", "orders/late", "--from", "trim-horizon")
     assert visible("late") == 90
+    if archive.way:  # one call has no time for all epochs of the first piece
+        archive.way.rejects = lambda method, *_: time.sleep(0.33 if method == "GET" else 0)
+        cluster.run("weir", "queue", "create", "orders/slow", "--from", "trim-horizon")
+        archive.wait("a count from a slow store", lambda: visible("slow") == 90, seconds=45)
+        archive.way.rejects = lambda *_: None
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "30", "--wait", "20s")
     assert visible("tasks") == 60
-    restart_brokers()
+    with archive.away():
+        restart_brokers()
+        archive.wait("a count without the store", lambda: visible("tasks") > 60)
     wait_counts(archive, "orders/tasks", visible=60)
 
 

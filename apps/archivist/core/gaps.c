@@ -80,7 +80,8 @@ static enum status pass_epoch(struct gap_search *s, uint32_t epoch, uint64_t *lo
     return STATUS_OK;
 }
 
-static enum status search_piece(struct gap_search *s, struct buf *out)
+/* Ends after one bisection: a piece may have more epochs than a call has time for. */
+static enum status search_piece(struct gap_search *s, struct buf *out, uint64_t *out_end)
 {
     const struct archive_entry *piece = s->piece;
     AUTO(buf_release) struct buf last_gaps = {0};
@@ -96,6 +97,10 @@ static enum status search_piece(struct gap_search *s, struct buf *out)
         at = seen.has_record && seen.last_epoch == last.last_epoch ? last.at.begin : seen.at.end;
         if (status == STATUS_OK && seen.has_record) {
             status = pass_epoch(s, seen.last_epoch, &at, last.at.begin);
+            if (status == STATUS_OK && at < last.at.begin) {
+                *out_end = at;
+                return STATUS_OK;
+            }
         }
     }
     return status == STATUS_OK && last_gaps.size > 0
@@ -126,11 +131,12 @@ enum status archive_list_gaps(struct archive_job *job, uint64_t *offset, struct 
     }
     size_t size = out->size;
     s.name = archive_name_of(row->shard, ARCHIVE_PIECE, &s.piece->object);
-    status = search_piece(&s, out);
+    uint64_t end = s.piece->object.end;
+    status = search_piece(&s, out, &end);
     if (status == STATUS_OK ||
         (job_is_damage(status) &&
          ranges_have_loss(row, s.piece->object.begin, s.piece->object.end))) {
-        *offset = s.piece->object.end;
+        *offset = end;
         return STATUS_OK;
     }
     out->size = size;

@@ -15,7 +15,7 @@ enum {
     READ_BYTES = 1024 * 1024,
     READ_BYTES_MAX = 8 * 1024 * 1024,
     REFRESH_MS = 1000,
-    LIST_MS = 250,       /* a list of gaps ends with the piece at which it has taken so long */
+    LIST_MS = 250,       /* a list of gaps ends with the step at which it has taken so long */
     READER_NICENESS = 2, /* uploads go before reads */
 };
 

@@ -9,7 +9,8 @@
 enum {
     SIZE_FRESH_US = 1000 * 1000,
     LIST_RETRY_MS = 3000,
-    LISTS_MAX = 8, /* of a broker, so that archivists have time for reads */
+    LIST_PATIENCE_MS = 4000, /* another replica would have the archivist begin again */
+    LISTS_MAX = 8,           /* of a broker, so that archivists have time for reads */
 };
 
 static void on_archived_gaps(struct outgoing_call *call, const struct leader_reply *reply)
@@ -79,6 +80,7 @@ bool backlog_is_listed(struct leadership *l, struct source *source)
         call->owner = source;
         call->on_reply = on_archived_gaps;
         call->call.any_replica = true;
+        call->call.patience_ms = LIST_PATIENCE_MS;
         requests_count_in(call, &l->set->gap_lists);
         known->is_listing = true;
     }
