@@ -127,12 +127,29 @@ static void require_each_key(struct decision *d)
     }
 }
 
-/* A row does not list the contexts of release 1.0's dead letters from its current sources. */
+struct source_check {
+    struct decision *decision;
+    struct key_use key;
+};
+
 static void require_source(void *context, const Weir__QueueRow *source)
 {
-    struct decision *d = context;
+    struct source_check *check = context;
     if (source->settings->key[0] != '\0') {
-        require(d, (struct key_use){access_current_key(d->resource->stream), "", source->name});
+        check->key.queue = source->name;
+        require(check->decision, check->key);
+    }
+}
+
+/* A row need not list the contexts of its current sources, under the key of any of its ledgers. */
+static void require_sources(struct decision *d, const Weir__StreamAttributes *ledger,
+                            const char *key_name)
+{
+    char name[KEY_LABEL_BYTES];
+    struct source_check check = {d, {access_current_key(ledger), name, ""}};
+    if (d->caller->each_source != NULL && check.key.id[0] != '\0') {
+        (void)snprintf(name, sizeof(name), "=%s", key_name);
+        d->caller->each_source(d->caller->queues, d->resource->queue->name, require_source, &check);
     }
 }
 
@@ -145,8 +162,10 @@ static void require_queue(struct decision *d, const Weir__QueueRow *row)
             at++;
         }
         if (at < layout->n_parts) {
-            require_hidden_stream(d, (uint32_t)(layout->parts[at]->ledger >> 32),
-                                  name_or(layout->key_name, row->settings->key));
+            uint32_t id = (uint32_t)(layout->parts[at]->ledger >> 32);
+            const char *key_name = name_or(layout->key_name, row->settings->key);
+            require_hidden_stream(d, id, key_name);
+            require_sources(d, d->caller->find_stream(d->caller->metadata, id), key_name);
         }
     }
     for (size_t i = 0; i < row->n_foreign_keys; i++) {
@@ -155,9 +174,7 @@ static void require_queue(struct decision *d, const Weir__QueueRow *row)
             require_each_key(d);
         }
     }
-    if (d->caller->each_source != NULL && access_current_key(d->resource->stream)[0] != '\0') {
-        d->caller->each_source(d->caller->queues, row->name, require_source, d);
-    }
+    require_sources(d, d->resource->stream, row->settings->key);
 }
 
 static struct decision begin(const struct access_caller *caller,

@@ -146,7 +146,7 @@ def test_dead_letters_keep_their_context_under_the_same_key(admin):
     assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
 
 
-def leave_dead_letter(admin, source, key, dead):
+def leave_dead_letter(admin, source, key, dead, deletes=True):
     def count():
         return admin.sqs.get_queue_attributes(QueueUrl=dead, AttributeNames=["ApproximateNumberOfMessages"])["Attributes"]
     before = count()
@@ -154,7 +154,8 @@ def leave_dead_letter(admin, source, key, dead):
     admin.sqs.send_message(QueueUrl=source, MessageBody="secret")
     receive(admin, source)
     wait_for("the dead letter", 20, lambda: not receive(admin, source) and count() != before)
-    admin.sqs.delete_queue(QueueUrl=source)
+    if deletes:
+        admin.sqs.delete_queue(QueueUrl=source)
 
 
 def delivery_error(user, queue):
@@ -177,6 +178,51 @@ def test_a_deny_holds_beyond_the_listed_sources(own_admin, own_cluster, subscrib
     wait_for("a redrive is denied", 5, is_denied)
     assert "sources of some dead letters are not known" in delivery_error(denied, "dead")
     assert "kms:Decrypt" not in delivery_error(admin.user(policy("*")), "dead")
+
+
+def redrive_is_denied(user, queue):  # the destination does not exist, so nothing moves
+    arn = json.loads(redrive_to(user.sqs, queue)["RedrivePolicy"])["deadLetterTargetArn"]
+    error = error_of(user.sqs.start_message_move_task, SourceArn=arn, DestinationArn=arn + "-none")
+    assert error in (KEY_DENIED, "ResourceNotFoundException")
+    return error == KEY_DENIED
+
+
+def test_many_current_sources_are_not_unknown(own_admin):
+    admin = own_admin
+    key, other = (admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    admin.sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
+    for number in range(66):
+        leave_dead_letter(admin, f"source-{number}", key, "dead", deletes=False)
+    leave_dead_letter(admin, "last", other, "dead", deletes=False)
+    of_other = admin.user(policy("*"), policy("kms:Decrypt", other, effect="Deny"))
+    wait_for("the leader has reported all", 10, lambda: redrive_is_denied(of_other, "dead"))
+    unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "source-65"))
+    assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
+    admin.sqs.set_queue_attributes(QueueUrl="dead", Attributes={"KmsMasterKeyId": "alias/aws/sqs"})
+    assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
+
+
+@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
+def test_the_sources_of_1_0_are_found_in_a_chain_that_has_grown(bin_dir):
+    def fail_all(queue, target, count):
+        sqs.receive_message(QueueUrl=queue, VisibilityTimeout=0, MaxNumberOfMessages=10)
+        name = "ApproximateNumberOfMessages"
+        return sqs.get_queue_attributes(QueueUrl=target, AttributeNames=[name])["Attributes"][name] == str(count)
+
+    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        admin = Administrator(cluster)
+        sqs, key = admin.sqs, admin.kms.create_key()["KeyMetadata"]["Arn"]
+        sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
+        for _ in range(500):  # several pages and turns come before the dead letter
+            sqs.send_message_batch(QueueUrl="dead", Entries=[{"Id": str(n), "MessageBody": "m" * 500} for n in range(10)])
+        sqs.create_queue(QueueName="retry", Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, "dead")})
+        leave_dead_letter(admin, "first", key, "retry", deletes=False)
+        wait_for("it has failed again", 20, lambda: fail_all("retry", "dead", 5001))
+        cluster.run("weirctl", "queue", "parts", "dead", "2")
+        cluster.local("rolling-restart", "--bin", bin_dir)
+        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "first"))
+        wait_for("the leader has reported", 10, lambda: redrive_is_denied(denied, "dead"))
+        assert not redrive_is_denied(unrelated, "dead")
 
 
 @pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
@@ -205,7 +251,8 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         orphans = dead.replace(":dead", ":orphans")
         wait_for("the leader has reported", 5, lambda: error_of(
             of_deleted.sqs.start_message_move_task, SourceArn=orphans, DestinationArn=dead + "-none") == KEY_DENIED)
-        assert "sources of some dead letters are not known" in delivery_error(of_deleted, "orphans")
+        assert "kms:Decrypt" in delivery_error(of_deleted, "orphans")
+        assert not redrive_is_denied(denied, "orphans")
         assert error_of(of_deleted.sqs.start_message_move_task, SourceArn=dead, DestinationArn=dead + "-none") == "ResourceNotFoundException"
         only_orphans = admin.user(policy("*"), decrypt("Deny", "orphans").replace("StringLike", "StringNotLike"))
         assert "kms:Decrypt" not in delivery_error(only_orphans, "orphans")

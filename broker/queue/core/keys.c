@@ -265,6 +265,46 @@ static void list_label(struct part *part, const char *label)
     (void)allocated(part->ledger, copy != NULL);
 }
 
+/* Whether a dead letter's context is that of a current source, and its key the part's own. Callers
+ * are checked against those anyway, and the controllers list a source that leaves. */
+static bool is_of_current_source(const struct part *part, const struct content *content,
+                                 const char *label)
+{
+    const struct ledger_hooks *hooks = &part->ledger->hooks;
+    char own[KEY_LABEL_BYTES], expected[KEY_LABEL_BYTES];
+    if (content->origin.size == 0 ||
+        stored_label(part->ledger, part->node.key, 0, own)[0] == '\0') {
+        return false;
+    }
+    Weir__QueueOrigin origin;
+    struct bytes name;
+    origin_decode(content->origin, &origin, &name);
+    const Weir__QueueRow *source = hooks->row(hooks->context, origin.source_queue);
+    return source != NULL && source->settings->key[0] != '\0' &&
+           strcmp(source->settings->dead_letter_queue, queue_of_label(own)) == 0 &&
+           write_context_label(own, name, expected) && strcmp(label, expected) == 0;
+}
+
+static void list_context(struct part *part, const struct content *content, const char *label)
+{
+    if (label != NULL && label[0] != '\0' &&
+        (part->extras->foreign_key_count < FOREIGN_KEYS_MAX ||
+         !is_of_current_source(part, content, label))) {
+        list_label(part, label);
+    }
+}
+
+void keys_list_context(struct part *part, const struct content *content)
+{
+    char own[KEY_LABEL_BYTES], room[KEY_LABEL_BYTES];
+    if (content != NULL) {
+        list_context(part, content, context_label(part, content, room));
+    } else if (write_context_label(stored_label(part->ledger, part->node.key, 0, own),
+                                   bytes_of_string(ANY_QUEUE), room)) {
+        list_label(part, room);
+    }
+}
+
 void keys_on_transfer(struct part *part, struct bytes encoded)
 {
     struct reader from = reader_of(encoded);
@@ -272,7 +312,7 @@ void keys_on_transfer(struct part *part, struct bytes encoded)
     content_decode(&from, &content);
     keys_split(&content);
     list_label(part, content.foreign_key);
-    list_label(part, content.context_key);
+    list_context(part, &content, content.context_key);
 }
 
 /* A mark of release 1.0 has no time of its source, and the name of a part ends with zeros. */

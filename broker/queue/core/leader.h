@@ -315,6 +315,11 @@ static inline void count_possible_gap(struct part *part)
     part->counters.possible_gap_ms = part->used_ms = part->ledger->now_ms;
 }
 
+/* ---- look.c ---- */
+
+/* Continues ledger_search_contexts(). Returns when to call it again. */
+uint64_t contexts_attend(struct part *part, const Weir__QueueRow *row);
+
 /* ---- keys.c ---- */
 
 /* Which messages the client of one run may get. Zero the last three fields. */
@@ -336,6 +341,9 @@ static inline bool keys_allow(struct key_check *check, const struct content *con
              content->origin.size == 0) ||
             keys_allow_foreign(check, content));
 }
+
+/* Adds a message's context to the part's foreign keys. NULL: it is damaged, and may have any. */
+void keys_list_context(struct part *part, const struct content *content);
 
 /* The metadata with which a message goes to another part. */
 ProtobufCBinaryData keys_transfer_metadata(const struct part *part, const struct aim *aim,

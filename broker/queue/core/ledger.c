@@ -361,6 +361,7 @@ static void attend(struct part *part)
         next_ms = min_u64(next_ms, redrive_attend(part, row));
         next_ms = min_u64(next_ms, waits_attend(part, row));
         next_ms = min_u64(next_ms, parents_attend(part, row));
+        next_ms = min_u64(next_ms, contexts_attend(part, row));
     }
     next_ms = min_u64(next_ms, transfers_attend(part));
     if (part_is_blank(part)) {

@@ -5,7 +5,7 @@
 #include "base/array.h"
 #include "broker/queue/core/leader.h"
 
-enum { STEPS_MAX = 65536, CURSOR_BYTES = U8 + U64 + U64 };
+enum { STEPS_MAX = 65536, SEARCH_STEPS = 4096, CURSOR_BYTES = U8 + U64 + U64 };
 
 /* Of a peek. In the history `key` is an offset, and `index` counts the entries of that record. */
 struct position {
@@ -26,6 +26,7 @@ struct walk {
     struct key_check keys;
     uint64_t steps, steps_max;
     enum status status;
+    bool lists_contexts; /* instead of messages */
 };
 
 static bool may_step(const struct walk *w)
@@ -46,6 +47,13 @@ static bool list(struct walk *w, const struct ref *ref, const struct message *op
     }
     struct content content;
     enum status status = fetch_content(w->part, w->run->row->stream, ref, &content);
+    if (w->lists_contexts) {
+        w->status = status;
+        if (status == STATUS_OK) {
+            keys_list_context(w->part, &content);
+        }
+        return status == STATUS_OK;
+    }
     if (status != STATUS_OK) {
         bool is_gone = status == STATUS_EXPIRED || status == STATUS_NOT_FOUND ||
                        (status == STATUS_CORRUPT && w->look->what != WEIR__QUEUE_LOOK__WHAT__SHOW);
@@ -266,6 +274,57 @@ static bool walk_part(struct walk *w)
         }
     }
     return true;
+}
+
+/* ---- the contexts of release 1.0's dead letters (docs/decisions/0164-unknown-sources.md) ---- */
+
+/* Messages move only in this direction, so a search misses none. */
+static const enum place search_order[] = {PLACE_DELAYED, PLACE_RUN, PLACE_MAIN, PLACE_GROUP,
+                                          PLACE_OPEN};
+enum { SEARCH_PLACES = sizeof(search_order) / sizeof(search_order[0]) };
+
+bool ledger_search_contexts(struct ledger *ledger, uint64_t part)
+{
+    enter_ledger(ledger, ledger->now_ms);
+    struct part *found = part_find(ledger, part);
+    bool begins = found != NULL && part_extend(found) && !found->extras->search.has_begun;
+    if (begins) {
+        found->extras->search =
+            (struct context_search){.has_begun = true, .places_left = SEARCH_PLACES};
+        part_mark_dirty(found);
+    }
+    leave_ledger(ledger);
+    return begins;
+}
+
+uint64_t contexts_attend(struct part *part, const Weir__QueueRow *row)
+{
+    static const Weir__QueueLook all = WEIR__QUEUE_LOOK__INIT;
+    struct context_search *search = &part->extras->search;
+    if (search->places_left == 0) {
+        return NEVER;
+    }
+    struct run run = {.ledger = part->ledger, .part = part, .row = row};
+    struct walk w = {
+        .run = &run,
+        .part = part,
+        .look = &all,
+        .ids.high = NEVER,
+        .horizon_ms = part_horizon_ms(part),
+        .at = {search_order[SEARCH_PLACES - search->places_left], search->key, search->index},
+        .harvest.max = 1,
+        .steps_max = SEARCH_STEPS,
+        .lists_contexts = true};
+    if (walk_place(&w)) {
+        search->places_left--;
+        w.at = (struct position){0};
+    } else if (w.status == STATUS_CORRUPT) {
+        keys_list_context(part, NULL);
+        search->places_left = 0;
+    }
+    search->key = w.at.key;
+    search->index = w.at.index;
+    return w.status == STATUS_OK ? part->ledger->now_ms + 1 : part_stall(part);
 }
 
 /* ---- history ---- */

@@ -316,6 +316,9 @@ bool ledger_next_part(const struct ledger *ledger, uint64_t after, struct ledger
 /* The parts from which release 1.0 has moved messages that this one may still have. *index begins
  * at 0. Returns 0 after the last. */
 uint64_t ledger_next_old_source(const struct ledger *ledger, uint64_t part, uint32_t *index);
+/* Reads the part's messages in the coming turns, and adds their contexts to its `foreign_keys`.
+ * False: this leader has begun that before. */
+bool ledger_search_contexts(struct ledger *ledger, uint64_t part);
 
 /* False: the part has no cursor in that shard. */
 bool ledger_find_cursor(const struct ledger *ledger, uint64_t part, uint32_t shard,

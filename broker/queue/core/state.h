@@ -149,6 +149,11 @@ struct extras {
     /* Leader. */
     char **foreign_keys; /* of the messages that have arrived since it was empty */
     uint32_t foreign_key_count, foreign_key_capacity;
+    struct context_search {
+        bool has_begun;
+        uint8_t places_left;
+        uint64_t key, index; /* as in a peek */
+    } search;
     struct parent *parents;
     uint32_t parent_count, cursor_turn;
     bool parents_wanted;

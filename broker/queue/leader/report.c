@@ -1,6 +1,5 @@
 /* QUEUE_LOADS: at each tick the active controller is told which parts are busy or large, how far
  * its orders are, and which parts have no row. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -128,24 +127,14 @@ static bool has_unknown_source(const struct leadership *l, const struct catalog_
     return false;
 }
 
-/* The label for such dead letters, if the row lacks it; else NULL. */
-static char *unknown_source_label(struct report *r, const struct catalog_part *part)
+static void search_unknown_sources(struct leadership *l, const struct catalog_part *part)
 {
     const struct route_stream *ledger =
-        route_stream(r->leadership->set->options.route, (uint32_t)(part->ledger >> 32));
-    if (ledger == NULL || access_current_key(ledger->attributes)[0] == '\0' ||
-        !has_unknown_source(r->leadership, part)) {
-        return NULL;
+        route_stream(l->set->options.route, (uint32_t)(part->ledger >> 32));
+    if (ledger != NULL && access_current_key(ledger->attributes)[0] != '\0' &&
+        has_unknown_source(l, part) && ledger_search_contexts(l->core, part->id)) {
+        host_wake(l->host);
     }
-    char own[KEY_LABEL_BYTES], label[KEY_LABEL_BYTES + 2];
-    access_layout_key(part->row, part->layout, ledger->attributes, own);
-    int id_size = (int)strcspn(own, " ");
-    (void)snprintf(label, sizeof(label), "%.*s =%.440s", id_size < 64 ? id_size : 64, own,
-                   own + id_size + 1);
-    key_label_widen(label);
-    return queue_foreign_key(part->row, part->id, label) != NULL
-               ? NULL
-               : (char *)(uintptr_t)arena_copy(r->arena, bytes_of_string(label)).data;
 }
 
 /* What the row lacks about the keys of a part's messages. */
@@ -165,10 +154,8 @@ static void add_keys(struct report *r, const struct catalog_part *part,
         listed++;
     }
     uint32_t count = (uint32_t)min_u64(state->foreign_key_count - listed, KEYS_MAX - r->key_count);
-    char *unknown = r->key_count + count < KEYS_MAX ? unknown_source_label(r, part) : NULL;
     Weir__QueueLoads__Part *entry =
-        (has_news || count > 0 || unknown != NULL) &&
-                route_settings(route)->command_version >= COMMAND_VERSION_5
+        (has_news || count > 0) && route_settings(route)->command_version >= COMMAND_VERSION_5
             ? entry_for(r, part->queue, part->id)
             : NULL;
     if (entry != NULL) {
@@ -177,10 +164,6 @@ static void add_keys(struct report *r, const struct catalog_part *part,
         entry->foreign_keys = r->keys + r->key_count;
         for (; entry->n_foreign_keys < count; entry->n_foreign_keys++) {
             r->keys[r->key_count++] = state->foreign_keys[listed++];
-        }
-        if (unknown != NULL) {
-            r->keys[r->key_count++] = unknown;
-            entry->n_foreign_keys++;
         }
     }
 }
@@ -333,6 +316,7 @@ static bool add_if_notable(struct report *r, const struct ledger_part *state, ui
     }
     if (!part.is_dropped) {
         add_keys(r, &part, state);
+        search_unknown_sources(r->leadership, &part);
     }
     bool needs_layout = !part.is_dropped && part.layout->closed_ms == 0 &&
                         (state->closed_ms != 0 || state->runs >= runs_max - runs_max / 16);
