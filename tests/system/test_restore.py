@@ -246,6 +246,24 @@ def test_an_archived_backlog_is_counted_exactly(archive):
     wait_counts(archive, "orders/tasks", visible=60)
 
 
+@pytest.mark.cluster(deliveries=1)
+def test_a_change_of_leader_leaves_no_backlog_in_a_quiet_shard(archive):
+    def counts():
+        return cluster.json("weirctl", "delivery", "describe", "copy")["counts"]
+
+    cluster, records = archive.cluster, archive.create("orders", local="24h")
+    records.put(10)
+    ctl(archive, f"delivery create copy --stream orders --target lake {' '.join(archive.store.bucket)} --prefix copy/ --interval 0ms --from trim-horizon")
+    archive.wait("all are delivered", lambda: counts()["delivered"] == 10)
+    follower = next(row["broker"] for row in cluster.shards("orders")[0]["replicas"] if not row["leader"])
+    ctl(archive, f"leader move orders 0 {follower}")
+    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    records.wait_dropped()
+    for _ in range(10):  # several reports of the leader
+        time.sleep(1)
+        assert counts()["pending"] == 0
+
+
 def wait_health(archive, *texts, seconds=30):
     def has_all():
         health = archive.cluster.run("weirctl", "health", check=False).stdout

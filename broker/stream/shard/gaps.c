@@ -8,7 +8,7 @@
 struct cursor {
     uint32_t epochs_left;
     size_t archived_left;
-    bool seal_left, roll_left;
+    bool seal_left, roll_left, below_left;
 };
 
 static struct cursor cursor_of(const struct gap_source *log)
@@ -16,15 +16,23 @@ static struct cursor cursor_of(const struct gap_source *log)
     return (struct cursor){.epochs_left = log->history_count,
                            .archived_left = log->archived_values,
                            .seal_left = log->seal_end > log->start,
-                           .roll_left = log->roll_end > log->start};
+                           .roll_left = log->roll_end > log->start,
+                           .below_left = log->control_below > 0};
 }
 
 static bool next_archived_gap(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
 {
+    uint64_t records_end = log->start - log->control_below;
+    if (at->below_left) {
+        at->below_left = false;
+        gap[0] = records_end;
+        gap[1] = log->start;
+        return true;
+    }
     while (at->archived_left >= 2) {
         at->archived_left -= 2;
         gap[0] = log->archived[at->archived_left];
-        gap[1] = min_u64(log->archived[at->archived_left + 1], log->start);
+        gap[1] = min_u64(log->archived[at->archived_left + 1], records_end);
         if (gap[0] < gap[1]) {
             return true;
         }

@@ -37,6 +37,11 @@ static struct gap_source gap_source_of(const struct shard *shard)
                              .roll_end = shard_log_roll_end(shard->log),
                              .was_recovered = shard->generation > 0 || shard->log_generation > 0};
     log.history = replica_history(shard->replica, &log.history_count);
+    /* In a quiet archived shard, readers that have all records stay there. */
+    uint64_t dropped_end = shard_log_dropped_end(shard->log);
+    if (dropped_end < log.start && shard_retention(shard).local_s != 0) {
+        log.control_below = log.start - dropped_end;
+    }
     const struct shard_archive *archive = archive_told(shard);
     if (archive != NULL) {
         log.archived = archive->gaps;

@@ -41,6 +41,23 @@ TEST(a_seal_is_no_record)
     expect_records(&log, 5, 6);
 }
 
+TEST(control_batches_right_below_the_log_count_once)
+{
+    const struct epoch_pair history[] = {{2, 9}};
+    const uint64_t archived[] = {6, 9};
+    struct gap_source log = {.history = history,
+                             .history_count = 1,
+                             .start = 10,
+                             .end = 11,
+                             .roll_end = 11,
+                             .control_below = 2};
+    expect_records(&log, 8, 0);
+    expect_records(&log, 5, 3);
+    log.archived = archived;
+    log.archived_values = 2;
+    expect_records(&log, 5, 1);
+}
+
 TEST(only_a_forced_recovery_skips_offsets)
 {
     const struct epoch_pair history[] = {{1, 0}, {2, 11}};
