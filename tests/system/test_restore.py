@@ -66,6 +66,7 @@ def set_clocks(archive, tmp_path, monkeypatch):
     for name in archive.cluster.names():
         set_to("+0", while_down=[name])
     archive.wait_healthy()
+    wait_first_state(archive)
     return set_to
 
 
@@ -86,6 +87,10 @@ def rejection(archive, text):
 def states(archive, *options):
     location, env = archive.location()
     return json.loads(archive.cluster.run("weir-archivist", "fetch-state", *location, *options, "--list", "--json", env=env).stdout)["states"]
+
+
+def wait_first_state(archive):
+    archive.wait("the first state", lambda: states(archive), through=["there is no archived state"])
 
 
 def wait_states(archive, count, *options):
@@ -737,7 +742,7 @@ def test_a_stuck_shard_only_delays_the_state(archive):
 @pytest.mark.cluster(lag="20s")
 def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
     cluster, records = archive.cluster, archive.create("orders", local="24h")
-    archive.wait("the first state", lambda: states(archive), through=["there is no archived state"])
+    wait_first_state(archive)
     cluster.create("stuck", 1)
     for verb in "encrypt", "decrypt":
         ctl(archive, f"stream {verb} stuck")
