@@ -8,13 +8,14 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import select
 import socket
 import subprocess
 import tempfile
 import threading
 
-from .base import TREE, expect, need_program, not_installed, patient, wait_for
+from .base import TREE, Failed, expect, need_program, not_installed, patient, wait_for
 from .retries import sdk_client
 
 PYTHON = os.path.join(TREE, "build", "tools", "iceberg", "bin", "python")
@@ -182,7 +183,14 @@ class Lakehouse(contextlib.ExitStack):
         return self.python.call("append", url=self.url, table=table, rows=rows, s3=self.s3_properties)
 
     def compact(self, table):
-        return self.java.call("compact", table=str(table))
+        """False after a conflict. When Iceberg 1.10 retries a commit, it requires the obsolete delete files that its first attempt
+        dropped, but does not look for them in manifests that were merged meanwhile."""
+        try:
+            return self.java.call("compact", table=str(table))
+        except Failed as problem:
+            if not re.search(r"Missing required files to delete: ([^,\s]+-deletes\.parquet,?)+\n", str(problem)):
+                raise
+            return False
 
     def rewrite_manifests(self, table):
         return self.java.call("rewrite-manifests", table=str(table))
