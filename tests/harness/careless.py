@@ -414,6 +414,7 @@ class Operator:
         self.tend_until("all run, and health is green", lambda: self.was_healthy and all(map(self.site.pid, self.site.all_names)))
         if delivered:  # both histories have delivered what was pending in the copies
             s.may_deliver_again(delivered)
+            s.may_report_gap |= s.flows.keys() & {"postgres"}  # the copies have set the database's marks back
         s.paused.clear()
         self.lost.clear()
         while self.kept:

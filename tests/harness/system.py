@@ -46,6 +46,7 @@ class System(contextlib.ExitStack):
         self.threads, self.children, self.clients, self.paused = [], [], {}, set()
         self.lock, self.local, self.over, self.watched = threading.Lock(), threading.local(), threading.Event(), set()
         self.counts = Counts(self)
+        self.may_report_gap = set()  # the names of flows that lose nothing, but cannot know that
         self.calling = set()  # the names of the threads that are in a call
         self.watched_from, self.tolerated = {}, set(TOLERATED)
         self.admin, self.store = Administrator(site), Store()
@@ -269,6 +270,9 @@ class System(contextlib.ExitStack):
             allows_loss = any(flow.may_lose for flow in self.flows.values())
             if allows_loss and any(finding["code"] == "flow_dropping" for finding in health["findings"]):
                 attempt(lambda: self.ctl("acknowledge", "all"))  # the checkers have judged the loss
+            for name in self.may_report_gap:
+                if self.is_named(name, health) and any(finding["code"] == "flow_dropping" for finding in health["findings"]):
+                    attempt(lambda name=name: self.ctl("acknowledge", *self.flows[name].health))
             return health["healthy"]
         seen = set()
         self.catch_up()
