@@ -147,8 +147,7 @@ static enum status take_special(const struct program *program, struct spec *out,
                : status;
 }
 
-static enum status take_options(const struct program *program, struct spec *out,
-                                struct error *error)
+static enum status take_texts(const struct program *program, struct spec *out, struct error *error)
 {
     const struct program_delivery *given = &program->delivery;
     const struct values values = {.program = program};
@@ -181,11 +180,19 @@ static enum status take_options(const struct program *program, struct spec *out,
         {given->backup_prefix, "--backup-prefix", out->backup_prefix, sizeof(out->backup_prefix)},
         {given->time_zone, "--time-zone", out->time_zone, sizeof(out->time_zone)},
     };
-    bool had_columns = out->columns[0] != '\0';
     enum status status = STATUS_OK;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]) && status == STATUS_OK; i++) {
         status = take_text(texts[i].value, texts[i].name, texts[i].out, texts[i].size, error);
     }
+    return status;
+}
+
+static enum status take_options(const struct program *program, struct spec *out,
+                                struct error *error)
+{
+    const struct program_delivery *given = &program->delivery;
+    bool had_columns = out->columns[0] != '\0';
+    enum status status = take_texts(program, out, error);
     if (status == STATUS_OK && program->compression != NULL &&
         format_parse(bytes_of_string(program->compression), &out->format) != STATUS_OK) {
         status = error_set(error, STATUS_INVALID,
