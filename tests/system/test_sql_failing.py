@@ -7,6 +7,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from botocore.exceptions import ClientError
 from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 from test_sql_update import FAKETIME
 
@@ -63,10 +64,6 @@ def wait_for_hold(cluster, cause):
 
 def accept_repeats(cluster, sql):
     cluster.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=sql)
-    wait_for_report(cluster)
-
-
-def wait_for_report(cluster):
     wait_for("the report", 90, lambda: "both versions" in describe(cluster)["trouble"])
     assert describe(cluster)["state"] == "RUNNING"
 
@@ -242,12 +239,21 @@ def test_one_filter_in_two_branches_leaves_their_windows_whole(own_cluster):
     assert not finish(c, 90)
 
 
-def test_an_output_adopts_a_window_that_must_stay_full_with_a_warning(own_cluster):
-    c = own_cluster
-    start(c, SHARED % "x")
-    assert "both versions" in c.run("weirctl", "sql", "update", "a", "-", stdin=SHARED % "y").stderr
-    wait_for_report(c)
-    assert finish(c, 90) <= Counter(range(24, 90))  # the sessions that were open
+def test_an_output_cannot_adopt_a_window_that_must_stay_full(own_cluster, own_admin):
+    c, sql = own_cluster, SHARED
+    start(c, sql % "x")
+    assert "--accept-repeats" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y", check=False).stderr
+    with pytest.raises(ClientError, match=r"InvalidArgumentException.*write it to a new stream"):
+        update_by_api(own_admin, sql % "y")
+    assert describe(c)["version"] == 1
+    c.run("weirctl", "sql", "stop", "a")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "y")
+    c.run("weirctl", "sql", "start", "a")
+    wait_for_hold(c, "shares state")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "x")
+    feed(c, [9000])
+    wait_for("the last rows", 60, lambda: 89 in sums_of(c, "o"))
+    assert sums_of(c, "o") == Counter(range(90))
 
 
 def test_a_version_that_cannot_start_drains_nothing(own_cluster):

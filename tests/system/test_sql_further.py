@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from test_sql_closed import DRAINS, OTHER_TIME, TABLES, describe, health, lines, lose_snapshots, minutes, stamp, sums_of
-from test_sql_failing import WINDOWS, beside, feed, start, wait_for_report
+from test_sql_failing import WINDOWS, accept_repeats, beside, feed, start, wait_for_hold
 
 from harness import wait_for
 
@@ -144,7 +144,7 @@ def test_a_replay_restores_the_watermark_of_another_delay(own_cluster, delays):
     expect_each_once(c, "opq", end)
 
 
-def test_too_many_drains_for_a_replay_are_reported_across_restarts(own_cluster):
+def test_too_many_drains_for_a_replay_need_consent_and_are_reported_across_restarts(own_cluster):
     c, names = own_cluster, "opqrs"
     sql = TABLES.splitlines()[0] + "".join(beside(name).replace(minutes(1), minutes(i + 1)) for i, name in enumerate(names))
     for name in "rs":
@@ -157,7 +157,8 @@ def test_too_many_drains_for_a_replay_are_reported_across_restarts(own_cluster):
         wait_for("the record", 60, lambda i=i: describe(c)["counts"]["read"] == 91 + i)
     lose_snapshots(c)
     c.local("start", "analyst-1")
-    wait_for_report(c)
+    wait_for_hold(c, "for lack of a snapshot")
+    accept_repeats(c, sql)
     c.local("term", "analyst-1")
     reports = c.log("analyst-1").count("could not continue exactly")
     c.local("start", "analyst-1")

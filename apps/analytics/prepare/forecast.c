@@ -26,7 +26,7 @@ struct outlook {
     struct definition_report report;
     struct retained inputs[PLAN_INPUTS_MAX];
     uint64_t hours; /* their shortest retention */
-    bool has_snapshots;
+    bool has_snapshots, is_running;
 };
 
 /* ---- the cluster ---- */
@@ -43,6 +43,7 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
         struct application_status seen;
         application_status(list, list->definitions, (uint64_t)o->p->now_ms, &seen);
         o->report = seen.report;
+        o->is_running = strcmp(seen.state, "RUNNING") == 0;
         if (seen.report.time_ms == 0) {
             o->report.time_ms = (int64_t)list->definitions->changed_ms;
         }
@@ -348,6 +349,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     if (!o.has_snapshots && !p->starts_over && diff->before.plan->has_state) {
         status = fetch_report(&o, error);
     }
+    out->is_running = o.is_running;
     out->follows_drain =
         o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
@@ -421,6 +423,14 @@ bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, i
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error)
 {
+    if (forecast->repeats != 0 && !p->accepts_repeats &&
+        !forecast_outputs_are_quiet(p, forecast->repeats, forecast->repeats_from_ms)) {
+        *error = (struct weir_error){
+            .status = WEIR_INVALID,
+            .text =
+                "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
+        return WEIR_INVALID;
+    }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         *error = (struct weir_error){
             .status = WEIR_INVALID,

@@ -175,6 +175,11 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
         struct transition transition = {0};
         bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
         out->keeps_all &= !transition.reroutes;
+        if (transition.repeating != 0 && has_new_workers && out->is_running) {
+            out->repeats = transition.repeating | transition.drain.outputs;
+            out->repeats_from_ms = forecast_repeats_from(after, &body->handover,
+                                                         (struct position){.time_ms = p->now_ms});
+        }
         out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
                                  live_compare_outputs(before, p->old->handover.generations, after,
                                                       body->handover.generations)

@@ -36,9 +36,12 @@ struct forecast {
     size_t count, lost;
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
+    bool is_running;        /* the old version is; else workers may continue from an earlier one */
     bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
-    bool needs_old_version; /* it may have to recover or drain */
-    const char *old_rules;  /* why it does not get the newest rules; NULL: it does */
+    uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
+    int64_t repeats_from_ms; /* as forecast_repeats_from() */
+    bool needs_old_version;  /* it may have to recover or drain */
+    const char *old_rules;   /* why it does not get the newest rules; NULL: it does */
     bool
         lacks_correction; /* it keeps the rules of 1.0, although newer ones correct one of its calls */
     struct sql_errors warnings; /* of rows that may be repeated */
@@ -59,7 +62,7 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
  * results without deletions do not count, since they replace each other. In doubt, false. */
 bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms);
 
-/* Of a prepared update. INVALID: it would leave stale rows, and that is not accepted. */
+/* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error);
 

@@ -148,11 +148,6 @@ bool app_migrates_after_drain(const struct scheduled_app *app)
     return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
 }
 
-static bool is_failing(const struct task_status *status)
-{
-    return status->trouble[0] != '\0' && !status->is_advice;
-}
-
 /* For the writers of the next layout. A writer with a checkpoint of an earlier text has not passed it. */
 static uint32_t next_interruptions(const struct scheduled_app *app)
 {
@@ -165,15 +160,10 @@ static uint32_t next_interruptions(const struct scheduled_app *app)
     if (app->next.version == app->layout.version) {
         return bits;
     }
-    uint32_t failing = 0;
-    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
-        const struct task_status *status = &app->tasks[i].status;
-        failing |= status->is_stuck || is_failing(status) ? INTERRUPTED_FAILING : 0;
-    }
     if (layout_is_by_key(&app->layout) && has_run && !is_at_limit(app)) {
-        bits |= failing | (moves_keys(app) ? INTERRUPTED_KEY_MOVE : INTERRUPTED_WRITERS);
+        bits |= moves_keys(app) ? INTERRUPTED_KEY_MOVE : INTERRUPTED_WRITERS;
     }
-    return app_migrates_after_drain(app) ? bits | failing | INTERRUPTED_DRAIN : bits;
+    return app_migrates_after_drain(app) ? bits | INTERRUPTED_DRAIN : bits;
 }
 
 static uint32_t next_ahead_version(const struct scheduled_app *app)
@@ -325,6 +315,11 @@ static void end_lease(struct scheduled_task *task)
 {
     task->worker = task->lease = 0;
     task->is_revoked = false;
+}
+
+static bool is_failing(const struct task_status *status)
+{
+    return status->trouble[0] != '\0' && !status->is_advice;
 }
 
 /* Whether one task writes, in one order. One that still migrates has not passed the old version's checkpoint. */

@@ -124,7 +124,6 @@ enum interruption {
     INTERRUPTED_WRITERS = 1,  /* writers for groups of keys had not reached the limit */
     INTERRUPTED_KEY_MOVE = 2, /* and their keys have moved to other producer identities */
     INTERRUPTED_DRAIN = 4,    /* it had not finished its migration after a drain */
-    INTERRUPTED_FAILING = 8,  /* with another bit: a task failed, and was not just slow or of 1.0 */
 };
 
 /* What the holder of a lease reports. */

@@ -92,8 +92,9 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     migration_release(m);
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
     bool rewinds = handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms;
-    if (stored.from_ms == FROM_MS_DRAINED || rewinds) {
-        repeats_report(run, UINT32_MAX, "the text of the old version is gone");
+    if ((stored.from_ms == FROM_MS_DRAINED || rewinds) &&
+        !repeats_allowed(run, "the text of the old version is gone")) {
+        return false;
     }
     if (checkpoint->snapshot_ms != 0) {
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);
@@ -203,7 +204,9 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
                                               : "the old version has no current snapshot";
     }
     *outputs = transition->repeating | transition->drain.outputs;
-    return transition->repeating != 0 ? "an output shares state that cannot be drained" : NULL;
+    return transition->repeating != 0
+               ? "an output shares state that cannot be drained; or write it to a new stream"
+               : NULL;
 }
 
 /* False: as repeats_allowed(). */
@@ -211,10 +214,7 @@ static bool check_repeats(struct run *run)
 {
     uint32_t outputs = 0;
     const char *cause = find_repeat_cause(run, &outputs);
-    bool has_failed = cause == run->runner->old_trouble;
-    if (cause && !has_failed) {
-        repeats_report(run, outputs, cause);
-    } else if (has_failed && !repeats_allowed(run, outputs, cause)) {
+    if (cause && !repeats_allowed_in(run, outputs, cause)) {
         return false;
     }
     if (cause && run->has_quiet_outputs) { /* only a drain could cause repeats */
@@ -223,14 +223,15 @@ static bool check_repeats(struct run *run)
     return true;
 }
 
-/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead. */
-static void check_ahead_version(struct run *run)
+/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead.
+ * False: as repeats_allowed(). */
+static bool check_ahead_version(struct run *run)
 {
     uint32_t version = run->runner->news.status.ahead_version;
     const struct app_text *found = run->migration.old.plan ? &run->migration.old : &run->text;
-    if (version != 0 && renews_after(found, version) && repeats_may_be_ahead(run, UINT32_MAX)) {
-        repeats_report(run, UINT32_MAX, "the version that wrote the last rows is gone");
-    }
+    return version == 0 || !renews_after(found, version) ||
+           !repeats_may_be_ahead(run, UINT32_MAX) ||
+           repeats_allowed(run, "the version that wrote the last rows is gone");
 }
 
 /* Makes the next run the old version's, up to this position. */
@@ -286,10 +287,8 @@ bool migration_plan(struct run *run, struct position *position)
         !compare_texts(run, checkpoint)) {
         return false;
     }
-    if (m->old.plan) {
-        check_ahead_version(run);
-    }
-    if (!repeats_check_interruptions(run, common_outputs_of(run))) {
+    if ((m->old.plan && !check_ahead_version(run)) ||
+        !repeats_check_interruptions(run, common_outputs_of(run))) {
         return false;
     }
     if (!has_state && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
@@ -354,7 +353,9 @@ bool migration_plan_same_text(struct run *run)
             run->error = error;
             return false;
         }
-        check_ahead_version(run);
+        if (!check_ahead_version(run)) {
+            return false;
+        }
     }
     if (is_ahead && common.lose_marks) {
         runner->is_rolling_back = true;
@@ -363,8 +364,7 @@ bool migration_plan_same_text(struct run *run)
     }
     migration_release(&run->migration);
     if (runner->is_rolling_back && runner->stops_at_checkpoint &&
-        repeats_may_be_ahead(run, UINT32_MAX) &&
-        !repeats_allowed(run, UINT32_MAX, runner->old_trouble)) {
+        repeats_may_be_ahead(run, UINT32_MAX) && !repeats_allowed(run, runner->old_trouble)) {
         return false;
     }
     if (!repeats_check_interruptions(run, common)) {
@@ -494,8 +494,9 @@ bool migration_start(struct run *run)
             return false;
         }
         if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
-            !drain_inherit_skips(m->old.plan, run->text.plan)) {
-            repeats_report(run, UINT32_MAX, "shared state needs records that were drained before");
+            !drain_inherit_skips(m->old.plan, run->text.plan) &&
+            !repeats_allowed(run, "shared state needs records that were drained before")) {
+            return false;
         }
         plan_diff_inherit(&m->diff);
     }

@@ -1,6 +1,5 @@
-/* A task that could write results again reports that. If a failed version is the cause, it first waits for
- * the user's consent (docs/decisions/0154). Each attempt starts from the stored checkpoint, so the wait
- * also ends when its cause does. */
+/* A task that could write results again waits for the user's consent (docs/decisions/0154). Each
+ * attempt starts from the stored checkpoint, so the wait also ends when its cause does. */
 #include <stdio.h>
 
 #include "apps/analytics/prepare/prepare.h"
@@ -45,44 +44,29 @@ bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
     return false;
 }
 
-/* Sets and returns run.has_quiet_outputs. */
-static bool rule_out(struct run *run, uint32_t outputs)
+bool repeats_allowed(struct run *run, const char *cause)
+{
+    return repeats_allowed_in(run, UINT32_MAX, cause);
+}
+
+bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
 {
     struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    int64_t from_ms = forecast_repeats_from(run->text.plan, &run->text.body.handover, stored);
-    run->has_quiet_outputs = are_quiet(run, outputs, from_ms);
-    if (run->has_quiet_outputs) {
+    if (are_quiet(run, outputs,
+                  forecast_repeats_from(run->text.plan, &run->text.body.handover, stored))) {
         runner->news.status.interruptions = 0;
-    }
-    return run->has_quiet_outputs;
-}
-
-static void warn_of_repeats(struct runner *runner, const char *cause)
-{
-    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
-          cause);
-    runner->news.status.may_repeat = true;
-    runner->warns_until_ms = 0;
-}
-
-void repeats_report(struct run *run, uint32_t outputs, const char *cause)
-{
-    if (!rule_out(run, outputs)) {
-        warn_of_repeats(run->runner, cause);
-    }
-}
-
-bool repeats_allowed(struct run *run, uint32_t outputs, const char *cause)
-{
-    struct runner *runner = run->runner;
-    runner->hold[0] = '\0';
-    if (rule_out(run, outputs)) {
+        runner->hold[0] = '\0';
+        run->has_quiet_outputs = true;
         return true;
     }
     if (runner->accepts_repeats || input_may_expire(run)) {
-        warn_of_repeats(runner, cause);
+        trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
+              runner->label, cause);
+        runner->news.status.may_repeat = true;
+        runner->warns_until_ms = 0;
+        runner->hold[0] = '\0';
         return true;
     }
     (void)snprintf(
@@ -118,11 +102,7 @@ bool repeats_check_interruptions(struct run *run, struct common_outputs common)
                ((bits & INTERRUPTED_WRITERS) && repeats_may_be_ahead(run, outputs))) {
         cause = "the former compute tasks have not stored a checkpoint after their last rows";
     }
-    if (cause && !(bits & INTERRUPTED_FAILING)) {
-        repeats_report(run, UINT32_MAX, cause);
-        return true;
-    }
-    return !cause || repeats_allowed(run, UINT32_MAX, cause);
+    return !cause || repeats_allowed(run, cause);
 }
 
 void repeats_end_wait(struct runner *runner)

@@ -238,9 +238,11 @@ void replay_finish(struct run *run)
     }
     if (sum_clocks(&run->migration.diff, drain.empties) != past->clocks) {
         /* The windows may have rows that were still buffered then, and that no drain has emitted. */
-        repeats_report(
-            run, UINT32_MAX,
-            "drained windows must be rebuilt, and event time differs from that of their drain");
+        if (!repeats_allowed(
+                run,
+                "drained windows must be rebuilt, and event time differs from that of their drain")) {
+            return;
+        }
         checkpoint->drains = (struct past_drains){0};
     } else if (migration_save(run, &drain)) {
         checkpoint->snapshot_ms = past->time_ms;

@@ -193,11 +193,11 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
-/* Before a step that could write results again to these outputs, a bit for each. It sets
- * task_status.may_repeat, or else run.has_quiet_outputs. */
-void repeats_report(struct run *run, uint32_t outputs, const char *cause);
-/* The same if a failed version is the cause, which needs consent. False: the run must end, with run.is_held. */
-NODISCARD bool repeats_allowed(struct run *run, uint32_t outputs, const char *cause);
+/* Before a step that could write results again. True sets task_status.may_repeat, or
+ * run.has_quiet_outputs. False: the run must end, with run.is_held. */
+NODISCARD bool repeats_allowed(struct run *run, const char *cause);
+/* The same for a step that concerns only these outputs, a bit for each. */
+NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */

@@ -84,8 +84,9 @@ bool run_restore(struct run *run)
     }
     if ((checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) &&
         checkpoint->from_ms == FROM_MS_DRAINED && !run->migration.is_replay &&
-        run->text.plan->has_state) {
-        repeats_report(run, UINT32_MAX, "drained windows must be refilled for lack of a snapshot");
+        run->text.plan->has_state &&
+        !repeats_allowed(run, "drained windows must be refilled for lack of a snapshot")) {
+        return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =

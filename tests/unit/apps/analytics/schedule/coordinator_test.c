@@ -258,8 +258,7 @@ TEST(only_an_update_replaces_writers_that_cannot_reach_the_limit)
     ASSERT_TASKS(5, 3);
     pass(10);
     ASSERT_TASKS(0, 1);
-    assert_int_equal(s.schedule.apps->tasks->status.interruptions,
-                     INTERRUPTED_KEY_MOVE | INTERRUPTED_FAILING);
+    assert_int_equal(s.schedule.apps->tasks->status.interruptions, INTERRUPTED_KEY_MOVE);
 }
 
 TEST(an_update_waits_for_current_snapshots_but_not_for_ever)
@@ -303,8 +302,7 @@ TEST(an_update_waits_for_the_migration_after_a_drain)
         pass(5);
         assert_int_equal(s.schedule.apps->layout.version, 3);
         assert_int_equal(s.schedule.apps->tasks->status.interruptions,
-                         (outcome != ENDS ? INTERRUPTED_DRAIN : 0) |
-                             (outcome == IS_STUCK ? INTERRUPTED_FAILING : 0));
+                         outcome != ENDS ? INTERRUPTED_DRAIN : 0);
         assert_false(s.schedule.apps->tasks->status.is_advice);
     }
 }

@@ -76,8 +76,8 @@ export function UpdateApplication({ name, sql }: { name: string; sql: string }) 
           />
           <Field
             label="If results could be repeated"
-            options={{ refuse: "Wait", accept: "Accept repeats" }}
-            hint="This applies only after a failure of the old version."
+            options={{ refuse: "Refuse or wait", accept: "Accept repeats" }}
+            hint="This is rare, and mostly follows a failure of the old version."
             {...bind("repeats")}
           />
         </>
