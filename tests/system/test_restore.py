@@ -444,6 +444,8 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "1")
     received = records.last_offsets()[0]
     records.wait_dropped()
+    archive.wait("the roll batch has a piece without later batches",
+                 lambda: any(received + 1 in records.offsets_in(name) for name in records.objects(".piece")), seconds=20)
     stop(of_stream)
     advance(40)
     set_clocks("+40m", start=of_stream)
@@ -454,7 +456,7 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
     count()
     expire_unseen("+80m", received + 1)
     count()
-    assert "has a gap" not in health()
+    assert " a gap" not in health()
     expire_unseen("+3h", records.last_offsets()[0])
     wait_health(archive, "queue orders/tasks has a gap", seconds=20)
 
