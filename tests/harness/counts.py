@@ -29,9 +29,12 @@ class Counts:
         return COUNTED | {name: row for name, row in OPTIONAL.items() if name in self.system.flows}
 
     def leases(self, topic):
-        """Each takeover gives a lease a new counter."""
+        """Each takeover gives a lease a new counter. After an outage of all servers, an owner also resumes at its checkpoint."""
+        site = self.system.site
+        resumed = sum(site.log(worker).count(f"{row['stream']}: the whole cluster was unreachable")
+                      for worker in site.names_of("delivery") for row in topic["streams"])
         names = [f"{row['stream']}.{index}" for row in topic["streams"] for index in range(row["slices"])]
-        return [lease["counter"] for name in names for lease in self.system.site.json("weirctl", "app", "describe", name)["leases"]]
+        return [resumed, *(lease["counter"] for name in names for lease in site.json("weirctl", "app", "describe", name)["leases"])]
 
     def sample(self):
         """{flow: Sample}, or None for one with pending items."""
