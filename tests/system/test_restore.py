@@ -246,8 +246,10 @@ def test_an_archived_backlog_is_counted_exactly(archive):
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "30", "--wait", "20s")
     assert visible("tasks") == 60
     with archive.away():
+        cluster.local("term", "archivist-1")  # it may have the search's objects in memory
         restart_brokers()
-        archive.wait("a count without the store", lambda: visible("tasks") > 60)
+        archive.wait("a count without the store", lambda: visible("tasks") > 60, seconds=15)
+    cluster.local("start", "archivist-1")
     wait_counts(archive, "orders/tasks", visible=60)
 
 

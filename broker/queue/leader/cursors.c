@@ -224,6 +224,17 @@ bool cursors_ensure(struct leadership *l, const struct catalog_part *part)
            (use_part(l, part->id) != NULL && add_cursors(l, part));
 }
 
+/* Both the search for the first retained record and the list of gaps can need the archive. */
+static bool may_count(struct leadership *l, struct source *source, uint64_t since_us)
+{
+    if (source_is_measured(l, source, since_us) && backlog_is_listed(l, source)) {
+        return true;
+    }
+    bool uses_archive = source->local_start != 0 || source->archived.is_listing;
+    return uses_archive && source->measured_us >= since_us &&
+           net_clock_us() > since_us + LIST_WAIT_US;
+}
+
 bool cursors_are_measured(struct leadership *l, const struct catalog_part *part, uint64_t since_us)
 {
     const struct route_stream *stream = route_stream(l->set->options.route, part->row->stream);
@@ -233,8 +244,7 @@ bool cursors_are_measured(struct leadership *l, const struct catalog_part *part,
     for (uint64_t n = share.first; n < end; n += share.step) {
         struct source *source;
         if (source_find(l, part->id, (uint32_t)n, &source) == STATUS_OK) {
-            all = source_is_measured(l, source, since_us) &&
-                  (backlog_is_listed(l, source) || net_clock_us() > since_us + LIST_WAIT_US) && all;
+            all = may_count(l, source, since_us) && all;
         }
     }
     return all;
