@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.24)
-project(weir VERSION 1.0.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
+project(weir VERSION 1.1.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS OFF)

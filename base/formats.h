@@ -24,7 +24,7 @@
  *             archive 2                        70c9491
  *             escrow 1                         cfeea8d
  *             SQL state 2, SQL tasks 2         83394b6
- *   the next  command 6                        968c09b
+ *   1.1.0     command 6                        968c09b
  *             origin 1                         968c09b
  *             SQL tasks 3                      9575685
  *             escrow 2                         60cac7f
