@@ -96,6 +96,10 @@ static enum status check_replicas(const struct controller *c, const struct archi
                                   const Weir__ArchiveControl *in, struct error *error)
 {
     const struct db_shard *shard = &plan->shard;
+    enum status status = copies_check_known(c, shard, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
     struct copies copies;
     enum risk_level level = copies_assess(c, shard, &copies).level;
     uint32_t here = 0, survivor = 0;

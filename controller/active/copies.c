@@ -216,6 +216,21 @@ struct risk copies_assess(const struct controller *c, const struct db_shard *row
     return risk;
 }
 
+enum status copies_check_known(const struct controller *c, const struct db_shard *row,
+                               struct error *error)
+{
+    for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
+        const struct liveness_broker *broker = liveness_get(&c->liveness, row->cfg.voter[v].broker);
+        if (broker != NULL && !broker->here && !broker->lost && !broker->dead &&
+            controller_now(c) < broker->beat_ms + c->liveness.timeout_ms) {
+            return error_set(error, STATUS_BUSY,
+                             "the controller has just become active, and waits for broker-%u",
+                             broker->id);
+        }
+    }
+    return STATUS_OK;
+}
+
 /* R5. */
 static bool is_better(const Weir__BrokerFaults__Copy *a, const Weir__BrokerFaults__Copy *b)
 {

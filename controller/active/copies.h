@@ -14,6 +14,11 @@
 struct risk copies_assess(const struct controller *c, const struct db_shard *row,
                           struct copies *out);
 
+/* BUSY while a controller that has just become active still waits for a broker of the shard, which
+ * takes at most the broker timeout. Until then, its replica only seems to be offline. */
+NODISCARD enum status copies_check_known(const struct controller *c, const struct db_shard *row,
+                                         struct error *error);
+
 /* The broker from whose running replica a forced recovery would lose the least. 0: none runs, or
  * not all have reported where their logs end. */
 uint32_t copies_best_survivor(const struct controller *c, const struct db_shard *row,

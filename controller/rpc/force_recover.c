@@ -42,6 +42,11 @@ void handle_force_recover(struct controller *c, struct session_call *call, Weir_
     if (row == NULL) {
         return;
     }
+    struct error error;
+    if (copies_check_known(c, row, &error) != STATUS_OK) {
+        session_reply_error(call, error.status, NULL, "%s", error.text);
+        return;
+    }
     const char *why = objection(c, in, row);
     if (why != NULL) {
         session_reply_error(call, STATUS_INVALID, NULL, "%s", why);

@@ -1,5 +1,8 @@
-"""weirctl shard force-recover while a replica is being replaced."""
+"""weirctl shard force-recover while a replica is being replaced, or the controller has just changed."""
+import os
 import shutil
+import signal
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -29,3 +32,26 @@ def test_a_shard_recovers_when_the_second_disk_is_lost_during_a_rebuild(own_clus
     own_cluster.run("weir", "put", "s", stdin="after\n")
     assert own_cluster.run("weir", "get", "s").stdout.split() == ["before", "after"]
     wait_for("three replicas", 60, lambda: len(shard()["replicas"]) == 3)
+
+
+@pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=60s",))
+@pytest.mark.parametrize("source, late", [("--survivor=broker-1", (2, 3)), ("--empty", (1, 2, 3))], ids=["survivor", "empty"])
+def test_a_new_controller_gives_up_no_replica_that_has_yet_to_register(own_cluster, source, late):
+    own_cluster.create("s", 1)
+    own_cluster.run("weir", "put", "s", stdin="kept\n")
+    pids = [own_cluster.pid(f"broker-{number}") for number in late]
+    own_cluster.local("kill", "controller-1")
+    with ThreadPoolExecutor() as threads:
+        try:
+            for pid in pids:
+                os.kill(pid, signal.SIGSTOP)
+            before = own_cluster.log("controller-1").count(" registered: ")
+            own_cluster.local("start", "controller-1")
+            wait_for("the other brokers register", 30, lambda: own_cluster.log("controller-1").count(" registered: ") >= before + 3 - len(late))
+            recovery = threads.submit(own_cluster.run, "weirctl", "shard", "force-recover", "s", "0", source, "--accept-loss", "--insist", check=False)
+            wait([recovery], 4)
+        finally:
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
+    assert "needs no forced recovery" in recovery.result().stderr, recovery.result()
+    assert own_cluster.run("weir", "get", "s").stdout.split() == ["kept"]
