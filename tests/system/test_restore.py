@@ -271,6 +271,58 @@ def test_a_change_of_leader_leaves_no_backlog_in_a_quiet_shard(archive):
         assert counts()["pending"] == 0
 
 
+@pytest.mark.cluster(deliveries=1, brokers=4)
+@pytest.mark.parametrize("how", ["moved", "restored"])
+def test_a_new_replica_finds_no_backlog_in_a_quiet_shard(archive, how):
+    def counts(name):
+        return cluster.json("weirctl", "delivery", "describe", name)["counts"]
+
+    def followers():
+        return {row["broker"] for row in cluster.shards("orders")[0]["replicas"] if not row["leader"]}
+
+    def stays_exact():
+        for _ in range(10):  # several reports of the leader
+            pending = [counts(name)["pending"] for name in ("copy", "paused")]
+            expect(pending == [0, 1], f"{pending} are pending")
+            time.sleep(1)
+        return True
+
+    cluster = archive.cluster
+    ctl(archive, "balance off all")
+    ctl(archive, "broker drain broker-4")
+    records = archive.create("orders", local="24h")
+    records.put(9)
+    for name in "copy", "paused":
+        ctl(archive, f"delivery create {name} --stream orders --target lake {' '.join(archive.store.bucket)} --prefix {name}/ "
+                     "--interval 0ms --from trim-horizon")
+    archive.wait("all are delivered", lambda: counts("paused")["delivered"] == 9)
+    ctl(archive, "delivery pause paused")
+    cluster.local("term", "delivery-1")  # it learns of a pause late
+    records.put(1)
+    cluster.local("start", "delivery-1")
+    archive.wait("the last is delivered", lambda: counts("copy")["delivered"] == 10)
+    for name in followers():
+        ctl(archive, f"leader move orders 0 {name}")
+    ctl(archive, "stream archive orders --local 5s --allow-clear")
+    records.wait_dropped()
+    if how == "moved":
+        ctl(archive, "broker undrain broker-4")
+        ctl(archive, f"broker drain {min(followers())}")
+        with archive.away():  # the first question fails
+            ctl(archive, "leader move orders 0 broker-4")
+            time.sleep(2)
+    else:
+        for count in 1, 2:  # the second log begins after a LINEAGE
+            wait_safe(archive)
+            line = archive.status()["line"]
+            lose(cluster)()
+            Path(state_of(archive)).unlink(missing_ok=True)
+            fetch_state(archive, "--line", line)
+            restore(archive)
+            archive.wait("the LINEAGE is archived", lambda n=count: any(records.offsets_in(name).stop > n << 31 for name in records.objects(".piece")))
+    archive.wait("only the unread record is pending", stays_exact, seconds=20)
+
+
 def wait_health(archive, *texts, seconds=30):
     def has_all():
         health = archive.cluster.run("weirctl", "health", check=False).stdout

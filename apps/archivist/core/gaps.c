@@ -49,10 +49,10 @@ static enum status see_stretch(struct gap_search *s, uint64_t offset, struct see
             h.base_offset != at) {
             return STATUS_CORRUPT;
         }
-        const uint64_t gap[] = {max_u64(at, s->from), batch_end(&h)};
+        const uint64_t gap[] = {at, batch_end(&h)};
         if ((h.flags & BATCH_CONTROL) == 0) {
             out->has_record = true;
-        } else if (gaps != NULL && gap[0] < gap[1]) {
+        } else if (gaps != NULL && gap[1] > s->from) {
             status = buf_append(gaps, gap, sizeof(gap));
         }
         out->last_epoch = h.epoch;

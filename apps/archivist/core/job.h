@@ -176,7 +176,7 @@ NODISCARD enum status archive_read(struct archive_job *job, struct archive_readi
 
 /* Appends the control batches from *offset to the end of a piece or an epoch, as pairs of uint64_t
  * (base/gaps.h), and moves *offset there. Passes what has expired or is known as damaged.
- * MORE: the row ends before it. */
+ * The first can begin below *offset. MORE: the row ends before it. */
 NODISCARD enum status archive_list_gaps(struct archive_job *job, uint64_t *offset, struct buf *out);
 
 /* Raises the alarm for a range, unless the row has it already. It leaves job->error as it is. */

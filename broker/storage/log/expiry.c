@@ -118,6 +118,11 @@ bool shard_log_dropped_end_is_exact(const struct shard_log *log)
     return log->is_control_exact;
 }
 
+bool shard_log_knows_control_below(const struct shard_log *log)
+{
+    return log->is_control_exact && log->control_below < JOURNAL_CONTROL_BELOW_MAX;
+}
+
 uint64_t shard_log_roll_end(const struct shard_log *log)
 {
     return log->roll_end;

@@ -143,7 +143,9 @@ static void take_reply(struct worker_read *read, const struct session_reply *rep
     Weir__ArchiveReadReply *message =
         weir__archive_read_reply__unpack(NULL, reply->body.size, reply->body.data);
     struct error error;
-    read->call->cancelled = NULL;
+    if (read->call != NULL) {
+        read->call->cancelled = NULL;
+    }
     if (message == NULL) {
         fail(read, STATUS_UNAVAILABLE, "the worker's reply cannot be decoded");
     } else if (read->on_reply(read, message, reply->attachment, &error) != STATUS_OK) {
@@ -174,6 +176,7 @@ static void on_worker_reply(struct session_request *request, const struct sessio
     struct worker_read *read = CONTAINER_OF(request, struct worker_read, request);
     CHECK(read->workers->reading_count > 0);
     read->workers->reading_count--;
+    read->workers->background_count -= read->is_background;
     list_remove(&read->node);
     note_outcome(read, reply->status);
     bool has_expired = reply->status == STATUS_EXPIRED && !read->is_seek;
@@ -183,7 +186,7 @@ static void on_worker_reply(struct session_request *request, const struct sessio
         fail(read, reply->status, reply->error.text);
     } else if (read->call != NULL && has_expired) {
         session_reply_error(take_call(read), STATUS_EXPIRED, NULL, "%s", reply->error.text);
-    } else if (read->call != NULL) {
+    } else if (read->call != NULL || (read->is_background && !read->workers->is_closing)) {
         take_reply(read, reply);
     }
     free(read);
@@ -214,6 +217,7 @@ void workers_ask(struct workers *workers, struct worker_read *read,
 {
     read->workers = workers;
     read->is_seek = message->is_seek;
+    read->is_background = read->call == NULL;
     workers->reads++;
     struct error error;
     enum status status = send_read(read, message, &error);
@@ -224,8 +228,11 @@ void workers_ask(struct workers *workers, struct worker_read *read,
     }
     list_push(&workers->reading, &read->node);
     workers->reading_count++;
-    read->call->data = read;
-    read->call->cancelled = on_reader_cancelled;
+    workers->background_count += read->is_background;
+    if (read->call != NULL) {
+        read->call->data = read;
+        read->call->cancelled = on_reader_cancelled;
+    }
 }
 
 void workers_close(struct workers *workers)

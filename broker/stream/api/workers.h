@@ -17,12 +17,13 @@ struct workers {
     struct net_loop *loop;
     struct list attached, reading;
     uint32_t attached_count, reading_count;
-    uint64_t reads, failures; /* since the start */
+    uint32_t background_count; /* of those reading */
+    uint64_t reads, failures;  /* since the start */
     bool is_closing;
 };
 
 /* One ARCHIVE_READ for a reader's call. It is the first member of a block from malloc(), which is
- * freed here. */
+ * freed here. One that begins without a call is in the background: a failure just ends it. */
 struct worker_read {
     struct session_call *call; /* NULL once it is answered */
     /* The worker has replied, and `call` still waits: OK means that it was answered, or that
@@ -35,7 +36,7 @@ struct worker_read {
     struct list node;
     struct session_request request;
     uint64_t worker_hash;
-    bool is_seek;
+    bool is_seek, is_background;
 };
 
 void workers_init(struct workers *workers, struct net_loop *loop);

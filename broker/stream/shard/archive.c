@@ -8,6 +8,8 @@
 #include "broker/stream/shard/spill.h"
 #include "lib/archive/local.h"
 
+enum { LOOK_BACK_PAUSE_MS_MIN = 5000, LOOK_BACK_PAUSE_MS_MAX = 60 * 1000 };
+
 static bool is_current(const struct shard *shard, uint64_t since_ms)
 {
     const struct shard_retention retention = shard_retention(shard);
@@ -73,6 +75,47 @@ void shard_archive_refresh(struct shard *shard)
             shard->archive->copy_start = copy_start;
         }
     }
+}
+
+/* ---- the control batches right below the log ---- */
+
+uint64_t archive_records_end(const struct shard *shard)
+{
+    const struct shard_archive *archive = shard->archive;
+    uint64_t end = shard_log_dropped_end(shard->log);
+    return archive != NULL && end <= archive->look_back.end ? min_u64(end, archive->look_back.begin)
+                                                            : end;
+}
+
+bool shard_begin_look_back(struct shard *shard, uint64_t now_ms, uint64_t *out_end)
+{
+    if (archive_told(shard) == NULL || shard_log_knows_control_below(shard->log)) {
+        return false;
+    }
+    struct shard_archive *archive = shard->archive;
+    *out_end = archive_records_end(shard);
+    /* Only an archive that reaches the log was compared with it. */
+    if (archive->end < shard->log_start || *out_end <= archive->first ||
+        *out_end == archive->look_back.final_end || now_ms < archive->look_back.next_ms) {
+        return false;
+    }
+    uint64_t pause_ms = max_u64(2 * archive->look_back.pause_ms, LOOK_BACK_PAUSE_MS_MIN);
+    archive->look_back.pause_ms = min_u64(pause_ms, LOOK_BACK_PAUSE_MS_MAX);
+    archive->look_back.next_ms = now_ms + archive->look_back.pause_ms;
+    return true;
+}
+
+void shard_end_look_back(struct shard *shard, uint64_t begin, uint64_t end)
+{
+    struct shard_archive *archive = shard->archive;
+    if (archive == NULL || end != archive_records_end(shard)) {
+        return; /* it has stepped down, or dropped more */
+    }
+    archive->look_back.begin = begin;
+    archive->look_back.end = shard->log_start;
+    archive->look_back.final_end = begin == end ? end : 0;
+    archive->look_back.next_ms = archive->look_back.pause_ms = 0;
+    shard_touch(shard);
 }
 
 /* ---- being told ---- */

@@ -34,3 +34,9 @@ void shard_archive_refresh(struct shard *shard);
 /* The oldest offset that readers can have (A13). Of an archived stream 0 until a worker has told
  * it, because only the archive can say that a record is gone. */
 uint64_t shard_first(const struct shard *shard);
+
+/* Whether to ask a worker now if the batch that ends at *out_end is a control batch
+ * (docs/decisions/0168-quiet-archived-shards.md). Without an answer it is due again after a pause. */
+bool shard_begin_look_back(struct shard *shard, uint64_t now_ms, uint64_t *out_end);
+/* The answer: [begin, end) is a control batch, or empty. */
+void shard_end_look_back(struct shard *shard, uint64_t begin, uint64_t end);

@@ -20,6 +20,7 @@ enum shard_task {
     SHARD_TASK_SCALING,
     SHARD_TASK_TRAFFIC,
     SHARD_TASK_SIZES,
+    SHARD_TASK_LOOK_BACK,
     SHARD_TASKS
 };
 

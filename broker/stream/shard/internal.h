@@ -45,6 +45,11 @@ struct shard_archive {
     uint64_t copy_start;      /* what the core was told last */
     struct log_point checked; /* the newest tip that the log was found to have */
     struct log_point start;   /* the log start's point, as it was read last */
+    struct {
+        uint64_t begin, end; /* these offsets hold no record */
+        uint64_t final_end;  /* the batch that ends there was not listed as a control batch */
+        uint64_t next_ms, pause_ms;
+    } look_back;
 };
 
 /* Memory that every received append uses again. */
@@ -165,6 +170,8 @@ void resign_check(struct shard *shard, const struct replica_view *view);
 /* NULL: nothing was told, or it is void. */
 const struct shard_archive *archive_told(const struct shard *shard);
 void archive_forget(struct shard *shard);
+/* No offset from there to the log start holds a record. */
+uint64_t archive_records_end(const struct shard *shard);
 
 /* resume.c */
 /* Whether the grant should wait for the producer table, as an install would keep that. */

@@ -38,7 +38,7 @@ static struct gap_source gap_source_of(const struct shard *shard)
                              .was_recovered = shard->generation > 0 || shard->log_generation > 0};
     log.history = replica_history(shard->replica, &log.history_count);
     /* In a quiet archived shard, readers that have all records stay there. */
-    uint64_t dropped_end = shard_log_dropped_end(shard->log);
+    uint64_t dropped_end = archive_records_end(shard);
     if (dropped_end < log.start && shard_retention(shard).local_s != 0) {
         log.control_below = log.start - dropped_end;
     }

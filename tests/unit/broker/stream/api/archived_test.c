@@ -1,4 +1,5 @@
 /* Calls about an archived stream: docs/internals/archive.md, A1, A7 and A12 to A15. */
+#include "broker/storage/log/private.h"
 #include "broker/stream/api/api.h"
 #include "broker/stream/api/workers.h"
 #include "lib/archive/local.h"
@@ -416,6 +417,30 @@ TEST(what_is_trimmed_during_a_seek_is_not_skipped)
     bench_close(&b);
 }
 
+TEST(a_position_in_the_archive_knows_the_control_batches_below_the_log)
+{
+    struct bench b;
+    bench_open(&b);
+    world_elect(&b.world, 1, 2);
+    world_elect(&b.world, 1, 3);
+    struct world_put put;
+    b.world.wall_ms += APART_MS;
+    world_put(&b.world, 1, world_batch(1, 0, 0, 9), &put);
+    world_settle(&b.world);
+    assert_int_equal(shard_retain(world_shard(&b.world, 1), BATCHES + 2), STATUS_OK);
+    world_settle(&b.world);
+    struct fake_call call;
+    start_resolve(&b, &call, WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON, 0);
+    worker_gives((struct bytes){0}, BATCHES + 1);
+    Weir__Position *position = weir__position__unpack(NULL, call.body.size, call.body.data);
+    assert_int_equal(position->offset, BATCHES + 1);
+    assert_int_equal(position->records_end, BATCHES);
+    assert_true(position->is_records_end_exact);
+    weir__position__free_unpacked(position, NULL);
+    fake_call_release(&call);
+    bench_close(&b);
+}
+
 /* ---- what workers tell ---- */
 
 static Weir__ShardStatusReply *status_of(struct bench *b)
@@ -471,5 +496,76 @@ TEST(a_worker_and_the_leader_tell_each_other_what_they_have)
     world_elect(&b.world, 2, 2);
     start(&b, &call, RPC_ARCHIVE_TELL, &tell.base);
     assert_int_equal(call.status, STATUS_NOT_LEADER);
+    bench_close(&b);
+}
+
+/* Returns how many questions then wait for a worker. */
+static unsigned tell_after(struct bench *b, uint64_t ms)
+{
+    fake_timers_fire(net_now_ms(NULL) + ms);
+    Weir__ArchiveTip tip = WEIR__ARCHIVE_TIP__INIT;
+    tip.end = BATCHES;
+    tip.epoch = 1;
+    tip.crc = b->header[BATCHES - 1].header_crc;
+    Weir__ArchiveTell tell = WEIR__ARCHIVE_TELL__INIT;
+    tell.shard = SHARD_ID;
+    tell.since_ms = SINCE_MS;
+    tell.tip = &tip;
+    struct fake_call call;
+    start(b, &call, RPC_ARCHIVE_TELL, &tell.base);
+    fake_call_release(&call);
+    return fake_worker_count();
+}
+
+static void worker_lists(uint64_t asked, uint64_t begin, uint64_t end)
+{
+    assert_int_equal(fake_worker_question()->message.offset, asked);
+    uint64_t gap[] = {begin, end};
+    Weir__ArchiveReadReply reply = WEIR__ARCHIVE_READ_REPLY__INIT;
+    reply.gaps = gap;
+    reply.n_gaps = 2;
+    reply.gaps_end = BATCHES;
+    fake_worker_reply(&reply, (struct bytes){0});
+}
+
+TEST(a_leader_asks_what_lies_below_its_log_until_it_finds_a_record)
+{
+    struct bench b;
+    bench_open(&b);
+    struct shard *shard = world_shard(&b.world, 1);
+    assert_int_equal(tell_after(&b, 0), 0);
+    shard->log->is_control_exact = false; /* as if 1.0 had trimmed it */
+    assert_int_equal(tell_after(&b, 0), 1);
+    fake_worker_fail(STATUS_UNAVAILABLE, "no");
+    assert_int_equal(tell_after(&b, 4999), 0);
+    assert_int_equal(tell_after(&b, 1), 1);
+    worker_gives((struct bytes){0}, 0); /* as 1.0 does */
+    assert_int_equal(tell_after(&b, 9999), 0);
+    assert_int_equal(tell_after(&b, 1), 1);
+    worker_lists(3, 2, 4);
+    worker_lists(1, 2, 4);
+    assert_int_equal(shard_count_records(shard, 1, LOG_START), 1);
+    assert_int_equal(tell_after(&b, APART_MS), 0);
+    assert_int_equal(shard_retain(shard, LOG_START + 1), STATUS_OK);
+    assert_int_equal(shard_count_records(shard, LOG_START, BATCHES), BATCHES - LOG_START);
+    bench_close(&b);
+}
+
+TEST(a_late_answer_hides_no_record)
+{
+    struct bench b;
+    bench_open(&b);
+    struct shard *shard = world_shard(&b.world, 1);
+    shard->log->is_control_exact = false;
+    assert_int_equal(tell_after(&b, 0), 1);
+    assert_int_equal(shard_retain(shard, LOG_START + 1), STATUS_OK);
+    worker_lists(3, 3, 4);
+    assert_int_equal(shard_count_records(shard, LOG_START, BATCHES), BATCHES - LOG_START);
+
+    shard->log->is_control_exact = false;
+    assert_int_equal(tell_after(&b, APART_MS), 1);
+    world_elect(&b.world, 2, 2);
+    worker_lists(4, 4, 5);
+    assert_int_equal(fake_worker_count(), 0);
     bench_close(&b);
 }
