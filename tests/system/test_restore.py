@@ -6,6 +6,7 @@ import shlex
 import shutil
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -251,6 +252,23 @@ def test_an_archived_backlog_is_counted_exactly(archive):
         archive.wait("a count without the store", lambda: visible("tasks") > 60, seconds=15)
     cluster.local("start", "archivist-1")
     wait_counts(archive, "orders/tasks", visible=60)
+
+
+def test_many_searches_of_an_absent_archive_hold_up_no_queue(archive):
+    cluster, records = archive.cluster, archive.create("orders", shards=32)
+    cluster.create("plain", 1)
+    records.put(200)
+    Records(archive, "plain").put(1)
+    records.wait_dropped()
+    queues = [f"orders/tasks-{number}" for number in range(50)]
+    for queue in *queues, "plain/tasks":
+        cluster.run("weir", "queue", "create", queue, "--from", "trim-horizon")
+    cluster.local("term", "archivist-1")
+    with ThreadPoolExecutor(len(queues)) as pool:
+        counts = pool.map(lambda queue: cluster.json("weir", "queue", "describe", queue).get("visible", 0), queues * 2)
+        time.sleep(1)
+        assert cluster.json("weir", "queue", "describe", "plain/tasks")["visible"] == 1
+        assert min(counts) >= 200
 
 
 @pytest.mark.cluster(deliveries=1)

@@ -48,10 +48,10 @@ struct ledgers {
     struct list requests; /* outgoing_call.node: not started yet */
     struct list spare_calls;
     uint32_t spare_count;
-    size_t waiting_bytes;                           /* of calls that no core has yet */
-    uint32_t stream_reads, stream_polls, gap_lists; /* under way */
-    uint64_t source_count;                          /* streams.h */
-    uint64_t memory_bytes;                          /* of all cores at the last tick */
+    size_t waiting_bytes; /* of calls that no core has yet */
+    uint32_t stream_reads, archive_reads, stream_polls, gap_lists; /* under way */
+    uint64_t source_count;                                         /* streams.h */
+    uint64_t memory_bytes;       /* of all cores at the last tick */
     uint64_t memory_share_bytes; /* if that is too much: what each part may have */
     struct cache cache;
     struct coder coder;

@@ -50,19 +50,31 @@ static void note_failure(struct leadership *l, struct source *source, enum statu
     source->failed_ms = ledgers_now_ms(l->set);
 }
 
+static bool may_need_archive(const struct source *source, enum rpc_method method,
+                             const ProtobufCMessage *message)
+{
+    if (method == RPC_READ) {
+        return ((const Weir__Read *)message)->offset < source->local_start;
+    }
+    return method == RPC_RESOLVE && (source->local_start != 0 || source->measured_us == 0);
+}
+
 /* NULL: not now, and the core will ask again. */
 static struct outgoing_call *ask(struct leadership *l, struct source *source,
                                  enum rpc_method method, const ProtobufCMessage *message)
 {
+    /* Calls that wait for an absent archive must leave room for the others. */
+    uint32_t *under_way =
+        may_need_archive(source, method, message) ? &l->set->archive_reads : &l->set->stream_reads;
     struct outgoing_call *call =
-        l->set->stream_reads < READS_MAX ? requests_add(l, source->shard, method, message) : NULL;
+        *under_way < READS_MAX ? requests_add(l, source->shard, method, message) : NULL;
     if (call == NULL) {
         l->retries_read = true;
         return NULL;
     }
     call->owner = source;
     call->call.any_replica = true;
-    requests_count_in(call, &l->set->stream_reads);
+    requests_count_in(call, under_way);
     return call;
 }
 
