@@ -54,6 +54,7 @@ static void find_time_column(struct planner *planner, struct input_rows *input,
             "declare it TIMESTAMP, which also reads seconds or milliseconds since 1970, or compute one: t AS TO_TIMESTAMP(…)",
             "the column of a WATERMARK must be a TIMESTAMP");
     } else if (column) {
+        planner->has_local_event_time |= column->zone != NULL;
         input->event_time = *clause;
         input->time_column = (size_t)(column - input->rows.columns);
     }

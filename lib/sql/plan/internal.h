@@ -161,7 +161,8 @@ struct planner {
     struct input_rows *inputs; /* as plan.inputs */
     /* As bits: those that are read as streams; as tables; as tables by event time. */
     uint32_t stream_inputs, table_inputs, awaited_inputs;
-    struct op *watermark; /* NULL: no query needs event time yet */
+    struct op *watermark;      /* NULL: no query needs event time yet */
+    bool has_local_event_time; /* some event time may be a local time */
     const struct select
         *only_result; /* nothing else leaves the application; NULL: something does */
     bool has_unix_seconds, has_unix_ms; /* some UNIX_TIMESTAMP has this unit */

@@ -421,6 +421,8 @@ static struct rising *find_rising(struct query *query)
         if (!time || time->type.kind != TYPE_TIMESTAMP) {
             return time ? all : NULL;
         }
+        query->planner->has_local_event_time |=
+            column_zone(&query->binder, binder->time, time->type) != NULL;
     }
     for (size_t i = 0; i < query->result_count; i++) {
         all[i] = rising_of(binder, query->results[i].node);

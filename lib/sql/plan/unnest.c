@@ -123,6 +123,7 @@ bool plan_unnest(struct planner *planner, const struct source *join, struct rela
             "write CAST(… AS ARRAY<type>), or declare the column as weir sql discover prints it",
             "the elements of an undeclared array are text, in which 9 is more than 10");
     }
+    bool has_local_times = column_zone(&binder, join->right->array, array->type) != NULL;
     if (!relation_pipe(planner, rows,
                        unnest_new(&planner->plan->arena, rows->width, array,
                                   join->join == JOIN_LEFT, has_unnest(planner->plan)))) {
@@ -135,6 +136,7 @@ bool plan_unnest(struct planner *planner, const struct source *join, struct rela
             return false;
         }
         column->is_hidden = true;
+        column->zone = i == 0 && has_local_times ? &uncertain_zone : NULL;
     }
     return name_columns(planner, join->right, array->type, rows);
 }

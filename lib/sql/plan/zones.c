@@ -90,7 +90,8 @@ static const struct node *passed_zone(const struct binder *binder, const struct 
             continue;
         }
         const struct node *own = local_zone(binder, argument);
-        bool is_of_row = is_among(node->name, " CASE COALESCE GREATEST LEAST NULLIF ");
+        bool is_of_row = is_among(node->name, " CASE COALESCE NULLIF ") ||
+                         is_call(node, "GREATER OF") || is_call(node, "LESSER OF");
         bool is_of_other_row = is_among(node->name, " FIRST_VALUE LAST_VALUE NTH_VALUE LAG ");
         if ((own && !is_of_row && !(is_of_other_row && own->kind == NODE_LITERAL)) ||
             (values++ > 0 && own != zone && !(own && zone && is_zone(binder, zone, own)))) {
@@ -180,15 +181,32 @@ static bool is_whole_days(const struct node *node)
            node->value.integer % MS_DAY == 0;
 }
 
+/* The `t` of STEP(t - origin BY size) + origin, as which DATE_BIN and weeks are defined; else NULL. */
+static const struct node *binned_time(const struct node *node)
+{
+    static const char *const calls[] = {"+", "STEP", "-"};
+    bool is_built_in = false;
+    for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
+        if (!is_call(node, calls[i]) || node->arguments.count != 2) {
+            return NULL;
+        }
+        is_built_in |= node->is_built_in;
+        node = node->arguments.list[0];
+    }
+    return is_built_in ? node : NULL;
+}
+
 static bool is_shift(const struct node *node)
 {
-    return (is_call(node, "+") || is_call(node, "-")) && node->arguments.count == 2;
+    return (is_call(node, "+") || is_call(node, "-")) && node->arguments.count == 2 &&
+           !binned_time(node);
 }
 
 /* The index of the time among the operands of a shift. */
 static size_t shifted_operand(const struct node *node)
 {
-    return is_call(node, "+") && node->arguments.list[0]->type.kind == TYPE_INTERVAL;
+    const struct node *first = node->arguments.list[0];
+    return is_call(node, "+") && (first->type.kind == TYPE_INTERVAL || is_call(first, "*"));
 }
 
 /* Whether adding `ms` removes the offset of the zone, and that has no summer time. */
@@ -212,6 +230,11 @@ static bool removes_offset(struct planner *planner, double ms, const struct node
 static const struct node *shifted_zone(const struct binder *binder, const struct node *node)
 {
     const struct node *zone = local_zone(binder, node->arguments.list[shifted_operand(node)]);
+    if (!zone && is_call(node, "+") && shifted_operand(node) == 0 &&
+        !is_call(node->arguments.list[1], "*")) {
+        /* The first operand may be a computed interval. */
+        return local_zone(binder, node->arguments.list[1]) ? &uncertain_zone : NULL;
+    }
     double sum_ms = 0;
     for (; zone && is_shift(node) && plan_spend(binder->planner, 1);
          node = node->arguments.list[shifted_operand(node)]) {
@@ -229,6 +252,27 @@ static const struct node *shifted_zone(const struct binder *binder, const struct
     return zone;
 }
 
+/* Of ROWTIME, and so of the bounds of windows. */
+static const struct node *row_time_zone(const struct binder *binder)
+{
+    bool is_event_time = binder->relation && binder->relation->own_time;
+    return is_event_time && binder->planner->has_local_event_time ? &uncertain_zone : NULL;
+}
+
+/* Of a column, a member of one, or an alias. */
+static const struct node *named_zone(const struct binder *binder, const struct node *node)
+{
+    const struct visible *column = name_resolve(binder, node, true);
+    if (column) {
+        return column->is_rowtime ? row_time_zone(binder) : column->zone;
+    }
+    const struct node *member = member_access(binder, node);
+    const struct node *meant = member ? member : aliased_node(binder, binder->aliases, node);
+    struct binder plain = *binder;
+    plain.aliases = NULL;
+    return meant ? local_zone(&plain, meant) : NULL;
+}
+
 static const struct node *find_local_zone(const struct binder *binder, const struct node *node)
 {
     while (node->kind == NODE_CALL && node->arguments.count > 0 &&
@@ -237,7 +281,8 @@ static const struct node *find_local_zone(const struct binder *binder, const str
         if (is_shift(node)) {
             return shifted_zone(binder, node);
         }
-        node = node->arguments.list[0];
+        const struct node *binned = binned_time(node);
+        node = binned ? binned : node->arguments.list[0];
     }
     for (const struct parameter *p = binder->parameters; p && node->kind == NODE_NAME;
          p = p->next) {
@@ -246,8 +291,14 @@ static const struct node *find_local_zone(const struct binder *binder, const str
         }
     }
     if (node->kind == NODE_NAME && binder->relation && !binder->parameters) {
-        const struct visible *column = name_resolve(binder, node, true);
-        return column ? column->zone : NULL;
+        return named_zone(binder, node);
+    }
+    if (is_call(node, "ROW TIME")) {
+        return row_time_zone(binder);
+    }
+    if (is_call(node, "FORMAT TIME") && node->arguments.count == 3 &&
+        !is_utc(node->arguments.list[2])) {
+        return &uncertain_zone;
     }
     if (!is_call(node, "AT TIME ZONE")) {
         const struct statement *function = find_function(binder->planner, node);
