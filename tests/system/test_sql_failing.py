@@ -193,6 +193,61 @@ def test_rows_of_other_outputs_need_no_consent(own_cluster):
     assert max(sums_of(c, "r").values()) == 1 and "both versions" not in c.log("analyst-1")
 
 
+ERRORS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT ERROR_NAME FROM error_stream;"
+
+
+@pytest.mark.parametrize(("keeps_state", "errors"), [(False, 1), (False, 0), (True, 1)])
+def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_state, errors):
+    c = own_cluster
+    sql = f"""{SHARED} {ERRORS} CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
+        CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
+    for name in "efopqrs":
+        c.create(name, 1)
+    c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(1)} for k in [0, *["bad"] * errors, 1]))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts"))
+    wait_for("open windows", 60, lambda: describe(c)["counts"]["read"] == 2 + errors and len(rows_of(c, "r")) == errors)
+    sql = sql if keeps_state else sql.replace("TRUE", "k >= 0").replace("'5' SECOND", "'6' SECOND")
+    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y", "us")).stderr
+    assert not finish(c, 2)
+    is_repeated = len(rows_of(c, "r")) > errors
+    assert ("errors from shortly before" in warnings, "both versions" in c.log("analyst-1")) == (not keeps_state, is_repeated)
+    wait_for("the report", 60, lambda: ("both versions" in describe(c)["trouble"]) == is_repeated)
+
+
+ARRIVALS = """CREATE TABLE e (k INT, ts TIMESTAMP(3), pt AS PROCTIME());
+    CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, COUNT(*) AS n FROM e GROUP BY k, TUMBLE(pt, INTERVAL '%s' SECOND);"""
+ROWS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT k FROM e;"
+RENAME = ("STREAM r ", "STREAM renamed ")
+# An update that rewinds for `o`, another output, and the change that gives this one new marks.
+REWINDS = {
+    "short": (ARRIVALS % 50, ARRIVALS % 7, ROWS, RENAME),
+    "stateless": (ARRIVALS % 50, ARRIVALS.partition("COUNT")[0] + "1 AS n FROM e;", ROWS, RENAME),
+    "errors": (SHARED % "x", SHARED % "y", ERRORS, RENAME),
+    "time": (ARRIVALS % 600, ARRIVALS % 180, ROWS.replace("k FROM", "ts AS ROWTIME, k FROM"), ("ts AS", "ts - INTERVAL '1' HOUR AS")),
+}
+
+
+@pytest.mark.parametrize("case", REWINDS)
+def test_a_rewind_repeats_no_row_of_another_output(own_cluster, case):
+    c, (before, after, other, change) = own_cluster, REWINDS[case]
+
+    def pass_row(k):  # and an error
+        c.run("weir", "put", "e", stdin=lines({"k": key, "ts": stamp(k)} for key in (k, "bad")))
+        wait_for("the row", 60, lambda: describe(c)["counts"]["read"] >= 2 * k and len(rows_of(c, "r")) >= k)
+
+    for name in "eopqr":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=before + other)
+    pass_row(1)
+    c.local("term", "analyst-1")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=after + other.replace(*change))
+    c.local("start", "analyst-1")
+    pass_row(2)
+    assert len(rows_of(c, "r")) == 2
+    if case in ("short", "stateless"):
+        wait_for("each record", 60, lambda: sums_of(c, "o").keys() == {1, 2})
+
+
 def test_shared_windows_that_have_closed_need_no_consent(own_cluster):
     c, window = own_cluster, "SELECT k, COUNT(*) AS n FROM e GROUP BY k, TUMBLE(pt, INTERVAL '%d' SECOND)"
     sql = f"""CREATE TABLE e (k INT, pt AS PROCTIME()); CREATE TABLE y (k INT, n BIGINT); INSERT INTO y {window % 2};

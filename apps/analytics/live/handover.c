@@ -19,56 +19,6 @@ struct comparison {
         may_skip; /* all outputs with a shape.opener, which they may share, allow it: see can_skip() */
 };
 
-struct change {
-    bool rereads, rewinds;
-    bool renews;        /* the output's marks would hide rows */
-    bool has_new_front; /* event time is computed from other rows or values */
-    bool repeats;       /* records of rows that were given may come in further ones */
-    bool adds_late_rows;
-};
-
-/* A sort changes, or windows beside or behind others: no time divides closed results from open ones. */
-static bool regroups(const struct shape *a, const struct shape *b)
-{
-    return shape_changes_branches(a, b) || shape_starts_delaying(a, b) ||
-           (a->windows > 0 && a->holders != b->holders &&
-            (a->windows > 1 || b->windows > 1 || a->has_sort));
-}
-
-static struct change change_of(const struct shape *a, const struct shape *b, bool has_new_mapping,
-                               bool rekeys)
-{
-    bool clocks = a->clocks != b->clocks,
-         holders = a->holders != b->holders || shape_changes_branches(a, b);
-    bool has_new_rows = a->front != b->front || (has_new_mapping && b->clock_count > 0);
-    bool front = has_new_rows && a->clock_rows != b->clock_rows;
-    bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping || rekeys);
-    /* With several clocks, one WITHIN may be longer although their sum is not. */
-    bool withins = b->clock_count > 1 && a->withins != b->withins;
-    /* Event time may now be behind the output's mark. */
-    bool goes_back = clocks || front || withins || b->within_ms > a->within_ms;
-    bool overtakes = a->overtakes || b->overtakes;
-    bool is_longer = b->window_ms > a->window_ms;
-    /* Then the open window of the old text lies within that of the new one. */
-    bool is_multiple = a->windows == 1 && b->windows == 1 && !overtakes && is_longer &&
-                       a->window_ms > 0 && b->window_ms % a->window_ms == 0 &&
-                       (b->first_end_ms - a->first_end_ms) % a->window_ms == 0;
-    struct change change = {.has_new_front = front && !clocks,
-                            .adds_late_rows =
-                                clocks || front || withins || b->within_ms < a->within_ms};
-    change.rereads = goes_back || change.adds_late_rows || holders || gates || has_new_rows ||
-                     a->gates != b->gates || a->keepers != b->keepers;
-    change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
-                     (a->windows > 0 &&
-                      (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));
-    change.renews = goes_back || (b->has_window_starts && (is_longer || regroups(a, b))) ||
-                    (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
-    change.repeats =
-        regroups(a, b) || b->within_ms > a->within_ms ||
-        (change.rewinds && (change.renews || gates || (holders && a->has_window_starts)));
-    return change;
-}
-
 /* The old output that has the identity of this one, or else its target. SIZE_MAX: there is none. */
 static size_t find_before(const struct handover_update *update, const struct plan_output *output,
                           bool *out_is_same)
@@ -98,7 +48,7 @@ struct output_pair {
     size_t old; /* as find_before() */
     bool is_same;
     struct shape a, b;
-    struct change change;
+    struct shape_change change;
     enum timeline timeline;
     bool has_watermark;   /* as its only clock, in both */
     bool shortens_within; /* and nothing else moves event time */
@@ -175,7 +125,7 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
         p.timeline = compare_timelines(c, &p);
         p.shortens_within = !c->has_new_mapping && shape_shortens_within(&p.a, &p.b);
     }
-    p.change = change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
+    p.change = shape_change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
     p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
                         !p.a.has_row_driven && !p.b.has_row_driven;
     for (size_t i = 0; p.are_keyed_alike && i < p.a.keyed_count; i++) {
@@ -305,8 +255,8 @@ static bool is_exact(const struct comparison *c, const struct output_pair *p)
     }
     bool keeps_time =
         p->has_watermark || !a->clock || (continues_clock(c, p) && a->gates == b->gates);
-    return keeps_time &&
-           (closes_alike(p) || (overlap_ms(p) <= 1 && b->keyed_count == 0 && !regroups(a, b)));
+    return keeps_time && (closes_alike(p) ||
+                          (overlap_ms(p) <= 1 && b->keyed_count == 0 && !shape_regroups(a, b)));
 }
 
 /* By shard, an output without state has other producer identities than one with state. */
@@ -351,13 +301,28 @@ static bool may_reject_held(const struct output_pair *p)
     return p->change.rewinds && p->change.adds_late_rows && p->b.clock_count > 0;
 }
 
+/* A clock that has a predecessor does not pass the rows that this had buffered. */
+static bool adds_late_rows(const struct comparison *c, const struct output_pair *p)
+{
+    return p->change.rewinds && p->change.adds_late_rows &&
+           !(c->update->has_snapshots && (p->has_watermark || p->shortens_within) &&
+             p->timeline != TIMELINE_OTHER);
+}
+
+/* Whether the output needs no rewind, and has no marks that would hide the rows of another one's. */
+static bool repeats_in_rewind(const struct output_pair *p, bool is_updating)
+{
+    return p->old != SIZE_MAX && !is_updating && !p->change.rewinds &&
+           (!p->is_same || p->change.renews);
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
-    uint32_t rewinding = 0, errors = 0;
-    bool is_traced = plan_diff(&diff, true), may_reject = false;
+    uint32_t rewinding = 0, unmarked = 0, isolated = 0, errors = 0;
+    bool is_traced = plan_diff(&diff, true), may_reject = false, rejects = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
@@ -385,8 +350,13 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
         may_reject |= may_reject_held(&p);
+        rejects |= adds_late_rows(c, &p);
+        unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
+        isolated |= (uint32_t)(diff.streams[plan->outputs[i].stream] != SIZE_MAX) << i;
         errors |= (uint32_t)p.b.has_errors << i;
     }
+    out->undrained_errors = may_reject && rejects ? errors & ~isolated : 0;
+    out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
         drain_plan(&diff, outputs, &out->drain);
@@ -450,14 +420,6 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
                        : handover_generation(handover->generations, p->old);
 }
 
-/* A clock that has a predecessor does not pass the rows that this had buffered. */
-static bool adds_late_rows(const struct comparison *c, const struct output_pair *p)
-{
-    return p->change.rewinds && p->change.adds_late_rows &&
-           !(c->update->has_snapshots && (p->has_watermark || p->shortens_within) &&
-             p->timeline != TIMELINE_OTHER);
-}
-
 bool handover_plan(const struct handover_update *update, struct handover *handover,
                    struct transition *transition, struct sql_errors *warnings)
 {
@@ -484,7 +446,8 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         const struct plan_output *output = &plan->outputs[i];
         bool renews = (repeats_errors || may_reject) && shape_of(&c.after, output).has_errors;
         generations[i] = renews ? update->version : generations[i];
-        if (renews && repeats_errors) {
+        /* The worker skips a drain that would overlap if its outputs are empty. */
+        if (renews && (repeats_errors || (transition->repeating && transition->undrained_errors))) {
             sql_error_add(
                 warnings, output->target_place, NULL,
                 "warning: rows buffered by the old version may be late for the new one; to report each of them, errors from shortly before the update may be repeated");
@@ -574,6 +537,8 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
     for (size_t i = 0; i < update->after->output_count; i++) {
         size_t stream = update->after->outputs[i].stream;
         const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
+        bool is_updating = update->after->streams[stream].is_updating;
+        bool is_unmarked = repeats_in_rewind(&p, is_updating);
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, &p, i);
         } else if (p.b.opener && c.may_skip) {
@@ -588,9 +553,12 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
                 .until_ms = closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms)};
-        } else if (p.b.has_errors && may_reject && !rejects && p.is_same && !p.change.renews &&
-                   !update->after->streams[stream].is_updating) {
-            /* It has new marks only in case the snapshot is missing. */
+        } else if (is_unmarked && !p.b.has_errors) {
+            out->outputs[out->count++] =
+                (struct closed_output){.stream = stream, .until_ms = TIME_NEVER};
+        } else if (p.b.has_errors && !rejects && !p.change.renews && !is_updating &&
+                   (p.is_same ? may_reject : is_unmarked && p.a.has_errors)) {
+            /* It has new marks only for its name, or in case the snapshot is missing. */
             out->outputs[out->count++] = (struct closed_output){
                 .stream = stream, .until_ms = last_ms[update->before->outputs[p.old].stream]};
         }

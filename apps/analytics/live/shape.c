@@ -381,3 +381,44 @@ bool shape_shortens_within(const struct shape *before, const struct shape *after
            before->front == after->front &&
            operator_reach(after->clock, 0) < operator_reach(before->clock, 0);
 }
+
+bool shape_regroups(const struct shape *a, const struct shape *b)
+{
+    return shape_changes_branches(a, b) || shape_starts_delaying(a, b) ||
+           (a->windows > 0 && a->holders != b->holders &&
+            (a->windows > 1 || b->windows > 1 || a->has_sort));
+}
+
+struct shape_change shape_change_of(const struct shape *a, const struct shape *b,
+                                    bool has_new_mapping, bool rekeys)
+{
+    bool clocks = a->clocks != b->clocks,
+         holders = a->holders != b->holders || shape_changes_branches(a, b);
+    bool has_new_rows = a->front != b->front || (has_new_mapping && b->clock_count > 0);
+    bool front = has_new_rows && a->clock_rows != b->clock_rows;
+    bool gates = a->has_gates && (a->gates != b->gates || has_new_mapping || rekeys);
+    /* With several clocks, one WITHIN may be longer although their sum is not. */
+    bool withins = b->clock_count > 1 && a->withins != b->withins;
+    /* Event time may now be behind the output's mark. */
+    bool goes_back = clocks || front || withins || b->within_ms > a->within_ms;
+    bool overtakes = a->overtakes || b->overtakes;
+    bool is_longer = b->window_ms > a->window_ms;
+    /* Then the open window of the old text lies within that of the new one. */
+    bool is_multiple = a->windows == 1 && b->windows == 1 && !overtakes && is_longer &&
+                       a->window_ms > 0 && b->window_ms % a->window_ms == 0 &&
+                       (b->first_end_ms - a->first_end_ms) % a->window_ms == 0;
+    struct shape_change change = {.has_new_front = front && !clocks,
+                                  .adds_late_rows =
+                                      clocks || front || withins || b->within_ms < a->within_ms};
+    change.rereads = goes_back || change.adds_late_rows || holders || gates || has_new_rows ||
+                     a->gates != b->gates || a->keepers != b->keepers;
+    change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
+                     (a->windows > 0 &&
+                      (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));
+    change.renews = goes_back || (b->has_window_starts && (is_longer || shape_regroups(a, b))) ||
+                    (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
+    change.repeats =
+        shape_regroups(a, b) || b->within_ms > a->within_ms ||
+        (change.rewinds && (change.renews || gates || (holders && a->has_window_starts)));
+    return change;
+}

@@ -83,3 +83,18 @@ bool shape_starts_delaying(const struct shape *before, const struct shape *after
 
 /* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
 bool shape_shortens_within(const struct shape *before, const struct shape *after);
+
+/* A sort changes, or windows beside or behind others: no time divides closed results from open ones. */
+bool shape_regroups(const struct shape *a, const struct shape *b);
+
+struct shape_change {
+    bool rereads, rewinds;
+    bool renews;        /* the output's marks would hide rows */
+    bool has_new_front; /* event time is computed from other rows or values */
+    bool repeats;       /* records of rows that were given may come in further ones */
+    bool adds_late_rows;
+};
+
+/* From the old shape `a` to the new one. */
+struct shape_change shape_change_of(const struct shape *a, const struct shape *b,
+                                    bool has_new_mapping, bool rekeys);

@@ -217,8 +217,8 @@ static bool check_repeats(struct run *run)
     if (cause && !repeats_allowed_in(run, outputs, cause)) {
         return false;
     }
-    if (cause && run->has_quiet_outputs) { /* only a drain could cause repeats */
-        run->runner->transition = (struct transition){0};
+    if (cause && run->has_quiet_outputs) { /* only a drain could repeat results */
+        repeats_skip_drain(run);
     }
     return true;
 }

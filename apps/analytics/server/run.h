@@ -198,6 +198,8 @@ void migration_release(struct migration *migration);
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 /* The same for a step that concerns only these outputs, a bit for each. */
 NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
+/* With run.has_quiet_outputs: the update rewinds instead. Reports it if that repeats errors. */
+void repeats_skip_drain(struct run *run);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
