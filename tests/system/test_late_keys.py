@@ -48,14 +48,17 @@ class Delivery:
     def counted(self, outcome="delivered"):
         return wait_for("the batch", 120, lambda: json.loads(self.rig.ctl("describe", self.name, "--json").stdout)["counts"][outcome])
 
-    def repeat(self, is_late=True, is_lost=False):
+    def repeat(self, is_lost=False):
         late = self.restart(is_lost)
         self.counted()
-        self.store.objects.update(late if is_late else {})
+        self.store.objects.update(late)
 
     def health_says(self, text):
         wait_for(text, 90, lambda: any(self.name in finding and text in finding for finding in map(
             str, json.loads(self.rig.cluster.run("weirctl", "health", "--json", check=False).stdout)["findings"])))
+
+    def has_warned(self):
+        return f"{self.name}: it goes on, but may have" in self.rig.cluster.log("delivery-1")
 
     def ids(self):
         return [json.loads(line)["id"] for line in self.store.lines("raw/data/")]
@@ -197,8 +200,10 @@ def test_another_record_fails_its_conversion(delivery, stuck):
     assert delivery.failed_ids() == {1, 2}
 
 
-@pytest.mark.parametrize("directory", ["!{timestamp:yyyy}/", "!{timestamp:HH/mm/ss}/"], ids=["one_directory", "two_directories"])
-def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, directory):
+@pytest.mark.parametrize("directory, read_error",
+                         [("!{timestamp:yyyy}/", None), ("!{timestamp:HH/mm/ss}/", None), ("!{timestamp:yyyy}/", (500, "InternalError"))],
+                         ids=["one_directory", "two_directories", "failed_listing"])
+def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, directory, read_error):
     name, delivery.keys[1] = delivery.name, None
     rig.cluster.create(name, shards=1)
     rig.put(name, RECORDS[:1])
@@ -207,8 +212,12 @@ def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, dire
     rig.ctl("create", name, "--stream", name, *delivery.options, "--interval", "3s", "--prefix", f"data/{directory}",
             "--error-prefix", "errors/!{firehose:error-output-type}/")
     rig.waits(name, "InternalError")
-    delivery.keys[1] = "a"
-    delivery.repeat(is_late=False, is_lost=True)
+    delivery.keys[1], delivery.store.read_error = "a", read_error
+    delivery.restart(is_lost=True)
+    if read_error:
+        wait_for("the listing", 60, lambda: 1 in delivery.ids() or "earlier attempt's object" in rig.ctl("describe", name, "--json").stdout)
+        delivery.store.read_error = None
+    delivery.counted()
     assert delivery.ids() == [1, 2]
 
 
@@ -230,6 +239,80 @@ def test_release_1_0_has_begun(delivery, cluster, key, ids):
     delivery.keys[2] = key
     delivery.repeat()
     assert delivery.ids() == ids
+
+
+def test_an_equal_object_of_1_0_is_kept(delivery, cluster):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.start("--prefix", "data/")
+    delivery.repeat()
+    assert (delivery.ids(), delivery.has_warned()) == ([1, 2], False)
+
+
+@pytest.mark.parametrize("successors", [1, 2])
+def test_a_late_upload_of_1_0_loses_no_record(delivery, cluster, successors):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.keys[2] = None
+    delivery.start("--prefix", "data/")
+    cluster.local("kill", "delivery-1")
+    late, delivery.store.objects, delivery.keys[2] = delivery.store.objects, {}, "b"
+    delivery.stuck = delivery.stuck if successors == 2 else None
+    cluster.local("start", "delivery-1")
+    if successors == 2:
+        wait_for("the next attempt", 60, delivery.ids)
+        delivery.restart(is_lost=True)
+    delivery.counted()
+    delivery.store.objects.update(late)
+    assert delivery.ids() == [1, 1, 2]
+    delivery.health_says("1.0 left the batch unfinished")
+
+
+def test_a_partition_that_only_1_0_had_is_reported(delivery, cluster):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.start(*PARTITIONED)
+    delivery.keys[1] = "c"
+    delivery.repeat()
+    assert (delivery.ids(), delivery.has_warned()) == ([1, 1, 2], True)
+
+
+def test_a_late_redrive_of_1_0_loses_no_record(delivery, rig, cluster):
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    delivery.keys = {1: None, 2: None}
+    rig.deliver(delivery.name, RECORDS, *delivery.options, "--prefix", "data/")
+    wait_for("the errors", 60, delivery.failed_ids)
+    delivery.keys[1] = "a"
+    wait_for("an upload", 60, lambda: rig.ctl("redrive", delivery.name, check=False).returncode and delivery.ids())
+    cluster.local("restart", "delivery-1")
+    late = {key: delivery.store.objects.pop(key) for key in list(delivery.store.objects) if key.startswith("raw/data/")}
+    delivery.keys[2], delivery.stuck = "b", None
+    wait_for("the redrive", 60, lambda: not rig.ctl("redrive", delivery.name, check=False).returncode)
+    delivery.store.objects.update(late)
+    assert delivery.ids() == [1, 1, 2]
+
+
+def test_an_orderly_upgrade_reports_nothing(delivery, rig, cluster):
+    def slowly(row):
+        calls.append(row)
+        time.sleep(1.5)
+        return row
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+    calls, delivery.change, delivery.stuck = [], slowly, None
+    rig.deliver(delivery.name, RECORDS, *delivery.options, "--prefix", "data/")
+    wait_for("a batch is under way", 60, lambda: calls)
+    cluster.local("restart", "delivery-1")
+    delivery.keys[3] = "c"
+    rig.put(delivery.name, [{"id": 3}])
+    wait_for("the next batch", 60, lambda: 3 in delivery.ids())
+    assert (delivery.ids(), delivery.has_warned()) == ([1, 2, 3], False)
+
+
+def test_a_move_to_a_function_is_not_taken_for_1_0(delivery, rig, subscribers):
+    rig.ctl("target", "update", f"{delivery.name}-f", "--function", subscribers(lambda r: 503 if delivery.stuck else delivery.respond(r)).url)
+    rig.deliver(delivery.name, RECORDS, "--target", delivery.name, "--bucket", "rwa", "--prefix", "data/")
+    rig.waits(delivery.name, "no bucket rwa")
+    rig.ctl("update", delivery.name, *delivery.options)
+    rig.waits(delivery.name, "503")
+    delivery.repeat()
+    assert (delivery.ids(), delivery.has_warned()) == ([1, 2], False)
 
 
 def test_the_search_for_an_object_of_1_0_waits(delivery, cluster):

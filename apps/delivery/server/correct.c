@@ -178,6 +178,13 @@ static uint32_t checksum_of_input(const struct course *c)
     return crc;
 }
 
+static void note_unstored(struct window_note *note)
+{
+    if (note->function != WINDOW_OLD_RESULTS) {
+        note->function = WINDOW_ANY_RESULTS;
+    }
+}
+
 /* Into c->moved. NOT_FOUND: there are none, or they are lost, and *results is cleared. UNAVAILABLE. */
 static enum status load_results(struct course *c, struct window_results *results,
                                 struct error *error)
@@ -190,7 +197,7 @@ static enum status load_results(struct course *c, struct window_results *results
     set_moved(c, loaded);
     if (status == STATUS_NOT_FOUND) {
         *results = (struct window_results){0};
-        c->note.function = WINDOW_ANY_RESULTS;
+        note_unstored(&c->note);
         transfer_warn_of_repeats(&c->transfer, "the function's results or their records are lost");
     }
     return status;
@@ -262,12 +269,14 @@ static bool note_results(struct course *c)
     }
     c->was_unstored = false;
     if (note->function == WINDOW_NO_FUNCTION && has_function(c)) {
-        note->function = t->is_repeated ? WINDOW_ANY_RESULTS : WINDOW_SAME_RESULTS;
+        note->function = t->is_repeated ? WINDOW_OLD_RESULTS : WINDOW_SAME_RESULTS;
     }
     if (note->function != WINDOW_NO_FUNCTION && !window_has_results(&note->results)) {
         bool is_stored = !table_waits_for_backup(t) &&
                          results_store(c->lane, checksum_of_input(c), t->bundle, &note->results);
-        note->function = is_stored ? note->function : WINDOW_ANY_RESULTS;
+        if (!is_stored) {
+            note_unstored(note);
+        }
         if (atomic_load(t->stop) || !lane_store_note(c->lane, note)) {
             return false;
         }
@@ -277,6 +286,7 @@ static bool note_results(struct course *c)
     }
     CHECK(window_may_send(note));
     t->has_same_results = note->function == WINDOW_SAME_RESULTS;
+    t->has_old_results = note->function == WINDOW_OLD_RESULTS;
     return true;
 }
 
@@ -333,6 +343,9 @@ static bool move_to(struct course *c, struct plan *plan)
     }
     if (waiting == WINDOW_ERRORS && has_function(c)) {
         note.moves[note.move_count - 1].checksum = checksum_of_errors(t->bundle);
+    }
+    if (note.function == WINDOW_NO_FUNCTION && plan->spec.function[0] != '\0') {
+        note.function = WINDOW_SAME_RESULTS; /* or the next worker would take it for one of 1.0 */
     }
     if (!lane_store_note(c->lane, &note)) {
         return false;
@@ -422,7 +435,7 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
     for (size_t i = 0; i < c.gathered_count; i++) {
         c.gathered[i] = lane->sent.groups[i].records;
     }
-    c.was_unstored = c.note.function == WINDOW_ANY_RESULTS && !window_has_results(&c.note.results);
+    c.was_unstored = c.note.function >= WINDOW_ANY_RESULTS && !window_has_results(&c.note.results);
     struct retry retry = {0};
     while (!atomic_load(&lane->stop)) {
         c.is_ready = c.is_ready || make_ready(&c);

@@ -157,6 +157,9 @@ static enum status find_without_digest(const struct sending *s, const struct tar
     if (status != STATUS_OK) {
         out->size = 0;
     }
+    if (status == STATUS_NOT_FOUND && s->transfer->has_old_results) {
+        return error_set(error, status, "a worker of release 1.0 left the batch unfinished");
+    }
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 

@@ -426,13 +426,18 @@ static void begin_part(struct transfer *t, enum window_part part)
     atomic_store(&t->failure, OBJECTS_NOT_SENT);
 }
 
+/* A late object of 1.0 may lack records that are not among the errors either, so it must replace
+ * nothing. A redrive cannot know who has tried before. */
 static void digest_groups(struct transfer *t)
 {
+    bool may_meet_1_0 =
+        t->has_old_results || (t->lane == NULL && t->plan->spec.function[0] != '\0');
     for (size_t i = 0; i < t->group_count; i++) {
         struct group *group = &t->bundle->groups[i];
         if (group_is_in(group, WINDOW_ERRORS)) {
             object_digest_errors(&t->plan->spec, group);
-        } else if (group_is_in(group, WINDOW_DATA) && has_function_partitions(&t->plan->spec)) {
+        } else if (group_is_in(group, WINDOW_DATA) &&
+                   (may_meet_1_0 || has_function_partitions(&t->plan->spec))) {
             group_set_digest(group, t->bundle->may_share_positions);
         }
     }

@@ -60,6 +60,7 @@ struct transfer {
     atomic_int failure;       /* enum objects_failure of the last attempt */
     bool is_repeated;         /* an earlier worker may have delivered any part */
     bool has_same_results;    /* ... but only with these results of the function */
+    bool has_old_results;     /* WINDOW_OLD_RESULTS */
 
     pthread_mutex_t lock;
     char trouble[TROUBLE_BYTES]; /* `lock`: why a function below has returned false */
@@ -127,7 +128,8 @@ struct object object_of(const struct sending *s, enum place_role role,
 
 /* Appends the name under which an earlier worker has stored the group's `object`, if a function's results
  * or an upgrade can have changed it. `out` stays empty if there is none. Blocks.
- * EXISTS: it has other contents, and must stay. Other errors as objects_each() and objects_get(). */
+ * EXISTS: it has other contents, and must stay. NOT_FOUND: one of 1.0 may be elsewhere, or still arrive.
+ * Other errors as objects_each() and objects_get(). */
 NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
                                           const struct group *group, struct object object,
                                           struct buf *out, struct error *error);

@@ -102,7 +102,7 @@ enum status window_note_read(struct bytes bytes, struct window_note *out)
     struct window_note note = {.version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8)};
     if (has_function) {
         const uint8_t *tail = bytes.data + bytes.size;
-        if (get_u32(tail) != WINDOW_SAME_RESULTS && get_u32(tail) != WINDOW_ANY_RESULTS) {
+        if (get_u32(tail) < WINDOW_SAME_RESULTS || get_u32(tail) > WINDOW_OLD_RESULTS) {
             return STATUS_INVALID;
         }
         note.function = (enum window_function)get_u32(tail);

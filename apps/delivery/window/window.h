@@ -60,6 +60,7 @@ enum window_function {
     WINDOW_NO_FUNCTION,  /* or a worker of 1.0 has written the note */
     WINDOW_SAME_RESULTS, /* no results were sent but those that the note names */
     WINDOW_ANY_RESULTS,  /* an attempt may have sent others */
+    WINDOW_OLD_RESULTS,  /* ... and it was of 1.0, which stores errors only after the data */
 };
 
 /* What a prepared window is delivered by; stored beside its end. */
