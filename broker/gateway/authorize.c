@@ -8,6 +8,7 @@
 #include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
 #include "broker/queue/catalog/catalog.h"
+#include "proto/schema/queue_unread.h"
 
 /* ---- tags ---- */
 
@@ -156,6 +157,10 @@ static enum access_verdict decide(struct gateway_request *r, enum access_role ro
         resource->kind != ARN_DELIVERY && (role == ACCESS_OWN || resource->kind != ARN_STREAM);
     if (verdict == ACCESS_ALLOWED) {
         r->undecided &= ~(1U << role);
+    } else if (verdict == ACCESS_UNAVAILABLE && r->catalog != CATALOG_UNASKED &&
+               resource->stream != NULL && resource->queue != NULL &&
+               queue_is_unread(resource->queue)) {
+        gateway_fail(r, STATUS_UNAVAILABLE, why);
     } else if (verdict == ACCESS_UNAVAILABLE) {
         gateway_sync_catalog(r);
     } else if (verdict == ACCESS_KEY_DENIED && has_key_error) {

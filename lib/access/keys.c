@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "lib/access/private.h"
+#include "proto/schema/queue_unread.h"
 #include "proto/wire/batch.h"
 
 /* ---- which key ---- */
@@ -153,6 +154,35 @@ static void require_sources(struct decision *d, const Weir__StreamAttributes *le
     }
 }
 
+/* A caller whom a Deny for some source could concern waits until the row lists them all. */
+static void await_sources(struct decision *d, const Weir__QueueRow *row,
+                          const Weir__QueueLayout *layout)
+{
+    const Weir__QueuePart *part = queue_unread_part(row, layout);
+    if (part == NULL || d->verdict != ACCESS_ALLOWED) {
+        return;
+    }
+    struct access_caller caller = *d->caller;
+    caller.by.is_probe = true;
+    struct decision any = {&caller, d->resource, NULL, ACCESS_ALLOWED};
+    const Weir__StreamAttributes *ledger =
+        caller.find_stream(caller.metadata, (uint32_t)(part->ledger >> 32));
+    char name[KEY_LABEL_BYTES];
+    (void)snprintf(name, sizeof(name), "=%s", name_or(layout->key_name, row->settings->key));
+    require(&any, (struct key_use){access_current_key(ledger), name, ANY_QUEUE});
+    if (ledger != NULL && any.verdict == ACCESS_ALLOWED) {
+        return;
+    }
+    d->verdict = ACCESS_UNAVAILABLE;
+    if (d->why != NULL) {
+        (void)snprintf(
+            d->why, RIGHTS_TEXT_BYTES,
+            "Try again later: after the upgrade, %.80s is still searched for dead letters "
+            "that a Deny of kms:Decrypt applies to. If this lasts, see weirctl health",
+            row->name);
+    }
+}
+
 static void require_queue(struct decision *d, const Weir__QueueRow *row)
 {
     for (size_t i = 0; i + 1 < row->n_layouts; i++) {
@@ -175,6 +205,9 @@ static void require_queue(struct decision *d, const Weir__QueueRow *row)
         }
     }
     require_sources(d, d->resource->stream, row->settings->key);
+    for (size_t i = 0; i < row->n_layouts; i++) {
+        await_sources(d, row, row->layouts[i]);
+    }
 }
 
 static struct decision begin(const struct access_caller *caller,

@@ -7,6 +7,7 @@ from old_programs import commit_of, programs_of
 
 SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
 KEY_DENIED = "KMS.AccessDeniedException"
+RETRY = "ServiceUnavailable"
 
 
 def statement(principal, action="kms:*", effect="Allow", **more):
@@ -180,9 +181,14 @@ def test_a_deny_holds_beyond_the_listed_sources(own_admin, own_cluster, subscrib
     assert "kms:Decrypt" not in delivery_error(admin.user(policy("*")), "dead")
 
 
-def redrive_is_denied(user, queue):  # the destination does not exist, so nothing moves
+def redrive_error(user, queue):  # the destination does not exist, so nothing moves
     arn = json.loads(redrive_to(user.sqs, queue)["RedrivePolicy"])["deadLetterTargetArn"]
-    error = error_of(user.sqs.start_message_move_task, SourceArn=arn, DestinationArn=arn + "-none")
+    return error_of(user.sqs.start_message_move_task, SourceArn=arn, DestinationArn=arn + "-none")
+
+
+def redrive_is_denied(user, queue):
+    wait_for("the sources are known", 20, lambda: redrive_error(user, queue) != RETRY)
+    error = redrive_error(user, queue)
     assert error in (KEY_DENIED, "ResourceNotFoundException")
     return error == KEY_DENIED
 
@@ -221,8 +227,32 @@ def test_the_sources_of_1_0_are_found_in_a_chain_that_has_grown(bin_dir):
         cluster.run("weirctl", "queue", "parts", "dead", "2")
         cluster.local("rolling-restart", "--bin", bin_dir)
         unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "first"))
-        wait_for("the leader has reported", 10, lambda: redrive_is_denied(denied, "dead"))
-        assert not redrive_is_denied(unrelated, "dead")
+        assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
+
+
+@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
+def test_a_deny_waits_until_the_dead_letters_of_1_0_are_read(bin_dir, subscribers):
+    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        admin = Administrator(cluster)
+        key = admin.kms.create_key()["KeyMetadata"]["Arn"]
+        for name in ("dead", "unused", "ordinary"):
+            admin.sqs.create_queue(QueueName=name, Attributes={"KmsMasterKeyId": key})
+        admin.sqs.send_message(QueueUrl="ordinary", MessageBody="m")
+        leave_dead_letter(admin, "deleted", key, "dead")
+        cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
+        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "deleted"))
+        fenced = admin.user(policy("*"), decrypt("Deny", "dead").replace("StringLike", "StringNotLike"))
+        admin.kms.disable_key(KeyId=key)  # no leader can read
+        cluster.local("rolling-restart", "--bin", bin_dir)
+
+        admin.sqs.create_queue(QueueName="new", Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
+        assert redrive_error(denied, "dead") == redrive_error(unrelated, "dead") == RETRY
+        assert "Try again later" in delivery_error(denied, "dead")
+        assert redrive_error(admin, "dead") == redrive_error(fenced, "dead") == redrive_error(denied, "new") == "ResourceNotFoundException"
+        admin.kms.enable_key(KeyId=key)
+        assert redrive_is_denied(denied, "dead")
+        assert not any(redrive_is_denied(unrelated, name) for name in ("dead", "unused", "ordinary"))
+        assert "explicit deny" in delivery_error(denied, "dead") and "kms:Decrypt" not in delivery_error(unrelated, "dead")
 
 
 @pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
@@ -248,12 +278,10 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
         assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
         of_deleted = admin.user(policy("*"), decrypt("Deny", "deleted"))
-        orphans = dead.replace(":dead", ":orphans")
-        wait_for("the leader has reported", 5, lambda: error_of(
-            of_deleted.sqs.start_message_move_task, SourceArn=orphans, DestinationArn=dead + "-none") == KEY_DENIED)
+        assert redrive_is_denied(of_deleted, "orphans")
         assert "kms:Decrypt" in delivery_error(of_deleted, "orphans")
         assert not redrive_is_denied(denied, "orphans")
-        assert error_of(of_deleted.sqs.start_message_move_task, SourceArn=dead, DestinationArn=dead + "-none") == "ResourceNotFoundException"
+        assert not redrive_is_denied(of_deleted, "dead")
         only_orphans = admin.user(policy("*"), decrypt("Deny", "orphans").replace("StringLike", "StringNotLike"))
         assert "kms:Decrypt" not in delivery_error(only_orphans, "orphans")
         sqs.delete_queue(QueueUrl="source")

@@ -9,6 +9,7 @@
 #include "broker/queue/catalog/copy.h"
 #include "broker/queue/catalog/index.h"
 #include "broker/queue/catalog/topics.h"
+#include "proto/schema/queue_unread.h"
 
 enum {
     BEHIND_MS = 500,        /* half of what the controllers wait for a broker */
@@ -193,7 +194,7 @@ static void entry_link(struct catalog *c, struct entry *e)
         name_index_add(&c->sources, &e->source->by_key);
     }
     list_init(&e->pending);
-    if (row->n_dropped > 0 || row->n_layouts > 1 || row->topic != 0 ||
+    if (row->n_dropped > 0 || row->n_layouts > 1 || row->topic != 0 || queue_is_unread(row) ||
         (row->n_tasks > 0 && row->tasks[0]->n_parts > 0)) {
         list_push(&c->pending, &e->pending);
     }

@@ -55,8 +55,8 @@ struct catalog_part {
 bool catalog_part(const struct catalog *catalog, uint64_t id, struct catalog_part *out);
 
 /* Visits the parts of a ledger (0: of all) for which a leader has work without a request: those that
- * are dropped, and all of a queue with a closed layout, a task under way or a topic. Other
- * queues cost nothing here. */
+ * are dropped, and all of a queue with a closed layout, an unread part, a task under way or a
+ * topic. Other queues cost nothing here. */
 void catalog_each_pending(const struct catalog *catalog, uint64_t ledger,
                           void (*visit)(void *context, const struct catalog_part *part),
                           void *context);

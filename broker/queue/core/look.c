@@ -293,8 +293,10 @@ bool ledger_search_contexts(struct ledger *ledger, uint64_t part)
             (struct context_search){.has_begun = true, .places_left = SEARCH_PLACES};
         part_mark_dirty(found);
     }
+    bool is_done = found == NULL ||
+                   (found->extras->search.has_begun && found->extras->search.places_left == 0);
     leave_ledger(ledger);
-    return begins;
+    return !is_done;
 }
 
 uint64_t contexts_attend(struct part *part, const Weir__QueueRow *row)

@@ -317,7 +317,7 @@ bool ledger_next_part(const struct ledger *ledger, uint64_t after, struct ledger
  * at 0. Returns 0 after the last. */
 uint64_t ledger_next_old_source(const struct ledger *ledger, uint64_t part, uint32_t *index);
 /* Reads the part's messages in the coming turns, and adds their contexts to its `foreign_keys`.
- * False: this leader has begun that before. */
+ * A leader does that once. False: it is done. */
 bool ledger_search_contexts(struct ledger *ledger, uint64_t part);
 
 /* False: the part has no cursor in that shard. */

@@ -7,6 +7,7 @@
 #include "broker/queue/leader/internal.h"
 #include "lib/access/keys.h"
 #include "proto/schema/command_version.h"
+#include "proto/schema/queue_unread.h"
 
 enum {
     REPORT_TIMEOUT_MS = 3000,
@@ -127,18 +128,24 @@ static bool has_unknown_source(const struct leadership *l, const struct catalog_
     return false;
 }
 
-static void search_unknown_sources(struct leadership *l, const struct catalog_part *part)
+/* False: there is nothing left to read. It begins after the upgrade, when 1.0 moves no more. */
+static bool search_unknown_sources(struct leadership *l, const struct catalog_part *part)
 {
-    const struct route_stream *ledger =
-        route_stream(l->set->options.route, (uint32_t)(part->ledger >> 32));
-    if (ledger != NULL && access_current_key(ledger->attributes)[0] != '\0' &&
-        has_unknown_source(l, part) && ledger_search_contexts(l->core, part->id)) {
+    const struct route *route = l->set->options.route;
+    const struct route_stream *ledger = route_stream(route, (uint32_t)(part->ledger >> 32));
+    if (ledger == NULL || route_settings(route)->command_version < COMMAND_VERSION_6) {
+        return true;
+    }
+    bool is_reading = access_current_key(ledger->attributes)[0] != '\0' &&
+                      has_unknown_source(l, part) && ledger_search_contexts(l->core, part->id);
+    if (is_reading) {
         host_wake(l->host);
     }
+    return is_reading;
 }
 
-/* What the row lacks about the keys of a part's messages. */
-static void add_keys(struct report *r, const struct catalog_part *part,
+/* What the row lacks about the keys of a part's messages. False: it lacks no label. */
+static bool add_keys(struct report *r, const struct catalog_part *part,
                      const struct ledger_part *state)
 {
     const struct route *route = r->leadership->set->options.route;
@@ -162,9 +169,29 @@ static void add_keys(struct report *r, const struct catalog_part *part,
         entry->is_empty = state->is_empty;
         entry->is_closed = state->drained;
         entry->foreign_keys = r->keys + r->key_count;
-        for (; entry->n_foreign_keys < count; entry->n_foreign_keys++) {
-            r->keys[r->key_count++] = state->foreign_keys[listed++];
+        entry->n_foreign_keys = count;
+        for (uint32_t i = 0; i < count; i++) {
+            r->keys[r->key_count++] = state->foreign_keys[listed + i];
         }
+    }
+    return listed < state->foreign_key_count;
+}
+
+/* The mark goes when the row has all that the search has found. `state` is NULL for an unknown part. */
+static void add_unread(struct report *r, const struct catalog_part *part,
+                       const struct ledger_part *state)
+{
+    static char label[] = UNREAD_LABEL, *labels[] = {label};
+    if (r->message->n_parts >= PARTS_MAX / 2) { /* the rest is for orders */
+        return;
+    }
+    bool lacks_labels = state != NULL && add_keys(r, part, state);
+    Weir__QueueLoads__Part *entry = search_unknown_sources(r->leadership, part) || lacks_labels
+                                        ? NULL
+                                        : entry_for(r, part->queue, part->id);
+    if (entry != NULL) {
+        entry->foreign_keys = labels;
+        entry->n_foreign_keys = 1;
     }
 }
 
@@ -247,6 +274,9 @@ static void add_pending(void *context, const struct catalog_part *part)
     if (!part->is_dropped && part->row->topic != 0 && (!is_known || state.is_empty)) {
         add_empty_entrance(r, part);
     }
+    if (!part->is_dropped && queue_part_is_unread(part->row, part->id)) {
+        add_unread(r, part, is_known ? &state : NULL);
+    }
     if (!has_cursors || !is_known) {
         return;
     }
@@ -315,8 +345,8 @@ static bool add_if_notable(struct report *r, const struct ledger_part *state, ui
         return state->messages > 0;
     }
     if (!part.is_dropped) {
-        add_keys(r, &part, state);
-        search_unknown_sources(r->leadership, &part);
+        (void)add_keys(r, &part, state);
+        (void)search_unknown_sources(r->leadership, &part);
     }
     bool needs_layout = !part.is_dropped && part.layout->closed_ms == 0 &&
                         (state->closed_ms != 0 || state->runs >= runs_max - runs_max / 16);

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "controller/state/command/queues.h"
 #include "proto/schema/command_version.h"
-#include "proto/schema/queue_keys.h"
+#include "proto/schema/queue_unread.h"
 
 enum {
     DUE_AT_ONCE_MAX = 100,
@@ -63,7 +63,8 @@ static const char *new_foreign_key(const Weir__QueueRow *row, const Weir__QueueL
     size_t count =
         layout == NULL || queue_part_is_emptied(layout, index) ? 0 : report->n_foreign_keys;
     for (size_t i = 0; i < count; i++) {
-        if (queue_foreign_key(row, report->part, report->foreign_keys[i]) == NULL) {
+        if (strcmp(report->foreign_keys[i], UNREAD_LABEL) != 0 &&
+            queue_foreign_key(row, report->part, report->foreign_keys[i]) == NULL) {
             return report->foreign_keys[i];
         }
     }
@@ -76,6 +77,15 @@ static bool is_limited(struct queue_change *c, const char *label)
     return !key_label_is_context(label) || !command_has_reached(c->db, COMMAND_VERSION_6);
 }
 
+void queue_add_label(struct queue_change *c, Weir__QueueRow *row, uint64_t part, const char *label)
+{
+    Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
+    key->part = part;
+    key->label = queue_text(c, label);
+    key->version = row->version;
+    queue_list_insert(c, &row->foreign_keys, &row->n_foreign_keys, row->n_foreign_keys, key);
+}
+
 static void add_foreign_keys(struct queue_change *c, Weir__QueueRow *row,
                              const Weir__QueueLoads__Part *report)
 {
@@ -86,12 +96,9 @@ static void add_foreign_keys(struct queue_change *c, Weir__QueueRow *row,
     }
     for (const char *label; (label = new_foreign_key(row, report)) != NULL;) {
         bool counts = is_limited(c, label);
-        Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
-        key->part = report->part;
-        key->label = queue_text(c, !counts || count < FOREIGN_KEYS_MAX ? label : ANY_KEY);
+        queue_add_label(c, row, report->part,
+                        !counts || count < FOREIGN_KEYS_MAX ? label : ANY_KEY);
         count += counts;
-        key->version = row->version;
-        queue_list_insert(c, &row->foreign_keys, &row->n_foreign_keys, row->n_foreign_keys, key);
     }
 }
 
@@ -110,6 +117,12 @@ bool command_queue_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *rep
     }
     if (report->is_empty || report->drained) {
         has_changed = forget_foreign_keys(row, report->part) || has_changed;
+    }
+    if (report->n_foreign_keys == 1 && strcmp(report->foreign_keys[0], UNREAD_LABEL) == 0 &&
+        queue_part_is_unread(row, report->part)) {
+        queue_list_remove(row->foreign_keys, &row->n_foreign_keys,
+                          queue_unread_index(row, report->part));
+        has_changed = true;
     }
     return (report->dropped && forget_dropped(row, report->part, 0)) || has_changed ||
            new_foreign_key(row, report) != NULL;

@@ -12,7 +12,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
 #include "proto/schema/command_version.h"
-#include "proto/schema/queue_keys.h"
+#include "proto/schema/queue_unread.h"
 
 enum { SQS_NAME_MAX = 80 };
 
@@ -291,11 +291,37 @@ static void list_context(struct queue_change *c, Weir__QueueRow *row, uint64_t p
         key_label_widen(label);
     }
     if (queue_foreign_key(row, part, label) == NULL) {
-        Weir__QueueForeignKey *key = queue_message(c, &weir__queue_foreign_key__descriptor);
-        key->part = part;
-        key->label = queue_text(c, label);
-        key->version = row->version;
-        queue_list_insert(c, &row->foreign_keys, &row->n_foreign_keys, row->n_foreign_keys, key);
+        queue_add_label(c, row, part, label);
+    }
+}
+
+/* For each part that may have messages under a customer managed key. NULL: its sources are unread. */
+static void list_source(struct queue_change *c, Weir__QueueRow *row, const char *source)
+{
+    size_t before = row->n_foreign_keys;
+    for (size_t l = 0; l < row->n_layouts; l++) {
+        const Weir__QueueLayout *layout = row->layouts[l];
+        const char *name = layout->key_name[0] != '\0' ? layout->key_name : row->settings->key;
+        const char *alias = strstr(name, "alias/");
+        for (size_t i = 0; i < layout->n_parts && strstr(name, "alias/aws/") == NULL; i++) {
+            struct db_ledger ledger;
+            char label[KEY_LABEL_BYTES];
+            if (queue_part_is_emptied(layout, i) ||
+                !db_ledger_get(c->db, (uint32_t)(layout->parts[i]->ledger >> 32), &ledger) ||
+                ledger.key[0] == '\0') {
+                continue;
+            }
+            if (source == NULL) {
+                queue_add_label(c, row, layout->parts[i]->id, UNREAD_LABEL);
+            } else {
+                (void)snprintf(label, sizeof(label), "%s =%.300s %.128s", ledger.key,
+                               alias == NULL ? "" : alias, source);
+                list_context(c, row, layout->parts[i]->id, label);
+            }
+        }
+    }
+    if (row->n_foreign_keys > before) {
+        queue_store(c, row);
     }
 }
 
@@ -306,29 +332,24 @@ static void keep_context(struct queue_change *c, const char *source, const char 
     Weir__QueueRow *row = target[0] != '\0' && command_has_reached(c->db, COMMAND_VERSION_6)
                               ? db_queue_find(c->db, 0, target, &c->arena)
                               : NULL;
-    if (row == NULL) {
-        return;
+    if (row != NULL) {
+        list_source(c, row, source);
     }
-    size_t before = row->n_foreign_keys;
-    for (size_t l = 0; l < row->n_layouts; l++) {
-        const Weir__QueueLayout *layout = row->layouts[l];
-        const char *name = layout->key_name[0] != '\0' ? layout->key_name : row->settings->key;
-        const char *alias = strstr(name, "alias/");
-        for (size_t i = 0; i < layout->n_parts && strstr(name, "alias/aws/") == NULL; i++) {
-            struct db_ledger ledger;
-            char label[KEY_LABEL_BYTES];
-            if (!queue_part_is_emptied(layout, i) &&
-                db_ledger_get(c->db, (uint32_t)(layout->parts[i]->ledger >> 32), &ledger) &&
-                ledger.key[0] != '\0') {
-                (void)snprintf(label, sizeof(label), "%s =%.300s %.128s", ledger.key,
-                               alias == NULL ? "" : alias, source);
-                list_context(c, row, layout->parts[i]->id, label);
-            }
+}
+
+void queues_mark_unread(struct db *db)
+{
+    struct queue_change c = {.db = db};
+    Weir__QueueRow *row;
+    for (uint64_t version = 0;
+         (row = db_queue_since(db, DB_QUEUES_ALL, version, &c.arena)) != NULL;) {
+        version = row->version; /* a row that is stored comes again */
+        if (!row->deleted && row->stream == 0 && row->topic == 0 && !queue_is_unread(row)) {
+            list_source(&c, row, NULL);
         }
+        arena_reuse(&c.arena);
     }
-    if (row->n_foreign_keys > before) {
-        queue_store(c, row);
-    }
+    arena_release(&c.arena);
 }
 
 static bool set(struct queue_change *c, Weir__QueueRow *row)

@@ -49,6 +49,9 @@ void queue_event(struct queue_change *c, const Weir__QueueRow *row, const char *
  * applying to its messages. */
 void queue_keep_key_name(struct queue_change *c, char **key_name, const char *former);
 
+/* When the upgrade from release 1.0 ends: see proto/schema/queue_unread.h. */
+void queues_mark_unread(struct db *db);
+
 /* The row has to be stored afterwards. */
 void queue_delete(struct queue_change *c, Weir__QueueRow *row);
 
@@ -104,6 +107,7 @@ bool queue_task_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *report
 
 /* ---- queue_upkeep.c ---- */
 
+void queue_add_label(struct queue_change *c, Weir__QueueRow *row, uint64_t part, const char *label);
 void queue_upkeep(struct queue_change *c);
 void queue_adopt(struct queue_change *c, Weir__QueueResult *out);
 /* After a step whose rejection is not the command's. */

@@ -6,7 +6,7 @@
 
 #include "base/formats.h"
 #include "base/minmax.h"
-#include "controller/state/command/internal.h"
+#include "controller/state/command/queues.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/command_version.h"
 
@@ -191,14 +191,17 @@ void command_version_reached(struct db *db, const Weir__Command *command, struct
         return;
     }
     if (command->version_reached->version > settings->command_version) {
+        bool leaves_1_0 = settings->command_version < COMMAND_VERSION_6 &&
+                          command->version_reached->version >= COMMAND_VERSION_6;
         /* What command_renew_rights() had to leave out for a backup of an earlier release. */
-        if (settings->command_version < COMMAND_VERSION_6 &&
-            command->version_reached->version >= COMMAND_VERSION_6 &&
-            db_restored_about_ms(db) != 0) {
+        if (leaves_1_0 && db_restored_about_ms(db) != 0) {
             settings->keys_version = max_u64(db_meta(db)->time_ms, settings->keys_version + 1);
         }
         settings->command_version = command->version_reached->version;
         db_settings_put(db, settings);
+        if (leaves_1_0) {
+            queues_mark_unread(db);
+        }
     }
     weir__cluster_settings__free_unpacked(settings, NULL);
 }
