@@ -216,11 +216,11 @@ struct risk copies_assess(const struct controller *c, const struct db_shard *row
     return risk;
 }
 
-enum status copies_check_known(const struct controller *c, const struct db_shard *row,
+static enum status check_known(const struct controller *c, const struct db_config *config,
                                struct error *error)
 {
-    for (uint32_t v = 0; v < row->cfg.voter_count; v++) {
-        const struct liveness_broker *broker = liveness_get(&c->liveness, row->cfg.voter[v].broker);
+    for (uint32_t v = 0; v < config->voter_count; v++) {
+        const struct liveness_broker *broker = liveness_get(&c->liveness, config->voter[v].broker);
         if (broker != NULL && !broker->here && !broker->lost && !broker->dead &&
             controller_now(c) < broker->beat_ms + c->liveness.timeout_ms) {
             return error_set(error, STATUS_BUSY,
@@ -229,6 +229,13 @@ enum status copies_check_known(const struct controller *c, const struct db_shard
         }
     }
     return STATUS_OK;
+}
+
+enum status copies_check_known(const struct controller *c, const struct db_shard *row,
+                               struct error *error)
+{
+    enum status status = check_known(c, &row->cfg, error);
+    return status == STATUS_OK ? check_known(c, &row->prev_cfg, error) : status;
 }
 
 /* R5. */
