@@ -194,13 +194,14 @@ def test_rows_of_other_outputs_need_no_consent(own_cluster):
 
 
 ERRORS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT ERROR_NAME FROM error_stream;"
+SORTED = """CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
+    CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
 
 
 @pytest.mark.parametrize(("keeps_state", "errors"), [(False, 1), (False, 0), (True, 1)])
 def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_state, errors):
     c = own_cluster
-    sql = f"""{SHARED} {ERRORS} CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
-        CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
+    sql = SHARED + ERRORS + SORTED
     for name in "efopqrs":
         c.create(name, 1)
     c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(1)} for k in [0, *["bad"] * errors, 1]))
@@ -210,8 +211,30 @@ def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_
     warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y", "us")).stderr
     assert not finish(c, 2)
     is_repeated = len(rows_of(c, "r")) > errors
-    assert ("errors from shortly before" in warnings, "both versions" in c.log("analyst-1")) == (not keeps_state, is_repeated)
+    assert ("errors from shortly before" in warnings, "both versions" in c.log("analyst-1")) == (True, is_repeated)
     wait_for("the report", 60, lambda: ("both versions" in describe(c)["trouble"]) == is_repeated)
+
+
+@pytest.mark.parametrize("drain", ["skipped", "unplanned"])
+def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_cluster, drain):
+    c, sql = own_cluster, SHARED + ERRORS + SORTED
+
+    def put(*rows):
+        c.run("weir", "put", "f", stdin=lines({"k": k, "ts": stamp(ts), "us": stamp(us)} for k, ts, us in rows))
+
+    if drain == "unplanned":  # running results are not drained
+        sql = sql.replace("STREAM s WITH ('stream' = 's')", "VIEW v")
+        sql += "CREATE STREAM s WITH ('stream' = 's') AS SELECT k, COUNT(*) AS n FROM v GROUP BY k;"
+    for name in "efopqrs":
+        c.create(name, 1)
+    put((0, 0, 0), (1, 11, 100), (2, 12, 10))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts"))
+    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 3)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y" if drain == "skipped" else "x", "us"))
+    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
+    put((4, 900, 900), ("bad", 900, 900))
+    wait_for("the last rows", 60, lambda: ("COERCION",) in rows_of(c, "r") and 1 in (row[0] for row in rows_of(c, "s")))
+    assert rows_of(c, "r") == [("LATE_ROW",), ("COERCION",)]
 
 
 ARRIVALS = """CREATE TABLE e (k INT, ts TIMESTAMP(3), pt AS PROCTIME());

@@ -316,13 +316,19 @@ static bool repeats_in_rewind(const struct output_pair *p, bool is_updating)
            (!p->is_same || p->change.renews);
 }
 
+static bool follows_kept_state(const struct plan_diff *diff, size_t stream)
+{
+    const struct op *op = diff->after.plan->streams[stream].op;
+    return diff->streams[stream] != SIZE_MAX && diff->after.lineages[op->number].out.states != 0;
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
     uint32_t rewinding = 0, unmarked = 0, isolated = 0, errors = 0;
-    bool is_traced = plan_diff(&diff, true), may_reject = false, rejects = false;
+    bool is_traced = plan_diff(&diff, true), may_reject = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
@@ -350,14 +356,14 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
         may_reject |= may_reject_held(&p);
-        rejects |= adds_late_rows(c, &p);
+        out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
         unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
-        isolated |= (uint32_t)(diff.streams[plan->outputs[i].stream] != SIZE_MAX) << i;
+        isolated |= (uint32_t)follows_kept_state(&diff, plan->outputs[i].stream) << i;
         errors |= (uint32_t)p.b.has_errors << i;
     }
-    out->undrained_errors = may_reject && rejects ? errors & ~isolated : 0;
-    out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
+    out->undrained_errors = may_reject && out->rejecting ? errors & ~isolated : 0;
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
+    out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
         drain_plan(&diff, outputs, &out->drain);
     }

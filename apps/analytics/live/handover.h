@@ -33,7 +33,8 @@ struct transition {
     bool reroutes;      /* rows move between windows or outputs, even if all state is kept */
     bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating; /* bits of the outputs that may have a record in both versions */
-    uint32_t undrained_errors; /* bits of the outputs that repeat errors if nothing is drained */
+    uint32_t rejecting; /* bits of the outputs whose buffered rows may be late without a drain */
+    uint32_t undrained_errors; /* bits of the outputs that report those, and so repeat errors */
     struct drain drain;
 };
 

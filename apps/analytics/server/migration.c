@@ -268,6 +268,26 @@ static bool drain_first(struct run *run)
     return runner->drain_state == DRAIN_DONE;
 }
 
+/* Checks for repeats and drains. Without the drain, buffered rows may be late in the rebuild, so
+ * plan_diff_isolate() must not cut off their errors. False: this run must end. */
+static bool end_old_version(struct run *run, bool rewinds)
+{
+    const struct transition *transition = &run->runner->transition;
+    const struct plan *plan = run->text.plan;
+    uint32_t rejecting = transition->rejecting, errors = transition->undrained_errors;
+    /* Either step may clear the transition. */
+    if (!check_repeats(run) || (transition->drain.outputs != 0 && !drain_first(run))) {
+        return false;
+    }
+    bool rejects = rewinds && (rejecting & ~transition->drain.outputs) != 0;
+    for (size_t i = 0; rejects && i < plan->output_count; i++) {
+        if (errors >> i & 1) {
+            run->migration.diff.streams[plan->outputs[i].stream] = SIZE_MAX;
+        }
+    }
+    return true;
+}
+
 bool migration_plan(struct run *run, struct position *position)
 {
     struct migration *m = &run->migration;
@@ -299,8 +319,8 @@ bool migration_plan(struct run *run, struct position *position)
     }
     bool has_closed_results =
         transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
-    int64_t recovers_ms =
-        recovery_position(run, has_closed_results, position->time_ms < checkpoint->time_ms);
+    bool rewinds = position->time_ms < checkpoint->time_ms;
+    int64_t recovers_ms = recovery_position(run, has_closed_results, rewinds);
     /* Neither step can be undone, so a version that cannot start takes none. */
     if ((recovers_ms != 0 || transition->drain.outputs != 0) && !targets_exist(run)) {
         return false;
@@ -309,7 +329,7 @@ bool migration_plan(struct run *run, struct position *position)
         begin_recovery(run, recovers_ms);
         return false;
     }
-    if (!check_repeats(run) || (transition->drain.outputs != 0 && !drain_first(run))) {
+    if (!end_old_version(run, rewinds)) {
         return false;
     }
     bool is_drained = transition->drain.outputs != 0;

@@ -85,3 +85,31 @@ TEST(an_unchanged_window_behind_a_drained_watermark_starts_empty)
     plan_free(update.before);
     plan_free(update.after);
 }
+
+static struct plan *plan_with_errors(int seconds, const char *name)
+{
+    char sql[1024];
+    (void)snprintf(sql, sizeof(sql),
+                   "CREATE TABLE e (k INT, pt AS PROCTIME());"
+                   "CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, COUNT(*) AS n FROM e"
+                   " GROUP BY k, TUMBLE(pt, INTERVAL '%d' SECOND);"
+                   "CREATE STREAM %s WITH ('stream' = 'p') AS SELECT k FROM e;"
+                   "CREATE STREAM q WITH ('stream' = 'q') AS SELECT ERROR_NAME FROM error_stream;",
+                   seconds, name);
+    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &(struct sql_errors){0});
+    assert_non_null(plan);
+    return plan;
+}
+
+TEST(errors_need_no_snapshot_because_another_output_is_renamed)
+{
+    const struct handover_update update = {.before = plan_with_errors(50, "p"),
+                                           .after = plan_with_errors(7, "renamed"),
+                                           .now_ms = 1772359200000,
+                                           .has_snapshots = true};
+    struct transition transition;
+    assert_true(handover_transition(&update, &transition));
+    assert_int_equal(transition.needs_snapshot, 2);
+    plan_free(update.before);
+    plan_free(update.after);
+}
