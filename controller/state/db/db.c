@@ -320,6 +320,7 @@ enum status db_upgrade(struct db *db, struct error *error)
                                  db_schema_topics,
                                  db_schema_archive,
                                  db_schema_flows,
+                                 db_schema_mentions,
                                  sql,
                                  "COMMIT"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
@@ -356,7 +357,8 @@ static enum status prepare_tables(struct db *db, struct error *error)
         sqlite3_exec(db->sql,
                      "SELECT 1 FROM broker_disks, archive_rows, archive_deleted, "
                      "flow_counts, flow_lanes, flow_minutes, flow_losses, "
-                     "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0",
+                     "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
+                     "SELECT 1 " DB_FROM_MENTIONS("topics", "row") " LIMIT 0",
                      NULL, NULL, NULL) != SQLITE_OK) {
         enum status status = db_upgrade(db, error);
         if (status != STATUS_OK) {

@@ -41,6 +41,7 @@ extern const char *const db_schema_events;
 extern const char *const db_schema_queues;
 extern const char *const db_schema_topics;
 extern const char *const db_schema_archive;
+extern const char *const db_schema_mentions;
 extern const char *const db_statements[DB_STATEMENT_COUNT];
 
 struct db_counts {

@@ -1,4 +1,4 @@
-/* Finds the rows whose policies may name a user or role, without unpacking all others. */
+/* Finds the rows whose policies may name a user or role, without reading the others. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -17,7 +17,7 @@ enum db_policy_holder {
 
 typedef void db_mention_fn(void *context, void *row, uint32_t stream);
 
-/* Visits the rows that contain `name`, or a JSON escape that could hide it, in a fixed order. The visitor
- * may change and store its row, which is on the heap and is freed afterwards. */
+/* Visits the rows that contain both a principal's ARN and `name`, or a JSON escape that could hide them,
+ * in a fixed order. The visitor may change and store its row, which is on the heap and is freed afterwards. */
 void db_each_mention(struct db *db, enum db_policy_holder holder, const char *name,
                      db_mention_fn *visit, void *context);

@@ -8,6 +8,7 @@
 #include <sqlite3.h>
 
 #include "controller/state/db/internal.h"
+#include "controller/state/db/mentions.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/script.h"
 
@@ -291,6 +292,44 @@ TEST_IN(script_set_up, script_tear_down, a_stream_is_created_and_deleted_without
     (void)take_steps(script->db);
     (void)script_run(script, "> create one shards=1\n> delete one\n");
     assert_in_range(take_steps(script->db), 1, 20); /* the brokers */
+}
+
+static void on_mention(void *context, void *row, uint32_t stream)
+{
+    (void)row;
+    *(uint64_t *)context |= UINT64_C(1) << stream;
+}
+
+TEST_IN(script_set_up, script_tear_down, only_rows_that_name_a_principal_are_searched_for_one)
+{
+    static char policies[][48] = {
+        "arn:aws:iam::1:user/ann",           "arn:aws:iam::1:role\\/ann",
+        "arn:aws:sts::1:assumed-role/ann/x", "arn:aws:iam::1:\\u0075ser/a\\u006en",
+        "arn:aws:iam::1:user/bob",           "arn:aws:iam::1:root, channel"};
+    struct script *script = *state;
+    Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
+    uint64_t found = 0;
+    db_begin(script->db);
+    for (uint32_t stream = 0; stream < 60; stream++) {
+        attributes.policy = policies[stream < 5 ? stream : 5];
+        db_attributes_put(script->db, stream, &attributes);
+    }
+    (void)take_steps(script->db);
+    db_each_mention(script->db, DB_OF_STREAMS, "ann", on_mention, &found);
+    assert_int_equal(found, 0xf);
+    assert_in_range(take_steps(script->db), 0, 5);
+}
+
+TEST_IN(script_set_up, script_tear_down, a_file_of_release_1_0_gains_the_indexes_of_principals)
+{
+    struct script *script = *state;
+    (void)script_run(script, rows);
+    assert_int_equal(sqlite3_exec(script->db->sql,
+                                  "DROP INDEX queues_naming; DROP INDEX topics_naming", NULL, NULL,
+                                  NULL),
+                     SQLITE_OK);
+    script_restart(script);
+    assert_int_equal(db_shards_open(script->db), 2);
 }
 
 TEST_IN(script_set_up, script_tear_down, an_older_file_gains_the_indexes)
