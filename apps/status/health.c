@@ -57,11 +57,16 @@ static void look_at_certificate(struct judge *judge, const char *path)
     }
 }
 
+static bool is_absent(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
+{
+    return judge_is_away(cluster, broker) || judge_is_awaited(cluster, broker);
+}
+
 static bool is_one_away(const struct processes *processes)
 {
     const struct weir_cluster *cluster = processes->cluster;
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        if (judge_is_away(cluster, &cluster->brokers[i]) ||
+        if (is_absent(cluster, &cluster->brokers[i]) ||
             processes_answer(processes, cluster->brokers[i].name) == NULL) {
             return true;
         }
@@ -74,7 +79,7 @@ static bool is_said(const struct weir_cluster *cluster, const char *name, bool i
 {
     for (size_t b = 0; b < cluster->broker_count; b++) {
         if (strcmp(cluster->brokers[b].name, name) == 0) {
-            return judge_is_away(cluster, &cluster->brokers[b])
+            return is_absent(cluster, &cluster->brokers[b])
                        ? !is_expired
                        : judge_has_expired(cluster, b, clock_unix_ms());
         }

@@ -22,10 +22,16 @@ static void add_name(char names[NAMES_BYTES], const char *name)
     (void)snprintf(names + size, NAMES_BYTES - size, "%s%s", size > 0 ? ", " : "", name);
 }
 
+bool judge_is_awaited(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
+{
+    return cluster->active_controller != 0 && broker->alive && !broker->session &&
+           broker->beat_age_ms == 0;
+}
+
 bool judge_is_away(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
 {
     /* Only the active controller has sessions with brokers. */
-    bool is_known = cluster->active_controller != 0;
+    bool is_known = cluster->active_controller != 0 && !judge_is_awaited(cluster, broker);
     return !broker->alive || (is_known && (!broker->session || broker->held));
 }
 
@@ -127,6 +133,26 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
     judge_add(judge, ABOUT("shards_without_majority", "cluster", "", "systemctl start weir-broker"),
               OUTAGE, todo, "%s records: %s %s down", which, away->names,
               away->count == 1 ? "is" : "are");
+}
+
+/* Their shards are not judged, and may lack a majority unless only one broker is absent. */
+static void judge_awaited(struct judge *judge, const struct weir_cluster *cluster)
+{
+    char names[NAMES_BYTES] = "";
+    size_t absent = who_is_away(cluster).count;
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (judge_is_awaited(cluster, &cluster->brokers[i])) {
+            add_name(names, cluster->brokers[i].name);
+            absent += !has_no_replicas(cluster, i);
+        }
+    }
+    if (names[0] != '\0') {
+        judge_add(
+            judge, ABOUT("brokers_awaited", "cluster", ""), absent > 1 ? PROBLEM : WARNING,
+            "check again: it waits no longer than broker-timeout",
+            "the controller has just become active, and waits for %s: the state of some replicas is not known",
+            names);
+    }
 }
 
 static void judge_shards(struct judge *judge, const struct weir_cluster *cluster,
@@ -462,6 +488,7 @@ void judge_cluster_at_risk(struct judge *judge, const struct weir_cluster *clust
                            const Weir__Risks *risks, uint64_t now_ms)
 {
     judge_shards(judge, cluster, risks);
+    judge_awaited(judge, cluster);
     judge_controllers(judge, cluster);
     for (size_t i = 0; i < cluster->broker_count; i++) {
         judge_broker(judge, cluster, i, risks_allow_wipe(risks, cluster, cluster->brokers[i].id),

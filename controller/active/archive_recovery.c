@@ -96,12 +96,12 @@ static enum status check_replicas(const struct controller *c, const struct archi
                                   const Weir__ArchiveControl *in, struct error *error)
 {
     const struct db_shard *shard = &plan->shard;
-    enum status status = copies_check_known(c, shard, error);
+    struct copies copies;
+    struct risk risk;
+    enum status status = copies_assess(c, shard, &copies, &risk, error);
     if (status != STATUS_OK) {
         return status;
     }
-    struct copies copies;
-    enum risk_level level = copies_assess(c, shard, &copies).level;
     uint32_t here = 0, survivor = 0;
     for (uint32_t v = 0; v < copies.count; v++) {
         if (copies.state[v] != COPY_DISK_GONE && copies.state[v] != COPY_MISSING) {
@@ -109,7 +109,7 @@ static enum status check_replicas(const struct controller *c, const struct archi
             here += brokers_client(c, survivor) != NULL ? 1 : 0;
         }
     }
-    if (level < RISK_STOPPED && shard->phase != DB_SHARD_ELECTING &&
+    if (risk.level < RISK_STOPPED && shard->phase != DB_SHARD_ELECTING &&
         shard->phase != DB_SHARD_NO_QUORUM) {
         return error_set(
             error, STATUS_INVALID,

@@ -203,9 +203,26 @@ static struct risk assess(const struct controller *c, const struct db_shard *row
     return risk_assess(out, REPLICAS_PER_SHARD);
 }
 
-struct risk copies_assess(const struct controller *c, const struct db_shard *row,
-                          struct copies *out)
+/* 0: none is. */
+static uint32_t awaited_broker(const struct controller *c, const struct db_config *config)
 {
+    for (uint32_t v = 0; v < config->voter_count; v++) {
+        if (liveness_is_awaited(&c->liveness, controller_now(c), config->voter[v].broker)) {
+            return config->voter[v].broker;
+        }
+    }
+    return 0;
+}
+
+enum status copies_assess(const struct controller *c, const struct db_shard *row,
+                          struct copies *out, struct risk *out_risk, struct error *error)
+{
+    uint32_t awaited = awaited_broker(c, &row->cfg);
+    awaited = awaited != 0 ? awaited : awaited_broker(c, &row->prev_cfg);
+    if (awaited != 0) {
+        return error_set(error, STATUS_BUSY,
+                         "the controller has just become active, and waits for broker-%u", awaited);
+    }
     struct risk risk = assess(c, row, &row->cfg, out);
     if (row->phase == DB_SHARD_ELECTING && row->prev_cfg.voter_count > 0) {
         struct copies previous;
@@ -213,29 +230,8 @@ struct risk copies_assess(const struct controller *c, const struct db_shard *row
         level = level == RISK_LOST ? RISK_NEEDS_RECOVERY : level;
         risk.level = level >= RISK_DEGRADED && level > risk.level ? level : risk.level;
     }
-    return risk;
-}
-
-static enum status check_known(const struct controller *c, const struct db_config *config,
-                               struct error *error)
-{
-    for (uint32_t v = 0; v < config->voter_count; v++) {
-        const struct liveness_broker *broker = liveness_get(&c->liveness, config->voter[v].broker);
-        if (broker != NULL && !broker->here && !broker->lost && !broker->dead &&
-            controller_now(c) < broker->beat_ms + c->liveness.timeout_ms) {
-            return error_set(error, STATUS_BUSY,
-                             "the controller has just become active, and waits for broker-%u",
-                             broker->id);
-        }
-    }
+    *out_risk = risk;
     return STATUS_OK;
-}
-
-enum status copies_check_known(const struct controller *c, const struct db_shard *row,
-                               struct error *error)
-{
-    enum status status = check_known(c, &row->cfg, error);
-    return status == STATUS_OK ? check_known(c, &row->prev_cfg, error) : status;
 }
 
 /* R5. */

@@ -10,14 +10,10 @@
 #include "proto/schema/risk.pb-c.h"
 
 /* Fills *out in the order of row->cfg. While a replica joins, an election needs a majority of the
- * previous configuration too (R15), so the level may be worse than these copies alone suggest. */
-struct risk copies_assess(const struct controller *c, const struct db_shard *row,
-                          struct copies *out);
-
-/* BUSY while a controller that has just become active still waits for a broker of the shard, which
- * takes at most the broker timeout. Until then, its replica only seems to be offline. */
-NODISCARD enum status copies_check_known(const struct controller *c, const struct db_shard *row,
-                                         struct error *error);
+ * previous configuration too (R15), so the level may be worse than these copies alone suggest.
+ * BUSY, with no verdict: a broker of the shard is awaited (liveness.h). */
+NODISCARD enum status copies_assess(const struct controller *c, const struct db_shard *row,
+                                    struct copies *out, struct risk *out_risk, struct error *error);
 
 /* The broker from whose running replica a forced recovery would lose the least. 0: none runs, or
  * not all have reported where their logs end. */

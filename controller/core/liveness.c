@@ -204,6 +204,13 @@ static bool is_dead(const struct liveness *liveness, const struct liveness_broke
            (now_ms >= broker->lost_ms + liveness->grace_ms || others_lost_it(liveness, broker));
 }
 
+bool liveness_is_awaited(const struct liveness *liveness, uint64_t now_ms, uint32_t id)
+{
+    const struct liveness_broker *broker = liveness_get(liveness, id);
+    return broker != NULL && !broker->here && !broker->lost && !broker->dead &&
+           !is_dead(liveness, broker, now_ms);
+}
+
 static bool reaches(const struct liveness_broker *broker, uint32_t id)
 {
     for (uint32_t i = 0; i < broker->reached_count; i++) {

@@ -101,6 +101,10 @@ void liveness_tick(struct liveness *liveness, uint64_t now_ms);
 /* A broker that is dead by now and was not before: it is marked so. NULL: no more. */
 struct liveness_broker *liveness_next_dead(struct liveness *liveness, uint64_t now_ms);
 
+/* Whether we have just become active, and the broker still has time to register. It has no session,
+ * but that says nothing about it: nobody may act or advise as if it were offline. */
+bool liveness_is_awaited(const struct liveness *liveness, uint64_t now_ms, uint32_t id);
+
 /* How many are held; and an operator's word that those, and the isolated ones, really are dead: how
  * many those were. */
 uint32_t liveness_held(const struct liveness *liveness);

@@ -3,13 +3,11 @@
 #include "controller/rpc/internal.h"
 
 /* NULL: it may. */
-static const char *objection(const struct controller *c, const Weir__LeaderControl *in,
-                             const struct db_shard *row)
+static const char *objection(const Weir__LeaderControl *in, const struct db_shard *row,
+                             const struct copies *copies, enum risk_level level)
 {
-    struct copies copies;
-    enum risk_level level = copies_assess(c, row, &copies).level;
     uint32_t at = db_config_find(&row->cfg, in->broker);
-    enum copy_state survivor = at < copies.count ? copies.state[at] : COPY_MISSING;
+    enum copy_state survivor = at < copies->count ? copies->state[at] : COPY_MISSING;
     if (!in->accept_loss) {
         return "records that are only on the other replicas will be lost permanently: confirm with "
                "--accept-loss";
@@ -43,11 +41,13 @@ void handle_force_recover(struct controller *c, struct session_call *call, Weir_
         return;
     }
     struct error error;
-    if (copies_check_known(c, row, &error) != STATUS_OK) {
+    struct copies copies;
+    struct risk risk;
+    if (copies_assess(c, row, &copies, &risk, &error) != STATUS_OK) {
         session_reply_error(call, error.status, NULL, "%s", error.text);
         return;
     }
-    const char *why = objection(c, in, row);
+    const char *why = objection(in, row, &copies, risk.level);
     if (why != NULL) {
         session_reply_error(call, STATUS_INVALID, NULL, "%s", why);
         return;

@@ -60,7 +60,11 @@ static bool may_commit(const struct controller *c, const struct reach *reach,
                        const struct db_shard *shard)
 {
     struct copies copies;
-    if (copies_assess(c, shard, &copies).level >= RISK_STOPPED) {
+    struct risk risk;
+    if (copies_assess(c, shard, &copies, &risk, &(struct error){0}) != STATUS_OK) {
+        return true; /* the status shows who is awaited */
+    }
+    if (risk.level >= RISK_STOPPED) {
         return false;
     }
     size_t voter[REPLICA_VOTERS_MAX];

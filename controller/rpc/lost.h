@@ -4,5 +4,6 @@
 #include "controller/context/context.h"
 
 /* Of these, how many have no replica that is there and reaches so many others that it could lead a
- * majority. For the active controller: only it hears from the brokers. */
+ * majority. One with an awaited broker (liveness.h) does not count. For the active controller: only it
+ * hears from the brokers. */
 uint32_t lost_shards(const struct controller *c, const struct db_shard *const *shard, size_t count);

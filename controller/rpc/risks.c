@@ -62,7 +62,12 @@ static void count_on_brokers(struct summary *s, const struct db_shard *row,
 static void add_shard(struct summary *s, const struct db_shard *row, Weir__Risks__Stream *stream)
 {
     struct copies copies;
-    const struct risk risk = copies_assess(s->c, row, &copies);
+    struct risk risk;
+    if (copies_assess(s->c, row, &copies, &risk, &(struct error){0}) != STATUS_OK) {
+        /* Without a verdict, no replica may be wiped, stopped or given up. */
+        copies = (struct copies){.count = row->cfg.voter_count};
+        risk = (struct risk){.level = RISK_STOPPED};
+    }
     count_on_brokers(s, row, &copies, risk.level);
     s->reply.degraded += risk.level >= RISK_DEGRADED;
     if (risk.level == RISK_ZONE && s->reply.in_one_zone++ == 0) {

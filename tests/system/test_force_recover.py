@@ -1,4 +1,5 @@
 """weirctl shard force-recover while a replica is being replaced, or the controller has just changed."""
+import json
 import os
 import shutil
 import signal
@@ -55,3 +56,29 @@ def test_a_new_controller_gives_up_no_replica_that_has_yet_to_register(own_clust
                 os.kill(pid, signal.SIGCONT)
     assert "needs no forced recovery" in recovery.result().stderr, recovery.result()
     assert own_cluster.run("weir", "get", "s").stdout.split() == ["kept"]
+
+
+@pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=60s",))
+def test_health_calls_no_broker_down_that_has_yet_to_register(own_cluster):
+    def health():
+        return json.loads(own_cluster.run("weirctl", "health", "--json", check=False).stdout)
+
+    def findings_with(registered):
+        wait_for("the registrations", 30, lambda: own_cluster.log("controller-1").count(" registered: ") >= before + registered)
+        return [(finding["code"], finding["severity"]) for finding in health()["findings"]]
+
+    own_cluster.create("s", 1)
+    pids = [own_cluster.pid(f"broker-{number}") for number in (2, 3)]
+    own_cluster.local("kill", "controller-1")
+    before = own_cluster.log("controller-1").count(" registered: ")
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        own_cluster.local("start", "controller-1")
+        assert findings_with(1) == [("brokers_awaited", "problem")]
+        os.kill(pids[0], signal.SIGCONT)
+        assert findings_with(2) == [("brokers_awaited", "warning")]
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+    wait_for("no findings", 60, lambda: not health()["findings"])

@@ -23,6 +23,7 @@ static void begin(void)
         brokers[i] = (struct weir_broker_status){.id = i + 1,
                                                  .alive = true,
                                                  .session = true,
+                                                 .beat_age_ms = 50,
                                                  .disk_bytes = 100000,
                                                  .disk_free_bytes = 50000};
         (void)snprintf(brokers[i].name, sizeof(brokers[i].name), "broker-%u", i + 1);
@@ -133,6 +134,19 @@ TEST(limits_that_are_near_are_told)
     judge_limit(&judge, "controller-1", "shard-limit", 1);
     assert_true(judge.finding[2].is_problem);
     assert_false(judge.finding[2].stops);
+}
+
+TEST(brokers_that_a_new_controller_awaits_are_neither_down_nor_well)
+{
+    begin_with_details();
+    details[3].assigned_replicas = 0;
+    for (size_t awaited = 1; awaited <= 4; awaited++) {
+        brokers[4 - awaited].session = false;
+        brokers[4 - awaited].beat_age_ms = 0;
+        expect(false, "has just become active, and waits for broker-");
+        assert_int_equal(judge.count, 1);
+        assert_int_equal(judge.finding[0].is_problem, awaited > 2);
+    }
 }
 
 TEST(one_broker_away_is_a_warning)

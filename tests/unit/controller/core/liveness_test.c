@@ -139,6 +139,23 @@ TEST_IN(open_three, release, a_new_active_controller_gives_everybody_a_full_time
     expect_dead(l, 10000, "1");
 }
 
+TEST_IN(open_three, release, a_broker_is_awaited_until_it_registers_or_its_time_ends)
+{
+    struct liveness *l = *state;
+    liveness_clear(l);
+    assert_int_equal(liveness_expect(l, 9000, 1, 10), STATUS_OK);
+    assert_int_equal(liveness_expect(l, 9000, 2, 20), STATUS_OK);
+    assert_int_equal(liveness_was_dead(l, 9000, 3, 30, 1000), STATUS_OK);
+    assert_true(liveness_is_awaited(l, 9000, 2));
+    assert_false(liveness_is_awaited(l, 9000, 3) || liveness_is_awaited(l, 9000, 4));
+    assert_int_equal(liveness_up(l, 9100, 2, 20, 1, &sessions[2]), STATUS_OK);
+    assert_false(liveness_is_awaited(l, 9100, 2));
+    liveness_lost(l, 9200, 2, &sessions[2]);
+    assert_false(liveness_is_awaited(l, 9200, 2));
+    assert_true(liveness_is_awaited(l, 9999, 1));
+    assert_false(liveness_is_awaited(l, 10000, 1));
+}
+
 TEST_IN(open_three, release, a_stall_of_our_own_counts_for_nobody)
 {
     struct liveness *l = *state;
