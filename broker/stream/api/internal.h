@@ -123,6 +123,9 @@ uint32_t api_pace_ms(const struct api *api);
 bool api_is_congested(const struct api *api, uint64_t commit_us);
 void api_append(struct api *api, struct session_call *call, const struct put_request *request);
 
+/* look_back.c: for the shards that are due, as far as workers are free. */
+void api_start_look_backs(struct api *api);
+
 void api_put(struct api *api, struct session_call *call);
 void api_read(struct api *api, struct session_call *call);
 void api_archive_tell(struct api *api, struct session_call *call);
