@@ -162,6 +162,7 @@ struct planner {
     /* As bits: those that are read as streams; as tables; as tables by event time. */
     uint32_t stream_inputs, table_inputs, awaited_inputs;
     struct op *watermark;      /* NULL: no query needs event time yet */
+    bool has_zones;            /* some function so far has a time zone */
     bool has_local_event_time; /* some event time may be a local time */
     const struct select
         *only_result; /* nothing else leaves the application; NULL: something does */

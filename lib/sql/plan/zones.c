@@ -16,6 +16,7 @@ static struct zone_argument *bind_zone(struct call *call)
     if (!zone) {
         return NULL;
     }
+    planner->has_zones = true;
     zone->loaded = &planner->plan->zones;
     zone->is_constant = constant_of(given, &name);
     if (!type_is_text(given->type) ||
@@ -75,8 +76,7 @@ static bool is_zone(const struct binder *binder, const struct node *zone, const 
  * times of one zone. */
 static const struct node *passed_zone(const struct binder *binder, const struct node *node)
 {
-    if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME") ||
-        is_call(node, "EXTRACT")) {
+    if (is_call(node, "FROM TIME ZONE") || is_call(node, "PARSE TIME")) {
         return NULL;
     }
     const struct node *zone = NULL;
@@ -226,14 +226,29 @@ static bool removes_offset(struct planner *planner, double ms, const struct node
     return january.offset_s == july.offset_s && -ms == (double)january.offset_s * MS_SECOND;
 }
 
+static bool is_literal(const struct node *node)
+{
+    return is_call(node, "CAST") ? is_literal(node->arguments.list[0]) : node->kind == NODE_LITERAL;
+}
+
+/* A literal interval, or a multiple of one. */
+static bool is_interval(const struct node *node)
+{
+    if (is_call(node, "*") && node->arguments.count == 2) {
+        return is_interval(node->arguments.list[0]) || is_interval(node->arguments.list[1]);
+    }
+    return node->kind == NODE_LITERAL && node->type.kind == TYPE_INTERVAL;
+}
+
 /* Of `t ± a ± b …`. It is uncertain if the last terms may be the text's own conversion to UTC. */
 static const struct node *shifted_zone(const struct binder *binder, const struct node *node)
 {
-    const struct node *zone = local_zone(binder, node->arguments.list[shifted_operand(node)]);
-    if (!zone && is_call(node, "+") && shifted_operand(node) == 0 &&
-        !is_call(node->arguments.list[1], "*")) {
-        /* The first operand may be a computed interval. */
-        return local_zone(binder, node->arguments.list[1]) ? &uncertain_zone : NULL;
+    const struct node *base = node->arguments.list[shifted_operand(node)];
+    const struct node *other = node->arguments.list[1 - shifted_operand(node)];
+    const struct node *zone = local_zone(binder, base);
+    if (!zone && is_call(node, "+") && (!is_interval(other) || is_literal(base))) {
+        /* The base may be a computed interval, a number, or the origin of a number. */
+        return local_zone(binder, other) ? &uncertain_zone : NULL;
     }
     double sum_ms = 0;
     for (; zone && is_shift(node) && plan_spend(binder->planner, 1);
@@ -326,6 +341,9 @@ static const struct node *local_zone(const struct binder *binder, const struct n
 const struct node *column_zone(const struct binder *binder, const struct node *node,
                                struct type type)
 {
+    if (type_is_number(type)) {
+        return binder->planner->has_zones && local_zone(binder, node) ? &uncertain_zone : NULL;
+    }
     return type_is_time(type) || type_is_text(type) ? constant_zone(local_zone(binder, node))
                                                     : NULL;
 }
@@ -333,7 +351,8 @@ const struct node *column_zone(const struct binder *binder, const struct node *n
 void column_link_zone(const struct binder *binder, const struct node *node, struct visible *column,
                       const struct node *name, struct visible *zone)
 {
-    const struct node *own = type_is_text(zone->type) ? local_zone(binder, node) : NULL;
+    bool may_link = type_is_text(zone->type) && !type_is_number(column->type);
+    const struct node *own = may_link ? local_zone(binder, node) : NULL;
     if (own && is_zone(binder, own, name)) {
         if (!zone->names_zone) {
             zone->names_zone = made_node(binder->planner, uncertain_zone);

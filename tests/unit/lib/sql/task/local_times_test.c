@@ -77,3 +77,47 @@ TEST(any_other_local_time_has_a_warning)
     }
     assert_true(is_right);
 }
+
+#define NUMBER(time, number) PLAIN time TOKYO " FROM (SELECT ts, l, " number " AS n FROM e) v"
+
+TEST(a_local_time_in_a_column_of_numbers_has_a_warning)
+{
+    static const char *const texts[] = {
+        NUMBER("TO_TIMESTAMP(n)", "UNIX_TIMESTAMP(l)"),
+        NUMBER("TO_TIMESTAMP_LTZ(n, 0)", "UNIX_TIMESTAMP(l) / 1000"),
+        NUMBER("TO_TIMESTAMP(n * 1000 + 500)", "UNIX_TIMESTAMP(l) / 1000"),
+        NUMBER("TO_TIMESTAMP(500 + n * 1000)", "UNIX_TIMESTAMP(l) / 1000"),
+        NUMBER("(TIMESTAMP '1970-01-01 00:00:00' + n * INTERVAL '1' SECOND)",
+               "UNIX_TIMESTAMP(l) / 1000"),
+        NUMBER("TO_TIMESTAMP(CAST(n AS STRING), 'yyyyMMdd')",
+               "YEAR(l) * 10000 + MONTH(l) * 100 + DAYOFMONTH(l)"),
+        TABLE ", n AS UNIX_TIMESTAMP(ts" TOKYO ")); SELECT TO_TIMESTAMP(n)" TOKYO " FROM e",
+        PLAIN "TO_TIMESTAMP(n)" TOKYO
+              " FROM (SELECT MAX(UNIX_TIMESTAMP(l)) AS n FROM e GROUP BY i) v",
+        TABLE "); CREATE TABLE x (n BIGINT); INSERT INTO x SELECT UNIX_TIMESTAMP(l) FROM e;"
+              "SELECT TO_TIMESTAMP(n)" TOKYO " FROM x",
+    };
+    bool is_right = true;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        is_right &= gives(texts[i], "already a local time");
+    }
+    assert_true(is_right);
+}
+
+TEST(other_numbers_change_no_conversion)
+{
+    static const char *const cases[][2] = {
+        {NUMBER("TO_TIMESTAMP(n)", "UNIX_TIMESTAMP(ts)"), "02-04 19:00"},
+        {NUMBER("TO_TIMESTAMP(n)", "UNIX_TIMESTAMP(l" TOKYO ")"), "02-04 19:00"},
+        {NUMBER("(ts - n * INTERVAL '1' HOUR)", "HOUR(l)"), "02-04 00:00"},
+        {NUMBER("TIMESTAMPADD(HOUR, n, ts)", "HOUR(l)"), "02-05 14:00"},
+        {NUMBER("TIMESTAMPADD(DAY, n, l)", "MONTH(l)"), "02-06 10:00"},
+        {NUMBER("(CASE WHEN n > 0 THEN l END)", "HOUR(l)"), "02-04 10:00"},
+        {NUMBER("(CASE n WHEN 19 THEN l END)", "HOUR(l)"), "02-04 10:00"},
+    };
+    bool is_right = true;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        is_right &= gives(cases[i][0], cases[i][1]);
+    }
+    assert_true(is_right);
+}
