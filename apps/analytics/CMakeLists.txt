@@ -7,7 +7,7 @@ weir_library(analytics_schedule
             schedule/tallies.c
     LINK analytics_definition sql_operator weir_headers)
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
-            live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c
+            live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c
     LINK analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
@@ -21,6 +21,6 @@ weir_library(analytics_requests SOURCES requests/compile.c requests/discover.c r
 weir_library(analytics_server
     SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
             server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
-            server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c
+            server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c server/rerun.c
     LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests)

@@ -41,4 +41,5 @@ weir_library(sql_plan
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
     LINK sql_text sql_record sql_operator)
 
-weir_library(sql_task SOURCES task/task.c task/errors.c task/output.c task/record.c task/replay.c LINK sql_plan)
+weir_library(sql_task SOURCES task/task.c task/errors.c task/deferred.c task/output.c task/record.c task/replay.c
+    LINK sql_plan)

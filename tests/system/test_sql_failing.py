@@ -198,26 +198,42 @@ SORTED = """CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
     CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
 
 
-@pytest.mark.parametrize(("keeps_state", "errors"), [(False, 1), (False, 0), (True, 1)])
-def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_state, errors):
+REMOVED_INPUT = "CREATE TABLE g (k INT); CREATE STREAM u WITH ('stream' = 'u') AS SELECT k FROM g;"
+
+
+def expect_report(cluster, is_reported):
+    assert ("both versions" in cluster.log("analyst-1")) == is_reported
+    wait_for("the report", 60, lambda: ("both versions" in describe(cluster)["trouble"]) == is_reported)
+
+
+# Without one of its inputs, the old version cannot show which errors it has written.
+@pytest.mark.parametrize(("keeps_state", "removed", "errors", "repeats"), [
+    (False, "", 1, 0), (True, "", 1, 0), (False, REMOVED_INPUT, 0, 0), (False, REMOVED_INPUT, 1, 1), (True, REMOVED_INPUT, 1, 1),
+], ids=["rebuilt", "kept", "removed-none", "removed-rebuilt", "removed-kept"])
+def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_state, removed, errors, repeats):
     c = own_cluster
     sql = SHARED + ERRORS + SORTED
-    for name in "efopqrs":
+    for name in "efgopqrsu":
         c.create(name, 1)
     c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(1)} for k in [0, *["bad"] * errors, 1]))
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts"))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts") + removed)
     wait_for("open windows", 60, lambda: describe(c)["counts"]["read"] == 2 + errors and len(rows_of(c, "r")) == errors)
-    sql = sql if keeps_state else sql.replace("TRUE", "k >= 0").replace("'5' SECOND", "'6' SECOND")
-    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y", "us")).stderr
+    sql = sql if keeps_state else sql.replace("'5' SECOND", "'6' SECOND")
+    assert "errors from shortly before" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y", "us")).stderr
     assert not finish(c, 2)
-    is_repeated = len(rows_of(c, "r")) > errors
-    assert ("errors from shortly before" in warnings, "both versions" in c.log("analyst-1")) == (True, is_repeated)
-    wait_for("the report", 60, lambda: ("both versions" in describe(c)["trouble"]) == is_repeated)
+    assert rows_of(c, "r") == [("COERCION",)] * (errors + repeats)
+    expect_report(c, repeats > 0)
 
 
-@pytest.mark.parametrize("drain", ["skipped", "unplanned"])
-def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_cluster, drain):
-    c, sql = own_cluster, SHARED + ERRORS + SORTED
+COUNTED_ERRORS = "CREATE STREAM c WITH ('stream' = 'c') AS SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME;"
+
+
+@pytest.mark.parametrize(("drain", "counted", "removed"), [
+    *itertools.product(["skipped", "unplanned"], ["", COUNTED_ERRORS], [""]), ("unplanned", "", REMOVED_INPUT),
+], ids=["skipped", "skipped-counted", "unplanned", "unplanned-counted", "unplanned-removed"])
+def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_cluster, drain, counted, removed):
+    c, sql = own_cluster, SHARED + ERRORS + SORTED + counted
+    earlier = [("COERCION",), ("LATE_ROW",)]
 
     def put(*rows):
         c.run("weir", "put", "f", stdin=lines({"k": k, "ts": stamp(ts), "us": stamp(us)} for k, ts, us in rows))
@@ -225,16 +241,20 @@ def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_clus
     if drain == "unplanned":  # running results are not drained
         sql = sql.replace("STREAM s WITH ('stream' = 's')", "VIEW v")
         sql += "CREATE STREAM s WITH ('stream' = 's') AS SELECT k, COUNT(*) AS n FROM v GROUP BY k;"
-    for name in "efopqrs":
+    for name in "cefgopqrsu":
         c.create(name, 1)
-    put((0, 0, 0), (1, 11, 100), (2, 12, 10))
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts"))
-    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 3)
+    put((0, 0, 0), ("bad", 0, 0), (3, -100, -100), (1, 11, 100), (2, 12, 10))  # 3 is late in both versions, and 2 in the new one
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts") + removed)
+    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 5 and rows_of(c, "r") == earlier)
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y" if drain == "skipped" else "x", "us"))
     wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
     put((4, 900, 900), ("bad", 900, 900))
-    wait_for("the last rows", 60, lambda: ("COERCION",) in rows_of(c, "r") and 1 in (row[0] for row in rows_of(c, "s")))
-    assert rows_of(c, "r") == [("LATE_ROW",), ("COERCION",)]
+    wait_for("the last rows", 60, lambda: rows_of(c, "r")[-1] == ("COERCION",) and 1 in (row[0] for row in rows_of(c, "s")))
+    if counted:
+        wait_for("the last count", 60, lambda: ("COERCION", 2) in rows_of(c, "c"))
+        assert rows_of(c, "c") == [("COERCION", 1), ("LATE_ROW", 1), ("LATE_ROW", 2), ("COERCION", 2)]
+    assert rows_of(c, "r") == [*earlier * (2 if removed else 1), ("LATE_ROW",), ("COERCION",)]
+    expect_report(c, bool(removed))
 
 
 ARRIVALS = """CREATE TABLE e (k INT, ts TIMESTAMP(3), pt AS PROCTIME());

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/live/shape.h"
 #include "base/array.h"
 #include "lib/sql/operator/codec.h"
@@ -268,6 +269,7 @@ void course_empty(struct course *course, const struct drain *drain, struct plan_
                   const struct plan *unused)
 {
     const struct plan *plan = course->options.plan;
+    errors_set_judge(task_errors(course->task), NULL, NULL); /* the drain has reported the next */
     for (size_t i = 0; i < plan->stream_count; i++) {
         stream_op_export(plan->streams[i].op, SIZE_MAX);
     }
@@ -430,9 +432,17 @@ size_t course_next(const struct course *course, bool may_pause)
     return SIZE_MAX;
 }
 
+static void settle_task(struct course *course, int64_t now_ms)
+{
+    if (course->known) {
+        known_errors_settle(course->known, now_ms);
+    }
+    task_settle(course->task, now_ms);
+}
+
 static void take_sample(struct course *course, int64_t now_ms)
 {
-    task_settle(course->task, now_ms);
+    settle_task(course, now_ms);
     trail_sample(course->trail, now_ms);
     if (course->drain_trail) {
         trail_sample(course->drain_trail, now_ms);
@@ -450,14 +460,14 @@ static void end_silence(struct course *course)
         take_sample(course,
                     course->settled > course->newest ? course->settled : course->newest + 1);
     }
-    task_settle(course->task, course->options.resume_ms);
+    settle_task(course, course->options.resume_ms);
     course->is_silent = course->is_short = !has_read_enough(course);
 }
 
 static void pass_epoch(struct course *course)
 {
     if (course->is_before_epoch && course->last >= course->options.epoch_ms) {
-        task_settle(course->task, course->options.epoch_ms);
+        settle_task(course, course->options.epoch_ms);
         course->is_before_epoch = false;
     }
 }
@@ -526,6 +536,9 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
     }
     record->origin = course->strands ? turn_to(course, shard, record->time_ms)
                                      : next_origin(&course->origins, record->time_ms);
+    if (course->known) {
+        known_errors_put(course->known, input, record);
+    }
     task_put(course->task, input, record);
 }
 
@@ -541,7 +554,7 @@ void course_settle(struct course *course)
     course->last = time > course->last ? time : course->last;
     end_silence(course);
     pass_epoch(course);
-    task_settle(course->task, course->last);
+    settle_task(course, course->last);
     pass_update(course);
     course->settled = course->last;
     sample(course, false);

@@ -53,6 +53,7 @@ struct closed_results {
     } outputs[PLAN_INPUTS_MAX];
 };
 
+struct known_errors;
 struct strand;
 
 /* How many records had the time of the last one. */
@@ -76,7 +77,8 @@ struct course {
     uint64_t peer_records; /* the owner's: changes when any task has had records */
     /* The owner may set it before any record, and must then settle the course at its time. */
     struct closed_results closed;
-    bool is_silent; /* until resume_ms */
+    struct known_errors *known; /* see known_errors_new(); may be NULL */
+    bool is_silent;             /* until resume_ms */
     /* At resume_ms its windows proved to need older records than were read: it gives nothing, and
      * a new course must try again. So it is when a window that was read in part set the time. */
     bool is_short;

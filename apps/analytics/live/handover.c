@@ -327,7 +327,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
-    uint32_t rewinding = 0, unmarked = 0, isolated = 0, errors = 0;
+    uint32_t rewinding = 0, unmarked = 0, kept = 0, plain = 0, errors = 0;
     bool is_traced = plan_diff(&diff, true), may_reject = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
@@ -358,10 +358,11 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         may_reject |= may_reject_held(&p);
         out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
         unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
-        isolated |= (uint32_t)follows_kept_state(&diff, plan->outputs[i].stream) << i;
+        plain |= (uint32_t)(p.b.windows == 0 && p.b.keepers == 0 && !p.b.clock) << i;
+        kept |= (uint32_t)follows_kept_state(&diff, plan->outputs[i].stream) << i;
         errors |= (uint32_t)p.b.has_errors << i;
     }
-    out->undrained_errors = may_reject && out->rejecting ? errors & ~isolated : 0;
+    out->errors = (struct error_outputs){errors, errors & plain, errors & kept};
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
@@ -453,7 +454,7 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         bool renews = (repeats_errors || may_reject) && shape_of(&c.after, output).has_errors;
         generations[i] = renews ? update->version : generations[i];
         /* The worker skips a drain that would overlap if its outputs are empty. */
-        if (renews && (repeats_errors || (transition->repeating && transition->undrained_errors))) {
+        if (renews && (repeats_errors || (transition->repeating && transition->rejecting))) {
             sql_error_add(
                 warnings, output->target_place, NULL,
                 "warning: rows buffered by the old version may be late for the new one; to report each of them, errors from shortly before the update may be repeated");

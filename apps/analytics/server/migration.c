@@ -218,7 +218,7 @@ static bool check_repeats(struct run *run)
         return false;
     }
     if (cause && run->has_quiet_outputs) { /* only a drain could repeat results */
-        repeats_skip_drain(run);
+        run->runner->transition = (struct transition){0};
     }
     return true;
 }
@@ -268,22 +268,40 @@ static bool drain_first(struct run *run)
     return runner->drain_state == DRAIN_DONE;
 }
 
-/* Checks for repeats and drains. Without the drain, buffered rows may be late in the rebuild, so
- * plan_diff_isolate() must not cut off their errors. False: this run must end. */
-static bool end_old_version(struct run *run, bool rewinds)
+/* Checks for repeats and drains. Without the drain, buffered rows may be late in the rebuild, whose errors
+ * must then be written. A rerun of the old version leaves out the known ones, or else their repeat is
+ * reported. False: this run must end. */
+static bool end_old_version(struct run *run, bool rewinds, bool has_closed_results)
 {
+    struct migration *m = &run->migration;
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
-    uint32_t rejecting = transition->rejecting, errors = transition->undrained_errors;
-    /* Either step may clear the transition. */
+    const uint32_t rejecting = transition->rejecting; /* either step may clear the transition */
+    const struct error_outputs errors = transition->errors;
     if (!check_repeats(run) || (transition->drain.outputs != 0 && !drain_first(run))) {
         return false;
     }
-    bool rejects = rewinds && (rejecting & ~transition->drain.outputs) != 0;
-    for (size_t i = 0; rejects && i < plan->output_count; i++) {
-        if (errors >> i & 1) {
-            run->migration.diff.streams[plan->outputs[i].stream] = SIZE_MAX;
+    const uint32_t drained = transition->drain.outputs;
+    m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 ||
+                                          (checkpoint->snapshot_ms != 0 && has_closed_results));
+    if (!rewinds || (rejecting & ~drained) == 0 || errors.all == 0) {
+        return true;
+    }
+    uint32_t written = errors.all & ~errors.kept;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if (written >> i & 1) { /* so that plan_diff_isolate() does not cut it off */
+            m->diff.streams[plan->outputs[i].stream] = SIZE_MAX;
         }
+    }
+    m->rerun.is_due = true;
+    m->rerun.options.outputs = errors.plain & ~drained;
+    m->rerun.options.defers = errors.all != errors.plain;
+    bool compares =
+        m->has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms && rerun_prepare(run);
+    if (compares ? !repeats_are_ruled_out(run, written & ~errors.plain & ~drained)
+                 : errors.kept != 0 || !repeats_are_ruled_out(run, written)) {
+        repeats_report(run->runner, "the update may write earlier errors again");
     }
     return true;
 }
@@ -329,15 +347,13 @@ bool migration_plan(struct run *run, struct position *position)
         begin_recovery(run, recovers_ms);
         return false;
     }
-    if (!end_old_version(run, rewinds)) {
+    if (!end_old_version(run, rewinds, has_closed_results)) {
         return false;
     }
     bool is_drained = transition->drain.outputs != 0;
     if (is_drained && !transition->rewinds) {
         position->time_ms = checkpoint->time_ms;
     }
-    m->has_snapshot = has_state && (m->diff.kept > 0 || is_drained ||
-                                    (checkpoint->snapshot_ms != 0 && has_closed_results));
     if (!m->has_snapshot && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
         migration_release(m);
         return true;
@@ -509,7 +525,7 @@ bool migration_start(struct run *run)
         if (m->task && migration_must_replan(run->runner, m->old.plan)) {
             return false;
         }
-        if (!m->task || (m->reads_input && !find_closed_results(run))) {
+        if (!m->task || (m->reads_input && (!find_closed_results(run) || !rerun_start(run)))) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
@@ -547,6 +563,7 @@ static void finish_recovery(struct run *run, int64_t position_ms)
 bool migration_continues(struct run *run, int64_t position_ms)
 {
     struct migration *m = &run->migration;
+    rerun_check(run);
     m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
                         run->runner->transition.drain.outputs == 0;
     if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
@@ -564,6 +581,7 @@ bool migration_continues(struct run *run, int64_t position_ms)
 
 void migration_release(struct migration *migration)
 {
+    rerun_release(&migration->rerun);
     task_free(migration->unused_task);
     text_release(&migration->unused);
     task_free(migration->task);

@@ -44,7 +44,7 @@ bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
     return false;
 }
 
-static bool have_nothing_to_repeat(const struct run *run, uint32_t outputs)
+bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
@@ -52,20 +52,12 @@ static bool have_nothing_to_repeat(const struct run *run, uint32_t outputs)
                      forecast_repeats_from(run->text.plan, &run->text.body.handover, stored));
 }
 
-static void report_repeats(struct runner *runner, const char *cause)
+void repeats_report(struct runner *runner, const char *cause)
 {
     trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
           cause);
     runner->news.status.may_repeat = true;
     runner->warns_until_ms = 0;
-}
-
-void repeats_skip_drain(struct run *run)
-{
-    if (!have_nothing_to_repeat(run, run->runner->transition.undrained_errors)) {
-        report_repeats(run->runner, "the update writes earlier errors again");
-    }
-    run->runner->transition = (struct transition){0};
 }
 
 bool repeats_allowed(struct run *run, const char *cause)
@@ -76,14 +68,14 @@ bool repeats_allowed(struct run *run, const char *cause)
 bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
 {
     struct runner *runner = run->runner;
-    run->has_quiet_outputs = have_nothing_to_repeat(run, outputs);
+    run->has_quiet_outputs = repeats_are_ruled_out(run, outputs);
     if (run->has_quiet_outputs) {
         runner->news.status.interruptions = 0;
         runner->hold[0] = '\0';
         return true;
     }
     if (runner->accepts_repeats || input_may_expire(run)) {
-        report_repeats(runner, cause);
+        repeats_report(runner, cause);
         runner->hold[0] = '\0';
         return true;
     }

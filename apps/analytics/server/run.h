@@ -7,10 +7,12 @@
  *     counts.c     its records and errors
  *     migration.c  taking over the state of the version before
  *     repeats.c    waiting where that could repeat results
+ *     rerun.c      finding the old version's errors again
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
 #pragma once
 
+#include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/server/server.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "apps/analytics/tables/tables.h"
@@ -84,6 +86,14 @@ struct tenancy {
     unsigned heavy_depth;
 };
 
+struct rerun {
+    bool is_due; /* the rebuild may cause errors that an output must get */
+    bool is_reported;
+    struct known_errors_options options; /* owns the task */
+    struct app_text text;                /* the old one again */
+    struct known_errors *known;
+};
+
 /* Zeroed, the run is none. */
 struct migration {
     int64_t time_ms;        /* of the state that is taken over */
@@ -100,6 +110,7 @@ struct migration {
     struct buf marks;
     struct app_text unused; /* the new text again, for course_empty() */
     struct task *unused_task;
+    struct rerun rerun;
 };
 
 struct run {
@@ -198,8 +209,10 @@ void migration_release(struct migration *migration);
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 /* The same for a step that concerns only these outputs, a bit for each. */
 NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
-/* With run.has_quiet_outputs: the update rewinds instead. Reports it if that repeats errors. */
-void repeats_skip_drain(struct run *run);
+/* Whether these outputs have no row that a rebuild could write again. */
+bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
+/* For a repeat that needs no consent: sets task_status.may_repeat. */
+void repeats_report(struct runner *runner, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
@@ -208,6 +221,14 @@ const char *repeats_warning(struct runner *runner);
 void repeats_end_wait(struct runner *runner);
 /* Whether task_status.interruptions are harmless or accepted. False: as repeats_allowed(). */
 NODISCARD bool repeats_check_interruptions(struct run *run, struct common_outputs common);
+
+/* Gives migration.rerun its task. False: the old version cannot run beside the new one. */
+bool rerun_prepare(struct run *run);
+/* After handover_close(). False: out of memory. */
+bool rerun_start(struct run *run);
+/* At a position: reports it if the comparison has left a doubt. */
+void rerun_check(struct run *run);
+void rerun_release(struct rerun *rerun);
 
 /* Of a migration, before migration_save(): the drains for the new version's checkpoint. */
 struct past_drains replay_history(const struct run *run);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "lib/sql/task/deferred.h"
 
 enum { MESSAGE_BYTES = 512, DATA_BYTES = 24576 };
 
@@ -24,10 +25,8 @@ enum {
 
 struct entry {
     struct entry *next;
-    int64_t time, data_time;
     size_t number;
-    const char *name, *pump;
-    struct bytes message, data; /* data in hexadecimal */
+    struct error_row row;
 };
 
 struct errors {
@@ -37,6 +36,10 @@ struct errors {
     struct entry *first;
     size_t count;
     struct error_tally own, *tally;
+    uint32_t place; /* as in error_row */
+    error_judge *judge;
+    void *context;
+    struct deferred_errors deferred;
 };
 
 struct errors *errors_new(struct arena *arena, struct plan *plan)
@@ -58,6 +61,7 @@ struct errors *errors_new(struct arena *arena, struct plan *plan)
 void errors_release(struct errors *errors)
 {
     arena_release(&errors->texts);
+    arena_release(&errors->deferred.arena);
 }
 
 void errors_use_tally(struct errors *errors, struct error_tally *tally)
@@ -85,6 +89,9 @@ void errors_persist(struct errors *errors, struct archive *archive, struct arena
         kind->count = archive_count(archive, kind->count, UINT64_MAX);
         archive_flag(archive, &kind->is_told);
     }
+    if (archive->version >= 3) {
+        deferred_persist(&errors->deferred, archive);
+    }
 }
 
 static struct bytes hex(struct arena *arena, struct bytes data)
@@ -102,8 +109,8 @@ static void push(struct errors *errors, int64_t time, const char *name, struct b
 {
     struct entry *entry = arena_take(&errors->texts, sizeof(*entry));
     if (entry) {
-        *entry =
-            (struct entry){errors->first, time, time, errors->count++, name, pump, message, data};
+        const struct error_row row = {time, time, errors->place, name, pump, message, data};
+        *entry = (struct entry){errors->first, errors->count++, row};
         errors->first = entry;
     }
 }
@@ -198,6 +205,11 @@ static struct bytes row_text(struct arena *arena, const struct flow_fault *fault
     return out;
 }
 
+void errors_next_row(struct errors *errors)
+{
+    errors->place++;
+}
+
 /* Times that a query has set would not rise together with those of other errors. */
 int64_t errors_fault_time(const struct flow_fault *fault)
 {
@@ -254,7 +266,7 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
                                         text, values[0] ? ": " : "", values);
     push(errors, time, name, message, row_text(&errors->texts, fault), fault->at->pump);
     if (!errors->texts.failed) {
-        errors->first->data_time = data_time;
+        errors->first->row.data_time = data_time;
     }
 }
 
@@ -263,7 +275,7 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
 static int compare(const void *left, const void *right)
 {
     const struct entry *a = *(struct entry *const *)left, *b = *(struct entry *const *)right;
-    int order = (a->time > b->time) - (a->time < b->time);
+    int order = (a->row.time > b->row.time) - (a->row.time < b->row.time);
     return order ? order : (a->number > b->number) - (a->number < b->number);
 }
 
@@ -273,7 +285,13 @@ static void put_text(struct column *column, size_t row, struct bytes text)
     column->nulls[row] = text.data == NULL;
 }
 
-static void put(struct errors *errors, const struct entry *entry)
+static void push_batch(struct errors *errors)
+{
+    operator_push(errors->stream, 0, errors->batch);
+    errors->batch->count = 0;
+}
+
+static void put(struct errors *errors, const struct error_row *entry)
 {
     struct batch *batch = errors->batch;
     size_t row = batch->count++;
@@ -287,14 +305,34 @@ static void put(struct errors *errors, const struct entry *entry)
     put_text(&batch->columns[DATA_ROW], row, entry->data);
     put_text(&batch->columns[PUMP_NAME], row, bytes_of_string(entry->pump));
     if (batch->count == BATCH_ROWS) {
-        operator_push(errors->stream, 0, batch);
-        batch->count = 0;
+        push_batch(errors);
+    }
+}
+
+static void route(struct errors *errors, const struct error_row *row)
+{
+    struct flow *flow = errors->stream->flow;
+    switch (errors->judge ? errors->judge(errors->context, row) : ERROR_USUAL) {
+    case ERROR_USUAL:
+        put(errors, row);
+        break;
+    case ERROR_OVERDUE:
+        push_batch(errors);
+        flow->is_overdue = true;
+        put(errors, row);
+        push_batch(errors);
+        flow->is_overdue = false;
+        break;
+    case ERROR_DEFERRED:
+        deferred_add(&errors->deferred, row, 1);
+        break;
     }
 }
 
 bool errors_flush(struct errors *errors)
 {
     size_t count = errors->count;
+    errors->place = 0;
     if (count == 0) {
         return false;
     }
@@ -311,11 +349,44 @@ bool errors_flush(struct errors *errors)
     if (sorted) {
         array_sort(sorted, count, sizeof(*sorted), compare);
         for (size_t i = 0; i < count; i++) {
-            put(errors, sorted[i]);
+            route(errors, &sorted[i]->row);
         }
-        operator_push(errors->stream, 0, errors->batch);
-        errors->batch->count = 0;
+        push_batch(errors);
     }
     arena_release(&texts);
     return true;
+}
+
+/* ---- updates ---- */
+
+void errors_set_judge(struct errors *errors, error_judge *judge, void *context)
+{
+    errors->judge = judge;
+    errors->context = context;
+}
+
+bool errors_have_deferred(const struct errors *errors)
+{
+    return errors->deferred.count > 0 || errors->deferred.arena.failed;
+}
+
+void errors_copy_deferred(struct errors *errors, const struct errors *other)
+{
+    errors->deferred.arena.failed |= other->deferred.arena.failed;
+    for (const struct deferred_error *e = other->deferred.first; e; e = e->next) {
+        deferred_add(&errors->deferred, &e->row, e->copies);
+    }
+}
+
+void errors_emit_deferred(struct errors *errors, int64_t time)
+{
+    for (struct deferred_error *e = errors->deferred.first; e; e = e->next) {
+        e->row.time = time;
+        for (uint64_t i = 0; i < e->copies && !errors->stream->flow->failed; i++) {
+            put(errors, &e->row);
+        }
+    }
+    push_batch(errors);
+    arena_release(&errors->deferred.arena);
+    errors->deferred = (struct deferred_errors){0};
 }

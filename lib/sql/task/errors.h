@@ -15,6 +15,13 @@ struct error_tally {
     } kinds[ERROR_KINDS];
 };
 
+struct error_row {
+    int64_t time, data_time;
+    uint32_t place; /* how many rows its record had given, where they come one by one */
+    const char *name, *pump;
+    struct bytes message, data; /* data in hexadecimal */
+};
+
 struct errors;
 
 struct errors *errors_new(struct arena *arena, struct plan *plan);
@@ -23,6 +30,8 @@ void errors_release(struct errors *errors);
 void errors_add_record(struct errors *errors, const struct record_error *error, int64_t time,
                        struct bytes record);
 void errors_add_fault(struct errors *errors, const struct flow_fault *fault);
+/* The next errors are those of the record's next row. */
+void errors_next_row(struct errors *errors);
 /* The time that its error has. */
 int64_t errors_fault_time(const struct flow_fault *fault);
 
@@ -36,8 +45,25 @@ int64_t errors_next_time(const struct errors *errors);
 /* Adds the rows with their number, for the seconds that are over. Else the next error does. */
 void errors_time(struct errors *errors, int64_t now);
 
-/* Saves or restores the tally, after a flush. Restored names lie in the arena. */
+/* Saves or restores the tally and the deferred errors, after a flush. Restored names lie in the arena. */
 void errors_persist(struct errors *errors, struct archive *archive, struct arena *arena);
 
 /* Errors are counted there from now on, which is borrowed. */
 void errors_use_tally(struct errors *errors, struct error_tally *tally);
+
+/* ---- updates ---- */
+
+enum error_way {
+    ERROR_USUAL,
+    ERROR_OVERDUE,  /* the stream gets it with flow.is_overdue */
+    ERROR_DEFERRED, /* it waits for errors_emit_deferred(), also in snapshots */
+};
+typedef enum error_way error_judge(void *context, const struct error_row *row);
+
+/* errors_flush() asks `judge` about each row, unless that is NULL. */
+void errors_set_judge(struct errors *errors, error_judge *judge, void *context);
+bool errors_have_deferred(const struct errors *errors);
+/* Appends the deferred errors of `other`. */
+void errors_copy_deferred(struct errors *errors, const struct errors *other);
+/* Gives them to the stream, with this time. */
+void errors_emit_deferred(struct errors *errors, int64_t time);

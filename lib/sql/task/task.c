@@ -246,6 +246,7 @@ static void on_row(void *context)
     if (++feed->batch->count == BATCH_ROWS ||
         (feed->task->is_one_by_one && !feed->task->plan->flow.has_runs)) {
         flush(feed);
+        errors_next_row(feed->task->errors);
     }
 }
 
@@ -281,6 +282,7 @@ static void restate(struct task *task)
             operator_restate(plan->operators[i]);
         }
     }
+    errors_emit_deferred(task->errors, time);
     flush_errors(task);
 }
 
@@ -428,7 +430,8 @@ static void persist(struct task *task, const struct task_migration *migration,
         layout = operator_layout(plan->operators[i], layout);
         archive->version = plan->operators[i]->refeeds ? USUAL_SQL_STATE : archive->version;
     }
-    if (plan->flow.drained_ms != 0 || old->plan->flow.drained_ms != 0) {
+    if (plan->flow.drained_ms != 0 || old->plan->flow.drained_ms != 0 ||
+        errors_have_deferred(old->errors)) {
         archive->version = FORMAT_SQL_STATE;
     }
     archive_begin(archive);
@@ -478,6 +481,9 @@ bool task_migrate(struct task *task, const struct task_migration *migration, str
         if (own->other && own->recoding) {
             own->other->kind->recode(own->other, own->recoding);
         }
+    }
+    if (migration->old) {
+        errors_copy_deferred(migration->old->errors, task->errors);
     }
     task->plan->flow.now = migration->time_ms;
     task->restate_ms = migration->restate_ms;
@@ -578,6 +584,11 @@ struct task_counts task_counts(const struct task *task)
     struct task_counts counts = task->counts;
     counts.spilled_bytes = pager_spilled_bytes(&task->pager);
     return counts;
+}
+
+struct errors *task_errors(struct task *task)
+{
+    return task->errors;
 }
 
 int64_t task_time(const struct task *task)

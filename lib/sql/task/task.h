@@ -104,6 +104,7 @@ bool task_wants_errors(const struct task *task);
 const char *task_failure(const struct task *task);
 struct task_counts task_counts(const struct task *task);
 void task_observe(struct task *task, struct task_observer observer);
+struct errors *task_errors(struct task *task);
 int64_t task_time(const struct task *task); /* of the last record; INT64_MIN: there was none */
 
 /* ---- snapshots ---- */
