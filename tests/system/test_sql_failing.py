@@ -257,6 +257,28 @@ def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_clus
     expect_report(c, bool(removed))
 
 
+def test_kept_state_counts_the_errors_of_a_drain(own_cluster):
+    c = own_cluster
+    sql = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
+        CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, %s(ts, INTERVAL '1' MINUTE);"""
+
+    def put(*rows):
+        c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(ts)} for k, ts in rows))
+
+    for name in "ceor":
+        c.create(name, 1)
+    put((0, 0), (0, 1), (1, 2), (2, 70), (0, 100), (0, 100))  # a key with one row fails: 1 at once, and 2 in the drain
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "TUMBLE")
+    wait_for("a closed window", 60, lambda: rows_of(c, "o") and rows_of(c, "c"))
+    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "SESSION").stderr
+    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
+    put((3, 200), (4, 900), ("bad", 900))
+    wait_for("the last rows", 60, lambda: ("COERCION", 1) in rows_of(c, "c") and ("COERCION",) in rows_of(c, "r"))
+    assert rows_of(c, "c") == [*(("DIVIDE_BY_ZERO", n) for n in (1, 2, 3)), ("COERCION", 1)]
+    assert rows_of(c, "r") == [("DIVIDE_BY_ZERO",)] * 3 + [("COERCION",)]
+    expect_report(c, False)
+
+
 ARRIVALS = """CREATE TABLE e (k INT, ts TIMESTAMP(3), pt AS PROCTIME());
     CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, COUNT(*) AS n FROM e GROUP BY k, TUMBLE(pt, INTERVAL '%s' SECOND);"""
 ROWS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT k FROM e;"

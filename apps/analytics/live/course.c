@@ -265,11 +265,19 @@ void course_drain(struct course *course, const struct drain *drain)
     task_settle(course->task, INT64_MIN); /* emits the errors */
 }
 
+/* Those of the old version's drain take their place. */
+static enum error_way drop_error(void *context, const struct error_row *row)
+{
+    (void)context;
+    (void)row;
+    return ERROR_DROPPED;
+}
+
 void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,
                   const struct plan *unused)
 {
     const struct plan *plan = course->options.plan;
-    errors_set_judge(task_errors(course->task), NULL, NULL); /* the drain has reported the next */
+    errors_set_judge(task_errors(course->task), drain->defers_errors ? drop_error : NULL, NULL);
     for (size_t i = 0; i < plan->stream_count; i++) {
         stream_op_export(plan->streams[i].op, SIZE_MAX);
     }

@@ -389,6 +389,21 @@ bool drain_finds_rerouting(const struct plan_diff *diff)
     return false;
 }
 
+bool drain_errors_reach_kept_state(const struct plan_diff *diff)
+{
+    const struct plan *plan = diff->after.plan;
+    bool marks[PLAN_OPERATORS_MAX] = {0}, reach = false;
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        if (plan->streams[i].kind == STREAM_ERRORS) {
+            drain_mark_downstream(plan->streams[i].op, marks);
+        }
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        reach |= marks[i] && op_diff_continues(&diff->after.operators[i]);
+    }
+    return reach;
+}
+
 static bool is_closed_by_time(const struct op *op)
 {
     return op->kind->next_time && !watermark_side_at(op, 0) &&

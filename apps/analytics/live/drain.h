@@ -17,6 +17,7 @@ struct drain_output {
 struct drain {
     uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
+    bool defers_errors;   /* kept state must get them, so the new version emits them */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
     bool skips[PLAN_OPERATORS_MAX];   /* those of `empties` that get an op.drained_ms */
@@ -34,6 +35,9 @@ bool drain_inherit_skips(struct plan *old, struct plan *plan);
 /* Whether an existing output gains or loses an operator that holds results and keeps its state, as when
  * two outputs swap their windows. Running results do not count: they are written again. */
 bool drain_finds_rerouting(const struct plan_diff *diff);
+
+/* Whether the rows of the error stream reach an operator that keeps its state. */
+bool drain_errors_reach_kept_state(const struct plan_diff *diff);
 
 /* Whether a drain can close or empty the operator. */
 bool drain_applies_to(const struct op *op);

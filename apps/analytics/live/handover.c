@@ -322,6 +322,24 @@ static bool follows_kept_state(const struct plan_diff *diff, size_t stream)
     return diff->streams[stream] != SIZE_MAX && diff->after.lineages[op->number].out.states != 0;
 }
 
+/* A drained output would get deferred errors twice. */
+static void route_drained_errors(const struct comparison *c, const struct drain_output *outputs,
+                                 const struct error_outputs *errors, struct drain *drain)
+{
+    const struct plan *old = c->update->before;
+    uint32_t written = 0;
+    drain->defers_errors = errors->reach_kept_state && (errors->all & drain->outputs) == 0;
+    for (size_t i = 0; i < old->output_count; i++) {
+        const struct shape shape = shape_of(&c->before, &old->outputs[i]);
+        written |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock) << i;
+    }
+    for (size_t i = 0; drain->defers_errors && i < c->update->after->output_count; i++) {
+        written &=
+            (errors->all >> i & 1) && outputs[i].old != SIZE_MAX ? ~(1U << outputs[i].old) : ~0U;
+    }
+    drain->old_outputs |= written;
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -362,7 +380,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         kept |= (uint32_t)follows_kept_state(&diff, plan->outputs[i].stream) << i;
         errors |= (uint32_t)p.b.has_errors << i;
     }
-    out->errors = (struct error_outputs){errors, errors & plain, errors & kept};
+    out->errors = (struct error_outputs){errors, errors & plain, errors & kept,
+                                         is_traced && drain_errors_reach_kept_state(&diff)};
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
@@ -373,10 +392,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         out->drain = (struct drain){0};
     }
     out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
-    for (size_t i = 0; out->drain.outputs != 0 && i < old->output_count; i++) {
-        const struct shape shape = shape_of(&c->before, &old->outputs[i]);
-        out->drain.old_outputs |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock)
-                                  << i;
+    if (out->drain.outputs != 0) {
+        route_drained_errors(c, outputs, &out->errors, &out->drain);
     }
     arena_release(&diff.arena);
     return is_traced;

@@ -36,8 +36,9 @@ struct transition {
     uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
     struct error_outputs { /* bits of the outputs that report those */
         uint32_t all;
-        uint32_t plain; /* their rows pass no state */
-        uint32_t kept;  /* they pass only state that is kept */
+        uint32_t plain;        /* their rows pass no state */
+        uint32_t kept;         /* they pass only state that is kept */
+        bool reach_kept_state; /* also if its stream is renamed */
     } errors;
     struct drain drain;
 };

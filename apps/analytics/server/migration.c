@@ -299,8 +299,9 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     m->rerun.options.defers = errors.all != errors.plain;
     bool compares =
         m->has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms && rerun_prepare(run);
-    if (compares ? !repeats_are_ruled_out(run, written & ~errors.plain & ~drained)
-                 : errors.kept != 0 || !repeats_are_ruled_out(run, written)) {
+    if (compares
+            ? !repeats_are_ruled_out(run, written & ~errors.plain & ~drained)
+            : errors.kept != 0 || errors.reach_kept_state || !repeats_are_ruled_out(run, written)) {
         repeats_report(run->runner, "the update may write earlier errors again");
     }
     return true;
@@ -532,6 +533,9 @@ bool migration_start(struct run *run)
         if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
             !drain_inherit_skips(m->old.plan, run->text.plan) &&
             !repeats_allowed(run, "shared state needs records that were drained before")) {
+            return false;
+        }
+        if (run->runner->transition.drain.defers_errors && !rerun_drain(run)) {
             return false;
         }
         plan_diff_inherit(&m->diff);

@@ -92,6 +92,7 @@ struct rerun {
     struct known_errors_options options; /* owns the task */
     struct app_text text;                /* the old one again */
     struct known_errors *known;
+    struct task *drained; /* only within rerun_drain() */
 };
 
 /* Zeroed, the run is none. */
@@ -224,6 +225,9 @@ NODISCARD bool repeats_check_interruptions(struct run *run, struct common_output
 
 /* Gives migration.rerun its task. False: the old version cannot run beside the new one. */
 bool rerun_prepare(struct run *run);
+/* With drain.defers_errors: drains a copy of the old version, and defers its errors in the course's task.
+ * False: run.error. */
+bool rerun_drain(struct run *run);
 /* After handover_close(). False: out of memory. */
 bool rerun_start(struct run *run);
 /* At a position: reports it if the comparison has left a doubt. */

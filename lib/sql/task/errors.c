@@ -324,7 +324,9 @@ static void route(struct errors *errors, const struct error_row *row)
         flow->is_overdue = false;
         break;
     case ERROR_DEFERRED:
-        deferred_add(&errors->deferred, row, 1);
+        errors_defer(errors, row);
+        break;
+    case ERROR_DROPPED:
         break;
     }
 }
@@ -363,6 +365,11 @@ void errors_set_judge(struct errors *errors, error_judge *judge, void *context)
 {
     errors->judge = judge;
     errors->context = context;
+}
+
+void errors_defer(struct errors *errors, const struct error_row *row)
+{
+    deferred_add(&errors->deferred, row, 1);
 }
 
 bool errors_have_deferred(const struct errors *errors)

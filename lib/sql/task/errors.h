@@ -55,13 +55,16 @@ void errors_use_tally(struct errors *errors, struct error_tally *tally);
 
 enum error_way {
     ERROR_USUAL,
-    ERROR_OVERDUE,  /* the stream gets it with flow.is_overdue */
+    ERROR_OVERDUE, /* the stream gets it with flow.is_overdue */
+    ERROR_DROPPED,
     ERROR_DEFERRED, /* it waits for errors_emit_deferred(), also in snapshots */
 };
 typedef enum error_way error_judge(void *context, const struct error_row *row);
 
 /* errors_flush() asks `judge` about each row, unless that is NULL. */
 void errors_set_judge(struct errors *errors, error_judge *judge, void *context);
+/* As ERROR_DEFERRED, for a row of another task. */
+void errors_defer(struct errors *errors, const struct error_row *row);
 bool errors_have_deferred(const struct errors *errors);
 /* Appends the deferred errors of `other`. */
 void errors_copy_deferred(struct errors *errors, const struct errors *other);
