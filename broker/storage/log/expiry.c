@@ -115,11 +115,6 @@ uint64_t shard_log_dropped_end(const struct shard_log *log)
 
 bool shard_log_dropped_end_is_exact(const struct shard_log *log)
 {
-    return log->is_control_exact;
-}
-
-bool shard_log_knows_control_below(const struct shard_log *log)
-{
     return log->is_control_exact && log->control_below < JOURNAL_CONTROL_BELOW_MAX;
 }
 

@@ -280,10 +280,9 @@ bool shard_log_may_begin_before(const struct shard_log *log, uint64_t ms);
 
 /* No record has been dropped at or above this offset, which is at most log_start. */
 uint64_t shard_log_dropped_end(const struct shard_log *log);
-/* Whether a record is known to end there. A log that was installed there does not know. */
+/* Whether a record is known to end there. A log that was installed there does not know, nor one
+ * that has dropped a LINEAGE since, which has more offsets than it can count. */
 bool shard_log_dropped_end_is_exact(const struct shard_log *log);
-/* The same, but false after a LINEAGE, which has more offsets than the log can count. */
-bool shard_log_knows_control_below(const struct shard_log *log);
 
 /* Where the newest roll batch ends; 0: none is known. */
 uint64_t shard_log_roll_end(const struct shard_log *log);

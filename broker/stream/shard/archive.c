@@ -89,7 +89,7 @@ uint64_t archive_records_end(const struct shard *shard)
 
 bool shard_begin_look_back(struct shard *shard, uint64_t now_ms, uint64_t *out_end)
 {
-    if (archive_told(shard) == NULL || shard_log_knows_control_below(shard->log)) {
+    if (archive_told(shard) == NULL || shard_log_dropped_end_is_exact(shard->log)) {
         return false;
     }
     struct shard_archive *archive = shard->archive;

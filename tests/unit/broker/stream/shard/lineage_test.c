@@ -86,6 +86,29 @@ TEST(the_first_leader_of_a_generation_says_so_in_the_log)
     world_close(&w);
 }
 
+TEST(a_log_that_has_dropped_a_lineage_does_not_know_where_the_records_end)
+{
+    struct world w = {0};
+    const uint64_t next = 3 + (uint64_t)BATCH_LINEAGE_OFFSETS;
+    world_open(&w);
+    world_elect(&w, 1, 1);
+    put_one(&w, 1);
+    lose_the_others(&w);
+    elect_as(&w, 2, 1);
+    put_one(&w, next);
+    struct shard *shard = world_shard(&w, 1);
+    assert_int_equal(shard_retain(shard, next), STATUS_OK);
+    world_settle(&w);
+    assert_true(shard_log_dropped_end(shard->log) > 3);
+    assert_false(shard_log_dropped_end_is_exact(shard->log));
+    put_one(&w, next + 2);
+    assert_int_equal(shard_retain(shard, next + 2), STATUS_OK);
+    world_settle(&w);
+    assert_int_equal(shard_log_dropped_end(shard->log), next + 2);
+    assert_true(shard_log_dropped_end_is_exact(shard->log));
+    world_close(&w);
+}
+
 TEST(later_leaders_of_that_generation_begin_as_ever)
 {
     struct world w = {0};
