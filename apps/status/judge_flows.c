@@ -370,6 +370,16 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     if (flow->kind == FLOW_KIND(WORKER) && state == FLOW_FAILING && add_own_work(judge, flow)) {
         return;
     }
+    if (flow->kind == FLOW_KIND(QUEUE) && state == FLOW_FAILING &&
+        strcmp(flow->detail, FLOW_UNREAD) == 0) {
+        judge_add(
+            judge, ABOUT("queue_not_searched", "queue", flow->name, "weirctl queue ledgers"),
+            WARNING,
+            "enable its keys, and check that the leaders of its ledgers serve and run this release; a long queue only needs time",
+            "queue %s is not searched for the sources of its dead letters yet: callers with a Deny of kms:Decrypt by context cannot redrive it or create deliveries from it",
+            flow->name);
+        return;
+    }
     write_phrases(flow, &p);
     if (flow_is_dropping(flow)) {
         p.about.code = "flow_dropping";

@@ -8,7 +8,7 @@
 #include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
 #include "broker/queue/catalog/catalog.h"
-#include "proto/schema/queue_unread.h"
+#include "lib/access/native.h"
 
 /* ---- tags ---- */
 
@@ -157,11 +157,9 @@ static enum access_verdict decide(struct gateway_request *r, enum access_role ro
         resource->kind != ARN_DELIVERY && (role == ACCESS_OWN || resource->kind != ARN_STREAM);
     if (verdict == ACCESS_ALLOWED) {
         r->undecided &= ~(1U << role);
-    } else if (verdict == ACCESS_UNAVAILABLE && r->catalog != CATALOG_UNASKED &&
-               resource->stream != NULL && resource->queue != NULL &&
-               queue_is_unread(resource->queue)) {
+    } else if (verdict == ACCESS_UNREAD && r->catalog != CATALOG_UNASKED) {
         gateway_fail(r, STATUS_UNAVAILABLE, why);
-    } else if (verdict == ACCESS_UNAVAILABLE) {
+    } else if (verdict == ACCESS_UNREAD || verdict == ACCESS_UNAVAILABLE) {
         gateway_sync_catalog(r);
     } else if (verdict == ACCESS_KEY_DENIED && has_key_error) {
         gateway_fail(r, STATUS_KEY_DENIED, why);
@@ -272,9 +270,7 @@ bool gateway_still_allows(struct gateway_request *r, const struct access_resourc
 NODISCARD static enum status status_of(enum access_verdict verdict, const char *why,
                                        struct error *error)
 {
-    enum status status = verdict == ACCESS_KEY_DENIED    ? STATUS_KEY_DENIED
-                         : verdict == ACCESS_UNAVAILABLE ? STATUS_UNAVAILABLE
-                                                         : STATUS_DENIED;
+    enum status status = verdict == ACCESS_KEY_DENIED ? STATUS_KEY_DENIED : access_status(verdict);
     return verdict == ACCESS_ALLOWED ? STATUS_OK : error_set(error, status, "%s", why);
 }
 

@@ -23,7 +23,8 @@ struct flows {
     struct subscriber_error *errors; /* flows_topics.c; NULL until one is reported */
     struct {
         uint64_t streams, queues, topics;
-    } searched; /* flows_keys.c */
+    } searched;            /* flows_keys.c */
+    uint64_t unread_after; /* flows_queues.c: the version at which the next round begins */
     /* The first subscriptions of the round with counts, which the metric shows, and the number of all. */
     const struct flow *counted[SUBSCRIPTIONS_IN_METRICS];
     size_t counted_count;

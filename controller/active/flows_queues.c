@@ -3,11 +3,12 @@
 
 #include "base/cleanup.h"
 #include "controller/active/flows.h"
-#include "proto/schema/queue_keys.h"
+#include "proto/schema/queue_unread.h"
 
 enum {
     FIRST_REPORTS_MS = 5000,
     SCANNED_MAX = 5000, /* queues; of the others only the ledger is named */
+    ROUND_ROWS = 200,   /* that are checked for the label "unread" */
 };
 
 static struct flow *flow_of_queue(struct flows *all, Weir__Flow__Kind kind,
@@ -115,10 +116,35 @@ static void add_unserved_parts(struct flows *all, const Weir__QueueRow *row, str
     }
 }
 
+/* By the rows, because a leader that cannot search may not report either. A round begins at the first
+ * such queue until that is searched. */
+static void add_unread(struct flows *all)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint64_t after = all->unread_after;
+    bool has_found = false;
+    for (uint32_t i = 0; i < ROUND_ROWS; i++, arena_reuse(&arena)) {
+        const Weir__QueueRow *row = db_queue_since(all->c->db, DB_QUEUES_ALL, after, &arena);
+        if (row != NULL && !row->deleted && queue_is_unread(row)) {
+            has_found = true;
+            flow_track_lane(&all->tracker,
+                            flow_track(&all->tracker, FLOW_KIND(QUEUE), row->name, FLOW_UNREAD),
+                            &(struct flow_lane){.error = "it is not searched for dead letters yet",
+                                                .is_failing = true});
+        }
+        after = row == NULL ? 0 : row->version;
+        all->unread_after = has_found ? all->unread_after : after;
+        if (row == NULL) {
+            return;
+        }
+    }
+}
+
 void flows_sample_queues(struct flows *all)
 {
     AUTO(arena_release) struct arena arena = {0};
     bool all_serve = true;
+    add_unread(all);
     for (struct db_ledger ledger = {0}; db_ledger_next(all->c->db, ledger.stream, &ledger);) {
         const struct db_stream *stream = watch_stream(all->c->watch, ledger.stream);
         if (stream != NULL && ledger.parts > 0) {

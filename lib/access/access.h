@@ -67,6 +67,7 @@ enum access_verdict {
     ACCESS_KEY_DENIED,  /* the resource is allowed, but not the key of its data */
     ACCESS_NEEDS_FACTS, /* only with is_partial: decide again with all tags and facts */
     ACCESS_UNAVAILABLE, /* `stream` is missing, so the key is unknown: retry with newer metadata */
+    ACCESS_UNREAD, /* a queue is still searched for the sources of its dead letters: retry later */
     ACCESS_ALLOWED,
 };
 

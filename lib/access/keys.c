@@ -173,12 +173,12 @@ static void await_sources(struct decision *d, const Weir__QueueRow *row,
     if (ledger != NULL && any.verdict == ACCESS_ALLOWED) {
         return;
     }
-    d->verdict = ACCESS_UNAVAILABLE;
+    d->verdict = ACCESS_UNREAD;
     if (d->why != NULL) {
         (void)snprintf(
             d->why, RIGHTS_TEXT_BYTES,
-            "Try again later: after the upgrade, %.80s is still searched for dead letters "
-            "that a Deny of kms:Decrypt applies to. If this lasts, see weirctl health",
+            "Try again later: after an upgrade or a restore, %.80s is still searched for dead "
+            "letters that a Deny of kms:Decrypt applies to. If this lasts, see weirctl health",
             row->name);
     }
 }

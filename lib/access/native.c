@@ -42,9 +42,10 @@ struct access_method access_method(enum rpc_method method)
 
 enum status access_status(enum access_verdict verdict)
 {
-    return verdict == ACCESS_ALLOWED       ? STATUS_OK
-           : verdict == ACCESS_UNAVAILABLE ? STATUS_UNAVAILABLE
-                                           : STATUS_DENIED;
+    bool is_temporary = verdict == ACCESS_UNAVAILABLE || verdict == ACCESS_UNREAD;
+    return verdict == ACCESS_ALLOWED ? STATUS_OK
+           : is_temporary            ? STATUS_UNAVAILABLE
+                                     : STATUS_DENIED;
 }
 
 /* ---- queues ---- */

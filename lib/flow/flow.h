@@ -10,6 +10,8 @@
 
 /* The `detail` of a QUEUE flow whose losses are gaps that may have held no record. */
 #define FLOW_UNCERTAIN "uncertain"
+/* The `detail` of a QUEUE flow that fails while the sources of its dead letters are not known. */
+#define FLOW_UNREAD "not searched"
 
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
