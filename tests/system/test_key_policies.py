@@ -2,8 +2,9 @@
 import json
 
 import pytest
-from harness import ACCOUNT, Administrator, Cluster, error_of, policy, unique, wait_for
+from harness import ACCOUNT, Administrator, Cluster, attempt, error_of, policy, unique, wait_for
 from old_programs import commit_of, programs_of
+from test_queue_recovery import BROKERS, Site
 
 SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
 KEY_DENIED = "KMS.AccessDeniedException"
@@ -187,10 +188,24 @@ def redrive_error(user, queue):  # the destination does not exist, so nothing mo
 
 
 def redrive_is_denied(user, queue):
-    wait_for("the sources are known", 20, lambda: redrive_error(user, queue) != RETRY)
-    error = redrive_error(user, queue)
+    """By the first answer that is no temporary error, so a caller who is admitted only once counts as admitted."""
+    [error] = wait_for("the sources are known", 20, lambda: {redrive_error(user, queue)} - {RETRY})
     assert error in (KEY_DENIED, "ResourceNotFoundException")
     return error == KEY_DENIED
+
+
+def upgrade_without_admitting(admin, bin_dir, key, user, queue):
+    """The search cannot begin before the user asks, who then keeps asking until it has ended."""
+    admin.kms.disable_key(KeyId=key)
+    admin.cluster.local("rolling-restart", "--bin", bin_dir)
+    assert redrive_error(user, queue) == RETRY
+    admin.kms.enable_key(KeyId=key)
+    assert redrive_is_denied(user, queue)
+
+
+def unsearched_queues(cluster, bin_dir):
+    findings = json.loads(cluster.run(f"{bin_dir}/weirctl", "health", "--json", check=False).stdout)["findings"]
+    return {finding["subject"]["name"] for finding in findings if finding["code"] == "queue_not_searched"}
 
 
 def test_many_current_sources_are_not_unknown(own_admin):
@@ -225,8 +240,8 @@ def test_the_sources_of_1_0_are_found_in_a_chain_that_has_grown(bin_dir):
         leave_dead_letter(admin, "first", key, "retry", deletes=False)
         wait_for("it has failed again", 20, lambda: fail_all("retry", "dead", 5001))
         cluster.run("weirctl", "queue", "parts", "dead", "2")
-        cluster.local("rolling-restart", "--bin", bin_dir)
         unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "first"))
+        upgrade_without_admitting(admin, bin_dir, key, denied, "dead")
         assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
 
 
@@ -249,10 +264,42 @@ def test_a_deny_waits_until_the_dead_letters_of_1_0_are_read(bin_dir, subscriber
         assert redrive_error(denied, "dead") == redrive_error(unrelated, "dead") == RETRY
         assert "Try again later" in delivery_error(denied, "dead")
         assert redrive_error(admin, "dead") == redrive_error(fenced, "dead") == redrive_error(denied, "new") == "ResourceNotFoundException"
+        wait_for("health tells", 30, lambda: unsearched_queues(cluster, bin_dir) == {"dead", "unused", "ordinary"})
         admin.kms.enable_key(KeyId=key)
         assert redrive_is_denied(denied, "dead")
         assert not any(redrive_is_denied(unrelated, name) for name in ("dead", "unused", "ordinary"))
         assert "explicit deny" in delivery_error(denied, "dead") and "kms:Decrypt" not in delivery_error(unrelated, "dead")
+        wait_for("the findings end", 20, lambda: not unsearched_queues(cluster, bin_dir))
+
+
+@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
+def test_a_deny_waits_after_a_restore_from_the_copies_of_1_0(bin_dir):
+    def put_copies_back():
+        site.each("term", *BROKERS)
+        for path, data in copies.items():
+            path.write_bytes(data)
+        site.each("start", *BROKERS)
+
+    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        admin = Administrator(cluster)
+        site, key = Site(admin), admin.kms.create_key()["KeyMetadata"]["Arn"]
+        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "deleted"))
+        site.back_up()
+        admin.sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
+        leave_dead_letter(admin, "deleted", key, "dead")
+        admin.kms.disable_key(KeyId=key)  # no leader can read
+        admin.sqs.create_queue(QueueName="the-last-change")
+        paths = [site.dir / broker / "data/escrow" for broker in BROKERS]
+        wait_for("the copies are current", 20, lambda: all(b"the-last-change" in path.read_bytes() for path in paths))
+        copies = {path: path.read_bytes() for path in paths}
+        cluster.local("rolling-restart", "--bin", bin_dir)
+        site.restore(put_copies_back)
+        site.wait_restored()
+
+        wait_for("others are admitted", 30, lambda: attempt(redrive_error, user=admin, queue="dead") == "ResourceNotFoundException")
+        assert redrive_error(denied, "dead") == RETRY
+        admin.kms.enable_key(KeyId=key)
+        assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
 
 
 @pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
@@ -267,7 +314,8 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         wait_for("the dead letter", 20, lambda: not receive(admin, "source") and receive(admin, "dead"))
         sqs.create_queue(QueueName="orphans", Attributes={"KmsMasterKeyId": key})
         leave_dead_letter(admin, "deleted", key, "orphans")
-        cluster.local("rolling-restart", "--bin", bin_dir)
+        of_deleted = admin.user(policy("*"), decrypt("Deny", "deleted"))
+        upgrade_without_admitting(admin, bin_dir, key, of_deleted, "orphans")
 
         denied = admin.user(policy("*"), decrypt("Deny", "source"))
         fenced = admin.user(policy("*"), policy("kms:Decrypt", key, effect="Deny", Condition={
@@ -277,7 +325,6 @@ def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
         assert error_of(denied.sqs.start_message_move_task, SourceArn=dead) == KEY_DENIED
         cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
         assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
-        of_deleted = admin.user(policy("*"), decrypt("Deny", "deleted"))
         assert redrive_is_denied(of_deleted, "orphans")
         assert "kms:Decrypt" in delivery_error(of_deleted, "orphans")
         assert not redrive_is_denied(denied, "orphans")

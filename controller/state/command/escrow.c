@@ -91,7 +91,7 @@ static void restore_queue(struct queue_change *c, Weir__QueueRow *row)
         queue_event(c, row, "was deleted: the backup lacks its stream");
         queue_delete(c, row);
     }
-    queue_store(c, row);
+    queue_store_restored(c, row);
 }
 
 /* A deleted topic stays in a copy after its streams are gone. */

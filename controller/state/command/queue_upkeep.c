@@ -314,7 +314,7 @@ static bool adopt(struct queue_change *c, const Weir__QueueLoads__Orphan *orphan
         row->settings->managed_encryption = ledger.key[0] == '\0';
     }
     queue_list_insert(c, &row->layouts, &row->n_layouts, at, layout);
-    queue_store(c, row);
+    queue_store_restored(c, row);
     queue_event(c, row, "has adopted a part");
     return true;
 }

@@ -295,8 +295,9 @@ static void list_context(struct queue_change *c, Weir__QueueRow *row, uint64_t p
     }
 }
 
-/* For each part that may have messages under a customer managed key. NULL: its sources are unread. */
-static void list_source(struct queue_change *c, Weir__QueueRow *row, const char *source)
+/* For each part that may have messages under a customer managed key. NULL: its sources are unread.
+ * Returns whether the row has changed. */
+static bool list_source(struct queue_change *c, Weir__QueueRow *row, const char *source)
 {
     size_t before = row->n_foreign_keys;
     for (size_t l = 0; l < row->n_layouts; l++) {
@@ -311,18 +312,16 @@ static void list_source(struct queue_change *c, Weir__QueueRow *row, const char 
                 ledger.key[0] == '\0') {
                 continue;
             }
-            if (source == NULL) {
-                queue_add_label(c, row, layout->parts[i]->id, UNREAD_LABEL);
-            } else {
+            if (source != NULL) {
                 (void)snprintf(label, sizeof(label), "%s =%.300s %.128s", ledger.key,
                                alias == NULL ? "" : alias, source);
                 list_context(c, row, layout->parts[i]->id, label);
+            } else if (!queue_part_is_unread(row, layout->parts[i]->id)) {
+                queue_add_label(c, row, layout->parts[i]->id, UNREAD_LABEL);
             }
         }
     }
-    if (row->n_foreign_keys > before) {
-        queue_store(c, row);
-    }
+    return row->n_foreign_keys > before;
 }
 
 /* No leader lists the context of dead letters that release 1.0 moved. So a source that leaves its
@@ -332,9 +331,22 @@ static void keep_context(struct queue_change *c, const char *source, const char 
     Weir__QueueRow *row = target[0] != '\0' && command_has_reached(c->db, COMMAND_VERSION_6)
                               ? db_queue_find(c->db, 0, target, &c->arena)
                               : NULL;
-    if (row != NULL) {
-        list_source(c, row, source);
+    if (row != NULL && list_source(c, row, source)) {
+        queue_store(c, row);
     }
+}
+
+static bool mark_unread(struct queue_change *c, Weir__QueueRow *row)
+{
+    return !row->deleted && row->stream == 0 && row->topic == 0 && list_source(c, row, NULL);
+}
+
+void queue_store_restored(struct queue_change *c, Weir__QueueRow *row)
+{
+    if (command_has_reached(c->db, COMMAND_VERSION_6)) { /* else queues_mark_unread() follows */
+        (void)mark_unread(c, row);
+    }
+    queue_store(c, row);
 }
 
 void queues_mark_unread(struct db *db)
@@ -344,8 +356,8 @@ void queues_mark_unread(struct db *db)
     for (uint64_t version = 0;
          (row = db_queue_since(db, DB_QUEUES_ALL, version, &c.arena)) != NULL;) {
         version = row->version; /* a row that is stored comes again */
-        if (!row->deleted && row->stream == 0 && row->topic == 0 && !queue_is_unread(row)) {
-            list_source(&c, row, NULL);
+        if (mark_unread(&c, row)) {
+            queue_store(&c, row);
         }
         arena_reuse(&c.arena);
     }

@@ -51,6 +51,8 @@ void queue_keep_key_name(struct queue_change *c, char **key_name, const char *fo
 
 /* When the upgrade from release 1.0 ends: see proto/schema/queue_unread.h. */
 void queues_mark_unread(struct db *db);
+/* Stores a row that has parts from the brokers, and marks it in that way: 1.0 may have written them. */
+void queue_store_restored(struct queue_change *c, Weir__QueueRow *row);
 
 /* The row has to be stored afterwards. */
 void queue_delete(struct queue_change *c, Weir__QueueRow *row);

@@ -2,7 +2,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "proto/schema/command_version.h"
 #include "proto/schema/queue_settings.h"
+#include "proto/schema/queue_unread.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/messages.h"
 #include "tests/unit/controller/state/command/rows.h"
@@ -310,6 +312,29 @@ TEST_IN(set_up, tear_down, deleted_queues_and_unused_ledgers_leave_a_bounded_res
     assert_int_equal(db_commit(rows.db, rows.next_index++, 0, NULL), STATUS_OK);
     assert_int_equal(totals->forgotten, version);
     assert_int_equal(db_queue_since(rows.db, DB_QUEUES_ALL, 0, &arena)->id, 1);
+}
+
+TEST_IN(set_up, tear_down, an_adopted_part_under_a_customer_key_is_unread)
+{
+    Weir__Command reached = WEIR__COMMAND__INIT;
+    reached.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    reached.version_reached =
+        MESSAGE(CmdVersionReached, cmd_version_reached, .version = COMMAND_VERSION_6);
+    assert_int_equal(rows_apply(&reached), STATUS_OK);
+    EXPECT(OK, CREATE, "a");
+    struct db_ledger ledger = ledger_of("a");
+    ledger.is_restored = true;
+    (void)snprintf(ledger.key, sizeof(ledger.key), "customer");
+    db_begin(rows.db);
+    db_ledger_put(rows.db, &ledger);
+    assert_int_equal(db_commit(rows.db, rows.next_index++, 0, NULL), STATUS_OK);
+    Weir__QueueLoads__Orphan *orphan =
+        MESSAGE(QueueLoads__Orphan, queue_loads__orphan, .queue = 7, .name = TEXT("b"), .part = 8,
+                .ledger = db_shard_id(ledger.stream, 0));
+    assert_int_equal(
+        UPKEEP(.control = CONTROL(ADOPT, .queue = 0), .orphans = &orphan, .n_orphans = 1),
+        STATUS_OK);
+    assert_true(queue_part_is_unread(row("b"), 8));
 }
 
 TEST_IN(set_up, tear_down, after_a_restore_orphans_are_adopted_once_and_ledgers_stay)
