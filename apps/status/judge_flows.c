@@ -142,9 +142,9 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
     (void)snprintf(out->who, sizeof(out->who), "%s %s%s%s%s", wording->noun,
                    flow->name[0] != '\0' ? flow->name : "the cluster", has_detail ? " (" : "",
                    flow->detail, has_detail ? ")" : "");
-    if (flow->waiting > 0) { /* topics share shards */
+    if (flow->waiting > 0) {
         (void)snprintf(waiting, sizeof(waiting), "; %s%" PRIu64 " %s%s",
-                       flow->kind == FLOW_KIND(SUBSCRIPTION) ? "up to " : "", flow->waiting,
+                       flow_waiting_is_upper_bound(flow) ? "up to " : "", flow->waiting,
                        wording->unit, flow->waiting == 1 ? " waits" : "s wait");
     }
     (void)snprintf(out->facts, sizeof(out->facts), "%s%s%.64s%s%s", waiting,

@@ -2,9 +2,20 @@
 #include "client/queue/call.h"
 #include "proto/schema/in_arena.h"
 
+/* The public struct cannot grow. */
+struct whole_view {
+    struct weir_queue_view view;
+    bool is_upper_bound;
+};
+
 void weir_queue_view_free(struct weir_queue_view *view)
 {
     result_free(view);
+}
+
+bool weir_queue_view_is_upper_bound(const struct weir_queue_view *view)
+{
+    return ((const struct whole_view *)view)->is_upper_bound;
 }
 
 static struct weir_queue_counts decode_counts(const Weir__QueueCounts *from)
@@ -23,7 +34,8 @@ static struct weir_queue_counts decode_counts(const Weir__QueueCounts *from)
 static enum status decode_view(struct queue_call *call, struct bytes packed, void *result)
 {
     static const Weir__QueueCounts none = WEIR__QUEUE_COUNTS__INIT;
-    struct weir_queue_view *view = result;
+    struct whole_view *whole = result;
+    struct weir_queue_view *view = &whole->view;
     struct arena *arena = result_arena(result);
     const Weir__QueueLookReply *reply =
         weir__queue_look_reply__unpack(IN_ARENA(arena), packed.size, packed.data);
@@ -52,6 +64,7 @@ static enum status decode_view(struct queue_call *call, struct bytes packed, voi
         .cursor = reply->cursor.data,
         .cursor_size = reply->cursor.len,
     };
+    whole->is_upper_bound = total->is_upper_bound;
     return view->messages != NULL ? STATUS_OK : STATUS_CORRUPT;
 }
 
@@ -66,7 +79,7 @@ static struct queue_call *build_look(struct weir_client *client, const char *que
 {
     static const struct queue_method method = {.rpc = RPC_QUEUE_LOOK,
                                                .request = &weir__queue_look__descriptor,
-                                               .result_size = sizeof(struct weir_queue_view),
+                                               .result_size = sizeof(struct whole_view),
                                                .decode = decode_view,
                                                .deliver = deliver_view};
     struct queue_call *call = queue_call_new(client, &method, queue);

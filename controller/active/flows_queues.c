@@ -37,6 +37,7 @@ static void add_lane(struct flows *all, const Weir__QueueLane *from, const char 
                              .is_on_request = from->kind == FLOW_KIND(QUEUE),
                              .requests = from->requests,
                              .waiting = from->waiting,
+                             .is_upper_bound = from->is_upper_bound,
                              .oldest_ms = from->oldest_ms,
                              .retention_ms = retention_s * 1000,
                              .dropped = from->dropped,

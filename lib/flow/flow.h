@@ -55,6 +55,11 @@ bool flow_has_finding(const Weir__Flow *flow);
 /* Whether it reads a stream under leases, and records wait. */
 bool flow_has_unread_records(const Weir__Flow *flow);
 
+static inline bool flow_waiting_is_upper_bound(const Weir__Flow *flow)
+{
+    return flow->is_upper_bound || flow->kind == FLOW_KIND(SUBSCRIPTION); /* topics share shards */
+}
+
 /* `late_ms` of an archive with this configured lag. */
 static inline uint64_t flow_archive_late_ms(uint64_t lag_ms)
 {

@@ -22,6 +22,7 @@ struct flow_lane {
     uint64_t requests;
 
     uint64_t waiting, oldest_ms, retention_ms;
+    bool is_upper_bound; /* `waiting` may be too high */
     const char *source;
     uint64_t dropped, dropped_ms; /* a count, and the time since it last rose */
     /* Of a reader of a log: the offsets that `waiting` is counted between. If `first` rises while the

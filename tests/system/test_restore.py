@@ -218,8 +218,14 @@ def test_a_drained_queue_counts_no_archived_control_batches(archive):
 
 
 def test_an_archived_backlog_is_counted_exactly(archive):
-    def visible(queue):
-        return cluster.json("weir", "queue", "describe", f"orders/{queue}")["visible"]
+    def visible(queue, exact=None):
+        facts = cluster.json("weir", "queue", "describe", f"orders/{queue}")
+        assert exact in (None, facts["visible"]) or (facts["visible_is_upper_bound"] and facts["visible"] > exact)
+        return facts["visible"]
+
+    def waiting():
+        flows = json.loads(cluster.run("weirctl", "health", "--json", check=False).stdout)["flows"]
+        return [flow["waiting_is_upper_bound"] for flow in flows if flow["id"] == "queue/orders/tasks" and flow["waiting"] > 60]
 
     def restart_brokers():
         for command in "term", "start":
@@ -236,22 +242,25 @@ def test_an_archived_backlog_is_counted_exactly(archive):
     for _ in range(3):  # roll batches
         records.put(10)
         records.wait_dropped()
-    wait_counts(archive, "orders/tasks", visible=90)
+    wait_counts(archive, "orders/tasks", visible=90, visible_is_upper_bound=False)
     cluster.run("weir", "queue", "create", "orders/late", "--from", "trim-horizon")
     assert visible("late") == 90
     if archive.way:  # one call has no time for all epochs of the first piece
         archive.way.rejects = lambda method, *_: time.sleep(0.33 if method == "GET" else 0)
         cluster.run("weir", "queue", "create", "orders/slow", "--from", "trim-horizon")
-        archive.wait("a count from a slow store", lambda: visible("slow") == 90, seconds=45)
+        archive.wait("a count from a slow store", lambda: visible("slow", exact=90) == 90, seconds=45)
         archive.way.rejects = lambda *_: None
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "30", "--wait", "20s")
     assert visible("tasks") == 60
     with archive.away():
         cluster.local("term", "archivist-1")  # it may have the search's objects in memory
         restart_brokers()
-        archive.wait("a count without the store", lambda: visible("tasks") > 60, seconds=15)
+        archive.wait("a count without the store", lambda: visible("tasks", exact=60) > 60, seconds=15)
+        assert " up to " in cluster.run("weir", "queue", "describe", "orders/tasks").stdout
+        assert "<=" in cluster.run("weir", "queue", "list", "--counts").stdout
+        archive.wait("health has an upper bound", lambda: waiting() == [True], seconds=45)
     cluster.local("start", "archivist-1")
-    wait_counts(archive, "orders/tasks", visible=60)
+    wait_counts(archive, "orders/tasks", visible=60, visible_is_upper_bound=False)
 
 
 def test_many_searches_of_an_absent_archive_hold_up_no_queue(archive):

@@ -32,7 +32,7 @@ int queue_get(const struct program *program, const char *name, struct weir_queue
                        &(struct weir_queue_request){.action = WEIR_QUEUE_GET, .name = name}, out);
 }
 
-int queue_count(const struct program *program, const char *name, struct weir_queue_counts *out)
+int queue_count(const struct program *program, const char *name, struct queue_total *out)
 {
     const struct weir_queue_query query = {.type = WEIR_QUEUE_COUNTS};
     struct weir_queue_view *view = NULL;
@@ -41,7 +41,7 @@ int queue_count(const struct program *program, const char *name, struct weir_que
         WEIR_OK) {
         return program_error(program, &error);
     }
-    *out = view->counts;
+    *out = (struct queue_total){view->counts, weir_queue_view_is_upper_bound(view)};
     weir_queue_view_free(view);
     return EXIT_CODE_OK;
 }
@@ -187,9 +187,9 @@ struct listing {
 
 static int list_one(struct listing *listing, const struct weir_queue *queue)
 {
-    struct weir_queue_counts counts = {0};
+    struct queue_total total = {0};
     int code =
-        listing->with_counts ? queue_count(listing->program, queue->name, &counts) : EXIT_CODE_OK;
+        listing->with_counts ? queue_count(listing->program, queue->name, &total) : EXIT_CODE_OK;
     if (code != EXIT_CODE_OK) {
         return code == EXIT_CODE_NOT_FOUND ? EXIT_CODE_OK : code; /* deleted meanwhile */
     }
@@ -197,7 +197,8 @@ static int list_one(struct listing *listing, const struct weir_queue *queue)
         json_object_begin(&listing->json, NULL);
         queue_json_settings(&listing->json, queue);
         if (listing->with_counts) {
-            queue_json_counts(&listing->json, &counts);
+            queue_json_counts(&listing->json, &total.counts);
+            json_bool(&listing->json, "visible_is_upper_bound", total.is_upper_bound);
         }
         json_object_end(&listing->json);
         return EXIT_CODE_OK;
@@ -207,8 +208,11 @@ static int list_one(struct listing *listing, const struct weir_queue *queue)
     text_duration((uint64_t)settings->visibility_s * 1000, visibility);
     (void)printf("%-*s  %-8s  ", listing->name_width, queue->name, queue_kind_name(queue->kind));
     if (listing->with_counts) {
-        (void)printf("%10" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "\n", counts.visible,
-                     counts.in_flight, counts.delayed);
+        char visible[32];
+        (void)snprintf(visible, sizeof(visible), "%s%" PRIu64, total.is_upper_bound ? "<=" : "",
+                       total.counts.visible);
+        (void)printf("%10s  %10" PRIu64 "  %10" PRIu64 "\n", visible, total.counts.in_flight,
+                     total.counts.delayed);
     } else {
         (void)printf("%-10s  %s\n", visibility,
                      settings->max_receives == 0             ? "-"

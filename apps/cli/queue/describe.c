@@ -42,6 +42,7 @@ static int print_json(const struct program *program, const struct weir_queue *qu
     json_object_begin(&json, NULL);
     queue_json_settings(&json, queue);
     queue_json_counts(&json, &view->counts);
+    json_bool(&json, "visible_is_upper_bound", weir_queue_view_is_upper_bound(view));
     if (why_none_ready(&view->counts) != NULL) {
         json_string(&json, "none_ready", why_none_ready(&view->counts));
     }
@@ -124,8 +125,10 @@ static void print_settings(const struct weir_queue *queue)
 static void print_messages(const struct weir_queue *queue, const struct weir_queue_view *view)
 {
     const struct weir_queue_counts *counts = &view->counts;
-    queue_print_field("messages", "%" PRIu64 " visible, %" PRIu64 " in flight, %" PRIu64 " delayed",
-                      counts->visible, counts->in_flight, counts->delayed);
+    queue_print_field("messages",
+                      "%s%" PRIu64 " visible, %" PRIu64 " in flight, %" PRIu64 " delayed",
+                      weir_queue_view_is_upper_bound(view) ? "up to " : "", counts->visible,
+                      counts->in_flight, counts->delayed);
     if (queue->kind == WEIR_QUEUE_OVER_STREAM) {
         queue_print_field("dead letters", "%" PRIu64, counts->dead);
     }

@@ -6,13 +6,18 @@
 #define QUEUE_DELAY_MS_MAX      (UINT64_C(365) * 24 * 3600 * 1000)
 #define QUEUE_VISIBILITY_MS_MAX (UINT64_C(12) * 3600 * 1000)
 
+struct queue_total {
+    struct weir_queue_counts counts;
+    bool is_upper_bound; /* of `visible` */
+};
+
 /* ---- admin.c: these return the exit code ---- */
 
 /* `out` may be NULL. */
 int queue_admin(const struct program *program, const struct weir_queue_request *request,
                 struct weir_queues **out);
 int queue_get(const struct program *program, const char *name, struct weir_queues **out);
-int queue_count(const struct program *program, const char *name, struct weir_queue_counts *out);
+int queue_count(const struct program *program, const char *name, struct queue_total *out);
 /* With --json, prints {"queue": NAME, KEY: VALUE}; without a key, only the name. */
 int queue_print_outcome(const struct program *program, const char *name, const char *key,
                         uint64_t value);

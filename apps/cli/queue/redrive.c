@@ -103,16 +103,16 @@ int run_queue_redrive(struct program *program, const char *const *words)
     values_exclusive(&values, "--cancel", "--rate");
     values_require(&values, !is_built_in || (!cancels && program->to == NULL && !program->no_wait),
                    "--to, --cancel and --no-wait do not apply to a queue over a stream");
-    struct weir_queue_counts counts = {0};
+    struct queue_total total = {0};
     uint64_t moved = 0;
     int code = values_finish(&values);
     if (code == EXIT_CODE_OK) {
-        code = cancels ? queue_admin(program, &request, NULL)
-                       : queue_count(program, words[0], &counts);
+        code =
+            cancels ? queue_admin(program, &request, NULL) : queue_count(program, words[0], &total);
     }
     if (code == EXIT_CODE_OK && !cancels) {
-        request.to_move = counts.visible;
-        code = is_built_in ? restore(program, words[0], counts.dead, request.rate, &moved)
+        request.to_move = total.counts.visible;
+        code = is_built_in ? restore(program, words[0], total.counts.dead, request.rate, &moved)
                            : run_task(program, &request, &moved);
     }
     bool has_count = !cancels && !program->no_wait;

@@ -28,7 +28,7 @@ enum weir_status queues_each(struct call *call,
     return WEIR_OK;
 }
 
-enum { VISIBLE, IN_FLIGHT, DELAYED, DEAD, OLDEST_AGE, FIGURES };
+enum { VISIBLE, IN_FLIGHT, DELAYED, DEAD, OLDEST_AGE, UPPER_BOUND, FIGURES };
 
 /* Only the leaders of a queue's ledgers know its counts. Their metrics, which the collector has, give
  * those of most queues. The others of a page are requested all at once. */
@@ -84,9 +84,9 @@ static void check_permissions(struct call *call, struct queue_row *rows, size_t 
 static void take_samples(struct listing *listing, const char *metrics)
 {
     static const char *const families[FIGURES] = {
-        "weir_queue_visible_messages", "weir_queue_in_flight_messages",
-        "weir_queue_delayed_messages", "weir_queue_dead_messages",
-        "weir_queue_oldest_message_seconds"};
+        "weir_queue_visible_messages",       "weir_queue_in_flight_messages",
+        "weir_queue_delayed_messages",       "weir_queue_dead_messages",
+        "weir_queue_oldest_message_seconds", "weir_queue_upper_bound_parts"};
     char name[PROM_LABEL_BYTES];
     double value = 0;
     for (size_t i = 0; i < FIGURES; i++) {
@@ -125,6 +125,7 @@ static void on_counts(struct weir_queue_view *view, const struct weir_error *err
         row->figures[DEAD] = (double)counts->dead;
         row->figures[OLDEST_AGE] =
             counts->oldest_ms == 0 ? 0 : (double)(now_ms - counts->oldest_ms) / 1000;
+        row->figures[UPPER_BOUND] = weir_queue_view_is_upper_bound(view);
         weir_queue_view_free(view);
     }
     (void)sem_post(row->replies);
@@ -182,6 +183,7 @@ static void write_row(const struct queue_row *row, uint64_t now_ms, struct json 
         json_string(json, "dead_letter_queue", row->dead_letter_queue);
     }
     json_figure(json, "visible", row->figures[VISIBLE]);
+    json_bool(json, "visible_is_upper_bound", row->figures[UPPER_BOUND] > 0);
     json_figure(json, "in_flight", row->figures[IN_FLIGHT]);
     json_figure(json, "delayed", row->figures[DELAYED]);
     json_figure(json, "dead", row->figures[DEAD]);

@@ -107,7 +107,9 @@ static void tally_cursors(struct tally *t, uint32_t stream)
         } else if (status == STATUS_MORE) {
             t->status = STATUS_MORE;
         }
-        t->counts->visible += hooks->stream_backlog(hooks->context, &position);
+        const struct ledger_backlog backlog = hooks->stream_backlog(hooks->context, &position);
+        t->counts->visible += backlog.records;
+        t->counts->is_upper_bound |= backlog.is_upper_bound;
     }
 }
 

@@ -114,6 +114,11 @@ struct ledger_stream_record {
         may_skip_expired; /* the same, but it is not known whether they were records of the queue */
 };
 
+struct ledger_backlog {
+    uint64_t records;
+    bool is_upper_bound;
+};
+
 /* What a hook is given is valid until it returns. What it returns must stay valid until the
  * function of this header that called it returns. */
 struct ledger_hooks {
@@ -167,7 +172,7 @@ struct ledger_hooks {
     enum status (*read_stream)(void *context, const struct ledger_position *position,
                                struct ledger_stream_record *out);
     /* The number of records at or after a position, as far as it is known. */
-    uint64_t (*stream_backlog)(void *context, const struct ledger_position *position);
+    struct ledger_backlog (*stream_backlog)(void *context, const struct ledger_position *position);
     /* The stream's retention; 0: unknown. */
     uint64_t (*stream_retention_ms)(void *context, uint32_t stream);
 

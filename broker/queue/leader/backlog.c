@@ -100,11 +100,22 @@ uint64_t backlog_count(const struct source *source, uint64_t offset)
     return count;
 }
 
-uint64_t streams_backlog(void *context, const struct ledger_position *position)
+/* Whether backlog_count() may take control batches or expired records for messages. */
+static bool may_count_too_many(const struct source *source, uint64_t offset)
+{
+    const struct offset_span listed = source->archived.listed;
+    bool is_floor_current = net_clock_us() < source->floor_until_us;
+    uint64_t examined =
+        is_floor_current && offset >= listed.begin ? max_u64(offset, listed.end) : offset;
+    return !source->has_gaps ||
+           gaps_count_records(source->gaps, source->gap_values, examined, source->local_start) > 0;
+}
+
+struct ledger_backlog streams_backlog(void *context, const struct ledger_position *position)
 {
     struct source *source;
     if (source_find(context, position->part, position->shard, &source) != STATUS_OK) {
-        return 0;
+        return (struct ledger_backlog){0};
     }
     source->cursor = position->offset;
     (void)source_is_measured(context, source, net_clock_us() - SIZE_FRESH_US);
@@ -115,5 +126,6 @@ uint64_t streams_backlog(void *context, const struct ledger_position *position)
            found.is_control) {
         offset = found.batch_end;
     }
-    return backlog_count(source, offset);
+    uint64_t records = backlog_count(source, offset);
+    return (struct ledger_backlog){records, records > 0 && may_count_too_many(source, offset)};
 }

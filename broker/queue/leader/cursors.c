@@ -108,7 +108,7 @@ static void follow_retention(struct source *source, const struct route_stream *s
 {
     if (stream->retention_hours > source->retention_hours &&
         stream->attributes->archive_local_s != 0 && source->retention_hours != 0) {
-        source->floor = source->reported_floor = source->resolved_us = 0;
+        source->floor = source->reported_floor = source->resolved_us = source->floor_until_us = 0;
         source->resolved = (struct offset_span){0};
         source->is_floor_stale = true;
         if (source->is_resolving) {

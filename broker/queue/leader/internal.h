@@ -301,7 +301,7 @@ void requests_cancel(struct leadership *l);
 
 enum status streams_read(void *context, const struct ledger_position *position,
                          struct ledger_stream_record *out);
-uint64_t streams_backlog(void *context, const struct ledger_position *position);
+struct ledger_backlog streams_backlog(void *context, const struct ledger_position *position);
 uint64_t streams_retention_ms(void *context, uint32_t stream);
 
 /* ---- cursors.c: of parts of queues over streams ---- */

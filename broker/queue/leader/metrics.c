@@ -11,7 +11,7 @@ struct family {
     const char *help;
 };
 
-enum { VALUES_MAX = 13, QUEUE_AGE = 0 };
+enum { VALUES_MAX = 14, QUEUE_AGE = 0 };
 
 /* In the order of add_part(). */
 static const struct family queue_families[VALUES_MAX] = {
@@ -29,6 +29,8 @@ static const struct family queue_families[VALUES_MAX] = {
     {"weir_queue_empty_receives_total", METRIC_COUNTER, "Receives at a part that found nothing."},
     {"weir_queue_lost_ranges_total", METRIC_COUNTER,
      "Ranges of its stream that a queue skipped because they had expired or were lost."},
+    {"weir_queue_upper_bound_parts", METRIC_GAUGE,
+     "Parts whose count of visible messages is only an upper bound."},
 };
 
 /* In the order of describe_ledger(). */
@@ -151,10 +153,19 @@ static void add_part(const struct gathering *g, const struct ranked_part *ranked
     }
     ledger_count(ranked->core, g->now_ms, ranked->id, &counts);
     const struct ledger_counters *c = &part.counters;
-    const uint64_t sums[VALUES_MAX - 1] = {counts.visible,  counts.in_flight,  counts.delayed,
-                                           counts.dead,     c->sent,           c->received,
-                                           c->deleted,      c->expired,        c->dead_lettered,
-                                           c->deduplicated, c->empty_receives, c->lost_ranges};
+    const uint64_t sums[VALUES_MAX - 1] = {counts.visible,
+                                           counts.in_flight,
+                                           counts.delayed,
+                                           counts.dead,
+                                           c->sent,
+                                           c->received,
+                                           c->deleted,
+                                           c->expired,
+                                           c->dead_lettered,
+                                           c->deduplicated,
+                                           c->empty_receives,
+                                           c->lost_ranges,
+                                           counts.is_upper_bound != 0};
     for (size_t i = 1; i < VALUES_MAX; i++) {
         to->values[i] += (double)sums[i - 1];
     }

@@ -20,6 +20,7 @@ enum {
     READ_BYTES_MIN = 8 * 1024,
     TIP_FRESH_MS = 20, /* without a poll, a tip is believed for so long */
     POLL_MS = 20 * 1000,
+    RESOLVE_OVERDUE_US = 1000 * 1000, /* less than a count waits for it */
     /* Of a broker: its sessions to others carry a limited number of calls. */
     READS_MAX = 256,
     POLLS_MAX = 1024, /* further shards are asked at each tick */
@@ -182,6 +183,7 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
         requests_unpack(call, reply, &weir__shard_status_reply__descriptor, &status);
     source->is_measuring = false;
     source->measured_us = call->cookie;
+    source->has_gaps = false;
     if (message == NULL || message->n_shards != 1) {
         return;
     }
@@ -189,6 +191,7 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
     check_cursor(call->leadership, source, shard->commit);
     source->commit = max_u64(source->commit, shard->commit);
     source->local_start = shard->local_start;
+    source->has_gaps = shard->n_members > 0;
     const struct route_stream *stream =
         route_stream(call->leadership->set->options.route, (uint32_t)(source->shard >> 32));
     /* A replica that has just started may not know of the archive. */
@@ -212,6 +215,7 @@ static void on_resolved(struct outgoing_call *call, const struct leader_reply *r
         requests_unpack(call, reply, &weir__position__descriptor, &status);
     source->is_resolving = false;
     source->resolved_us = call->cookie;
+    source->floor_until_us = position != NULL ? UINT64_MAX : 0;
     if (position != NULL) {
         source->floor = max_u64(source->floor, position->offset);
         if (position->records_end != 0 && position->offset >= source->resolved.end) {
@@ -242,6 +246,7 @@ static void resolve(struct leadership *l, struct source *source)
     message.timestamp_ms = source_earliest_ms(l, source);
     message.type = message.timestamp_ms == 0 ? WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON
                                              : WEIR__POSITION_TYPE__POSITION_AT_TIMESTAMP;
+    source->floor_until_us = min_u64(source->floor_until_us, net_clock_us() + RESOLVE_OVERDUE_US);
     struct outgoing_call *call =
         source->is_resolving ? NULL : ask(l, source, RPC_RESOLVE, &message.base);
     if (call != NULL) {

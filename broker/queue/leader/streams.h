@@ -35,6 +35,7 @@ struct source {
 
     uint64_t commit, *gaps; /* base/gaps.h */
     size_t gap_values;
+    bool has_gaps;        /* only its leader lists them, and it has answered the last call */
     uint64_t local_start; /* what lies below is only in the archive */
     struct archived_gaps {
         struct offset_span listed;
@@ -43,6 +44,7 @@ struct source {
         bool is_listing;
     } archived;
     uint64_t resolved_us, measured_us; /* when the last such call that has ended began */
+    uint64_t floor_until_us; /* from then on, the search for the floor has failed or is overdue */
 
     uint64_t cursor;          /* when the part was last counted */
     uint64_t rolled_back_end; /* the shard's end, while that is below the cursor; else 0 */

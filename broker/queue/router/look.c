@@ -41,6 +41,7 @@ static void add_counts(struct look *l, struct part_address part, Weir__QueueCoun
 {
     Weir__QueueCounts *total = &l->total;
     total->visible += counts->visible;
+    total->is_upper_bound |= counts->is_upper_bound;
     total->in_flight += counts->in_flight;
     total->delayed += counts->delayed;
     total->dead += counts->dead;

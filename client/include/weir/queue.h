@@ -246,6 +246,9 @@ struct weir_queue_view {
     size_t cursor_size; /* not 0: there is another page, even if this one is empty */
 };
 void weir_queue_view_free(struct weir_queue_view *view);
+/* Whether `visible` may be too high, in the total and in any part. That happens over a stream, until
+ * its archive has been examined or while a shard has no leader. */
+bool weir_queue_view_is_upper_bound(const struct weir_queue_view *view);
 typedef void weir_queue_view_fn(struct weir_queue_view *view, const struct weir_error *error,
                                 void *context);
 

@@ -43,9 +43,10 @@ static enum status read_stream(void *context, const struct ledger_position *posi
     return STATUS_OK;
 }
 
-static uint64_t stream_backlog(void *context, const struct ledger_position *position)
+static struct ledger_backlog stream_backlog(void *context, const struct ledger_position *position)
 {
-    return ((struct leader *)context)->sim->stream_end[position->shard] - position->offset;
+    uint64_t end = ((struct leader *)context)->sim->stream_end[position->shard];
+    return (struct ledger_backlog){.records = end - position->offset};
 }
 
 static uint64_t stream_retention_ms(void *context, uint32_t stream)

@@ -64,6 +64,16 @@ TEST(a_ledger_that_cannot_be_loaded_is_a_problem)
     expect(&flow, "ledger_failed", true, error);
 }
 
+TEST(a_backlog_that_may_be_too_high_is_called_so)
+{
+    Weir__Flow flow = flow_of(FLOW_KIND(QUEUE));
+    flow.failing_ms = HOUR_MS;
+    flow.waiting = 63;
+    expect(&flow, "flow_failing", false, "; 63 messages wait");
+    flow.is_upper_bound = true;
+    expect(&flow, "flow_failing", false, "; up to 63 messages wait");
+}
+
 TEST(every_kind_is_named_in_every_state_also_one_of_a_newer_release)
 {
     for (unsigned kind = 0; kind <= FLOW_KINDS + 1; kind++) {

@@ -157,20 +157,21 @@ static void on_request(void *context, const struct ledger_request *request)
     list_push(&rig.requests, &f->node);
 }
 
-static uint64_t on_stream_backlog(void *context, const struct ledger_position *at)
+static struct ledger_backlog on_stream_backlog(void *context, const struct ledger_position *at)
 {
     (void)context;
     if (at->shard >= RIG_SHARDS) {
-        return 0;
+        return (struct ledger_backlog){0};
     }
     uint64_t end = rig.shards[at->shard].end;
-    return end - min_u64(end, max_u64(at->offset, rig.shards[at->shard].start));
+    return (struct ledger_backlog){
+        .records = end - min_u64(end, max_u64(at->offset, rig.shards[at->shard].start))};
 }
 
 static enum status on_read_stream(void *context, const struct ledger_position *at,
                                   struct ledger_stream_record *out)
 {
-    if (on_stream_backlog(context, at) == 0) {
+    if (on_stream_backlog(context, at).records == 0) {
         bool has_ended = at->shard >= RIG_SHARDS || rig.shards[at->shard].has_ended;
         return has_ended ? STATUS_SEALED : STATUS_NOT_FOUND;
     }

@@ -13,7 +13,7 @@ import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
 import { PurgeAndDelete, Redrive, Replay, Send } from "./actions";
 import { Messages } from "./Messages";
-import { oldestAge, QUEUE_KINDS } from "./QueuesPage";
+import { oldestAge, QUEUE_KINDS, readyCount } from "./QueuesPage";
 import { QueueSettings } from "./settings";
 import "./queues.css";
 
@@ -66,7 +66,7 @@ function Details({ queue, sources = [] }: { queue: Queue; sources?: QueueRow[] }
   return (
     <>
       <div className="figures">
-        <Figure label="Ready" value={count(queue.visible)} />
+        <Figure label="Ready" value={readyCount(queue)} />
         <Figure label="In flight" value={count(queue.in_flight)} />
         <Figure label="Delayed" value={count(queue.delayed)} />
         <Dead queue={queue} />

@@ -15,10 +15,12 @@ export const QUEUE_KINDS = { standard: "Standard", fifo: "FIFO", stream: "Over a
 export const oldestAge = ({ oldest_ms }: QueueRow) =>
   oldest_ms === 0 ? "None" : duration(oldest_ms && Math.max(serverNow() - oldest_ms, 0));
 
+export const readyCount = (queue: QueueRow) => `${queue.visible_is_upper_bound ? "≤" : ""}${count(queue.visible)}`;
+
 const COLUMNS: Column<QueueRow>[] = [
   { title: "Name", cell: (queue) => queue.name },
   { title: "Kind", width: 120, minor: true, cell: (queue) => QUEUE_KINDS[queue.kind] },
-  { title: "Ready", width: 104, kind: "number", cell: (queue) => count(queue.visible) },
+  { title: "Ready", width: 104, kind: "number", cell: readyCount },
   { title: "In flight", width: 96, kind: "number", cell: (queue) => count(queue.in_flight) },
   { title: "Delayed", width: 96, kind: "number", cell: (queue) => count(queue.delayed) },
   { title: "Dead", width: 88, kind: "number", cell: (queue) => count(queue.dead) },
