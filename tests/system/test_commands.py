@@ -75,7 +75,8 @@ def test_json_of_the_cluster(cluster, admin, stream, tmp_path):
     cluster.run("weirctl", "delivery", "update", stream, "--interval", "1s")
     assert cluster.json("weirctl", "delivery", "test", stream)["ok"]
     assert cluster.json("weirctl", "delivery", "release", stream) == {"version": 2}
-    assert cluster.json("weirctl", "delivery", "redrive", stream, "--from", "1h") == {"records": 0, "objects": 0, "failed": 0}
+    assert cluster.json("weirctl", "delivery", "redrive", stream, "--from", "1h") == {
+        "records": 0, "objects": 0, "failed": 0, "possibly_repeated": 0}
     assert cluster.json("weirctl", "debug", "bundle", "--out", f"{tmp_path}/bundle.tgz") == {"file": f"{tmp_path}/bundle.tgz"}
     assert cluster.json("weirctl", "iam", "export")
     assert json.loads(admin.run("weirctl", "console", "link", "--json").stdout)["link"].startswith("http")

@@ -57,6 +57,14 @@ class Delivery:
         wait_for(text, 90, lambda: any(self.name in finding and text in finding for finding in map(
             str, json.loads(self.rig.cluster.run("weirctl", "health", "--json", check=False).stdout)["findings"])))
 
+    def redrive(self):
+        """Returns the count of possible repeats, and whether the command warns of them."""
+        def attempt():
+            result = self.rig.ctl("redrive", self.name, "--json", check=False)
+            return result if result.returncode == 0 else None
+        result = wait_for("the redrive", 60, attempt)
+        return json.loads(result.stdout).get("possibly_repeated"), "stored twice" in result.stderr
+
     def has_warned(self):
         return f"{self.name}: it goes on, but may have" in self.rig.cluster.log("delivery-1")
 
@@ -108,8 +116,7 @@ def test_stored_results_serve_a_second_redrive(delivery, rig):
     delivery.keys = {1: "a", 2: "b"}
     assert rig.ctl("redrive", delivery.name, check=False).returncode != 0
     delivery.keys[1], delivery.stuck = "b", None
-    rig.ctl("redrive", delivery.name)
-    assert delivery.ids() == [1, 2]
+    assert (delivery.redrive(), delivery.ids(), delivery.has_warned()) == ((0, False), [1, 2], False)
     assert not [key for key in delivery.store.objects if key.endswith(".results")]
 
 
@@ -274,19 +281,35 @@ def test_a_partition_that_only_1_0_had_is_reported(delivery, cluster):
     assert (delivery.ids(), delivery.has_warned()) == ([1, 1, 2], True)
 
 
-def test_a_late_redrive_of_1_0_loses_no_record(delivery, rig, cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
+def interrupt_redrive_of_1_0(delivery, writer):
+    """`writer` has the options for the worker that stores the errors. The redrive's object has only the first record."""
+    cluster, rig = delivery.rig.cluster, delivery.rig
+    cluster.local("restart", "delivery-1", *writer)
     delivery.keys = {1: None, 2: None}
     rig.deliver(delivery.name, RECORDS, *delivery.options, "--prefix", "data/")
     wait_for("the errors", 60, delivery.failed_ids)
+    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
     delivery.keys[1] = "a"
     wait_for("an upload", 60, lambda: rig.ctl("redrive", delivery.name, check=False).returncode and delivery.ids())
     cluster.local("restart", "delivery-1")
+    delivery.stuck = None
+
+
+def test_a_late_redrive_of_1_0_loses_no_record(delivery):
+    interrupt_redrive_of_1_0(delivery, ("--bin", programs_of("2ec14c71")))
     late = {key: delivery.store.objects.pop(key) for key in list(delivery.store.objects) if key.startswith("raw/data/")}
-    delivery.keys[2], delivery.stuck = "b", None
-    wait_for("the redrive", 60, lambda: not rig.ctl("redrive", delivery.name, check=False).returncode)
+    delivery.keys[2] = "b"
+    reported = delivery.redrive()
     delivery.store.objects.update(late)
-    assert delivery.ids() == [1, 1, 2]
+    assert (delivery.ids(), reported) == ([1, 1, 2], (2, True))
+    delivery.health_says("2 redriven records are stored twice")
+
+
+def test_a_redrive_reports_another_object_of_1_0(delivery):
+    """A newer worker has stored the errors, so only that object tells."""
+    interrupt_redrive_of_1_0(delivery, ())
+    delivery.keys[2] = "b"
+    assert (delivery.redrive(), delivery.ids()) == ((2, True), [1, 1, 2])
 
 
 def test_an_orderly_upgrade_reports_nothing(delivery, rig, cluster):

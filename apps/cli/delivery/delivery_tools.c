@@ -268,6 +268,10 @@ static int choose_worker(struct program *program, const char *name, struct redri
 
 static int print_redriven(const struct program *program, const struct redrive_report *report)
 {
+    if (report->possibly_repeated > 0) {
+        (void)fprintf(stderr, "weirctl: " REDRIVE_REPEATS_FORMAT "\n",
+                      (unsigned long long)report->possibly_repeated);
+    }
     if (report->trouble[0] != '\0') {
         return program_fail(program, WEIR_UNAVAILABLE,
                             "%llu records of %llu objects are processed again, and then: %s",
@@ -286,6 +290,7 @@ static int print_redriven(const struct program *program, const struct redrive_re
     const struct program_total totals[] = {{"records", report->records},
                                            {"objects", report->objects},
                                            {"failed", report->failed},
+                                           {"possibly_repeated", report->possibly_repeated},
                                            {NULL, 0}};
     return program_print_totals(program, totals);
 }

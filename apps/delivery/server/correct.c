@@ -285,8 +285,7 @@ static bool note_results(struct course *c)
         }
     }
     CHECK(window_may_send(note));
-    t->has_same_results = note->function == WINDOW_SAME_RESULTS;
-    t->has_old_results = note->function == WINDOW_OLD_RESULTS;
+    t->function = note->function;
     return true;
 }
 

@@ -10,8 +10,6 @@
 #include "base/cleanup.h"
 #include "base/trace.h"
 
-enum { REPEATS_SHOWN_MS = 3600 * 1000 };
-
 struct name_search {
     const struct sending *sending;
     const struct group *group;
@@ -157,10 +155,17 @@ static enum status find_without_digest(const struct sending *s, const struct tar
     if (status != STATUS_OK) {
         out->size = 0;
     }
-    if (status == STATUS_NOT_FOUND && s->transfer->has_old_results) {
-        return error_set(error, status, "a worker of release 1.0 left the batch unfinished");
+    bool is_old = s->transfer->function == WINDOW_OLD_RESULTS,
+         is_redrive = s->transfer->lane == NULL;
+    if (status == STATUS_NOT_FOUND && is_old) {
+        return error_set(error, status, "%s",
+                         is_redrive ? "release 1.0 may have begun to redrive them"
+                                    : "a worker of release 1.0 left the batch unfinished");
     }
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    /* Every redrive asks, and S3 can deny the read of a missing object. */
+    bool is_absent =
+        status == STATUS_NOT_FOUND || (status == STATUS_DENIED && is_redrive && !is_old);
+    return is_absent ? STATUS_OK : status;
 }
 
 enum status find_earlier_object(const struct sending *s, const struct target *target,
@@ -168,7 +173,7 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
                                 struct error *error)
 {
     const struct transfer *t = s->transfer;
-    if (t->has_same_results) {
+    if (t->function == WINDOW_SAME_RESULTS) {
         return STATUS_OK;
     }
     if (group->has_digest) {
@@ -189,9 +194,10 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
     return out->size > 0 ? STATUS_OK : status;
 }
 
-void transfer_warn_of_repeats(const struct transfer *t, const char *why)
+void transfer_warn_of_repeats(struct transfer *t, const char *why)
 {
     struct error warning;
+    atomic_store(&t->may_have_repeated, true);
     (void)error_set(&warning, STATUS_UNCERTAIN,
                     "it goes on, but may have stored records twice (%s): %s", t->range, why);
     if (t->lane != NULL) {

@@ -11,6 +11,7 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "lib/delivery/name/name.h"
 #include "lib/delivery/name/pattern.h"
 
 #define DONE_EXTENSION ".redriven"
@@ -35,7 +36,8 @@ struct redrive {
     struct evaluator *evaluator;
     struct place *place; /* of the errors */
     const char *bucket, *kms_key;
-    bool met_damage; /* an object was left as it is */
+    bool met_damage;    /* an object was left as it is */
+    uint64_t warned_of; /* the main thread's: report.possibly_repeated, as the delivery has it */
     pthread_mutex_t lock;
     struct redrive_report report;
 };
@@ -201,6 +203,18 @@ static bool reenter_once(struct redrive *r, const char *key, struct transfer *t,
     return status == STATUS_OK;
 }
 
+/* An interrupted redrive of release 1.0 leaves no trace, so any of its error objects may have had one.
+ * Their names differ from ours only under a version with a function. */
+static enum window_function earlier_results(const struct plan *plan, const struct plan *old,
+                                            const char *key)
+{
+    if (plan->spec.function[0] == '\0') {
+        return WINDOW_NO_FUNCTION;
+    }
+    return old->spec.function[0] != '\0' && !name_has_checksum(key) ? WINDOW_OLD_RESULTS
+                                                                    : WINDOW_ANY_RESULTS;
+}
+
 /* *out_failed: how many are errors again. False: told. */
 static bool deliver(struct redrive *r, const char *key, struct bytes body,
                     const struct errors *errors, uint64_t *out_failed)
@@ -227,6 +241,7 @@ static bool deliver(struct redrive *r, const char *key, struct bytes body,
                          .range = "redrive",
                          .plan = r->plan,
                          .bundle = &bundle,
+                         .function = earlier_results(r->plan, old, key),
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct reentry from = {
         .spec = &old->spec, .bundle = &errors->bundle, .records = &errors->count, .count = 1};
@@ -236,6 +251,9 @@ static bool deliver(struct redrive *r, const char *key, struct bytes body,
     if (!is_done) {
         say(r, t.trouble, false);
     }
+    (void)pthread_mutex_lock(&r->lock);
+    r->report.possibly_repeated += atomic_load(&t.may_have_repeated) ? errors->count : 0;
+    (void)pthread_mutex_unlock(&r->lock);
     *out_failed = atomic_load(&t.errors);
     return is_done;
 }
@@ -465,11 +483,27 @@ bool redrives_look(struct worker *worker)
     return true;
 }
 
+/* The redrive's own report ends with its command, and health does not read it. */
+static void warn_of_repeats(struct redrive *r, uint64_t count)
+{
+    LIST_FOR_EACH (node, &r->worker->all) {
+        struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
+        if (count > r->warned_of && strcmp(delivery->name, r->name) == 0) {
+            char text[TROUBLE_BYTES];
+            (void)snprintf(text, sizeof(text), REDRIVE_REPEATS_FORMAT, (unsigned long long)count);
+            delivery_warn(delivery, REPEATS_SHOWN_MS, text);
+            r->warned_of = count;
+        }
+    }
+}
+
 uint64_t redrive_report(struct list *node, struct json *out)
 {
     struct redrive *r = CONTAINER_OF(node, struct redrive, node);
     (void)pthread_mutex_lock(&r->lock);
-    redrive_report_write(&r->report, out);
+    const struct redrive_report report = r->report;
     (void)pthread_mutex_unlock(&r->lock);
+    redrive_report_write(&report, out);
+    warn_of_repeats(r, report.possibly_repeated);
     return r->definition;
 }

@@ -431,7 +431,7 @@ static void begin_part(struct transfer *t, enum window_part part)
 static void digest_groups(struct transfer *t)
 {
     bool may_meet_1_0 =
-        t->has_old_results || (t->lane == NULL && t->plan->spec.function[0] != '\0');
+        t->function == WINDOW_OLD_RESULTS || (t->lane == NULL && t->plan->spec.function[0] != '\0');
     for (size_t i = 0; i < t->group_count; i++) {
         struct group *group = &t->bundle->groups[i];
         if (group_is_in(group, WINDOW_ERRORS)) {

@@ -21,7 +21,7 @@
 
 #define NO_BACKUP_TEXT "records cannot be processed, and no --backup is configured"
 
-enum { TRANSFER_RANGE_BYTES = 256 };
+enum { TRANSFER_RANGE_BYTES = 256, REPEATS_SHOWN_MS = 3600 * 1000 };
 
 /* Which records of a group a target has, for whoever sends the same records under another plan. */
 struct carried {
@@ -54,13 +54,13 @@ struct transfer {
     atomic_ullong errors;   /* records that were written into error objects */
 
     /* What is known of `part` at its target. */
-    atomic_bool has_written;  /* some of it is there */
-    atomic_bool is_uncertain; /* some of it may be there */
-    atomic_bool is_orphaned;  /* the target was deleted */
-    atomic_int failure;       /* enum objects_failure of the last attempt */
-    bool is_repeated;         /* an earlier worker may have delivered any part */
-    bool has_same_results;    /* ... but only with these results of the function */
-    bool has_old_results;     /* WINDOW_OLD_RESULTS */
+    atomic_bool has_written;       /* some of it is there */
+    atomic_bool is_uncertain;      /* some of it may be there */
+    atomic_bool is_orphaned;       /* the target was deleted */
+    atomic_int failure;            /* enum objects_failure of the last attempt */
+    bool is_repeated;              /* an earlier worker may have delivered any part */
+    enum window_function function; /* ... and with which results of the function */
+    atomic_bool may_have_repeated; /* transfer_warn_of_repeats() was called */
 
     pthread_mutex_t lock;
     char trouble[TROUBLE_BYTES]; /* `lock`: why a function below has returned false */
@@ -139,7 +139,7 @@ NODISCARD enum status read_earlier_object(struct sink *sink, const struct target
                                           const struct object *object, struct buf *out,
                                           struct error *error);
 /* Reports that an earlier attempt may have stored some of the records too. */
-void transfer_warn_of_repeats(const struct transfer *transfer, const char *why);
+void transfer_warn_of_repeats(struct transfer *transfer, const char *why);
 
 /* ---- counts.c; any thread of the transfer ---- */
 

@@ -330,7 +330,8 @@ void members_assign(struct worker *worker, uint64_t now_ms);
 /* Begins what `weirctl delivery redrive` asks of this worker, and ends what it asks no more. False:
  * the definitions could not be read. */
 bool redrives_look(struct worker *worker);
-/* Of one of worker.redrives; returns the id of the definition that asked for it. */
+/* Of one of worker.redrives; returns the id of the definition that asked for it. Possible repeats also
+ * become a warning of its delivery. */
 uint64_t redrive_report(struct list *node, struct json *out);
 void redrives_end(struct worker *worker);
 

@@ -45,7 +45,10 @@ enum { REDRIVE_FIELDS = sizeof(redrive_fields) / sizeof(redrive_fields[0]) };
 
 static const struct field later_redrive_fields[] = {
     {"failed", FIELD_NUMBER, offsetof(struct redrive_report, failed), 0, NULL},
+    {"possibly_repeated", FIELD_NUMBER, offsetof(struct redrive_report, possibly_repeated), 0,
+     NULL},
 };
+enum { LATER_REDRIVE_FIELDS = sizeof(later_redrive_fields) / sizeof(later_redrive_fields[0]) };
 
 static const struct field release_fields[] = {
     {"delivery", FIELD_NUMBER, offsetof(struct release_order, delivery), 0, NULL},
@@ -136,13 +139,13 @@ enum status redrive_order_parse(struct bytes body, struct redrive_order *out)
 void redrive_report_write(const struct redrive_report *report, struct json *json)
 {
     write_all(redrive_fields, REDRIVE_FIELDS, report, json);
-    write_later(later_redrive_fields, 1, report, json);
+    write_later(later_redrive_fields, LATER_REDRIVE_FIELDS, report, json);
 }
 
 enum status redrive_report_parse(struct bytes body, struct redrive_report *out)
 {
     *out = (struct redrive_report){0};
-    read_later(later_redrive_fields, 1, body, out);
+    read_later(later_redrive_fields, LATER_REDRIVE_FIELDS, body, out);
     return read_all(redrive_fields, REDRIVE_FIELDS, body, out);
 }
 

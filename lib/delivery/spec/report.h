@@ -42,10 +42,14 @@ struct redrive_order {
 void redrive_order_write(const struct redrive_order *order, struct json *json);
 NODISCARD enum status redrive_order_parse(struct bytes body, struct redrive_order *out);
 
+#define REDRIVE_REPEATS_FORMAT \
+    "up to %llu redriven records are stored twice if a redrive by release 1.0 was interrupted"
+
 /* How that goes. */
 struct redrive_report {
-    uint64_t objects, records; /* that were processed again */
-    uint64_t failed;           /* records that are errors once more */
+    uint64_t objects, records;  /* that were processed again */
+    uint64_t failed;            /* records that are errors once more */
+    uint64_t possibly_repeated; /* records of the objects that release 1.0 may have begun */
     bool done;
     char trouble[REPORT_TROUBLE_BYTES];
 };
