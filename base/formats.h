@@ -121,7 +121,7 @@ NODISCARD enum status format_refuse(struct error *error, const char *what, uint6
 /* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */
 #define FORMAT_SQL_STATE 3
 #define OLDEST_SQL_STATE 1
-/* Version 3 adds op.drained_ms, and is written only if an operator has one. */
+/* Version 3 adds op.drained_ms and deferred errors, and is written only if there are any. */
 #define USUAL_SQL_STATE 2
 /* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts, drains and flags where
  * earlier releases do not read, so a record's header still says 1: the version needed to read it. */
