@@ -336,6 +336,10 @@ def test_an_output_starts_to_share_a_watermark(own_cluster, has_totals):
 def lose_snapshots(cluster):
     """Leaves the worker stopped."""
     cluster.local("term", "analyst-1")
+    delete_snapshots(cluster)
+
+
+def delete_snapshots(cluster):
     for name in re.findall(r"_weir_sql_state_\w+", cluster.run("weirctl", "stream", "list", "--all").stdout):
         cluster.run("weirctl", "stream", "delete", name)
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
-from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
+from test_sql_closed import TABLES, delete_snapshots, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 from test_sql_update import FAKETIME
 
 from harness import wait_for, wait_until
@@ -257,22 +257,65 @@ def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_clus
     expect_report(c, bool(removed))
 
 
-def test_kept_state_counts_the_errors_of_a_drain(own_cluster):
-    c = own_cluster
-    sql = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
-        CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, %s(ts, INTERVAL '1' MINUTE);"""
+DIVIDING = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
+    CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, SESSION(ts, INTERVAL '1' MINUTE);"""
+COPIED = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;"
 
-    def put(*rows):
-        c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(ts)} for k, ts in rows))
 
-    for name in "ceor":
+def put_keys(cluster, *rows):
+    cluster.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(ts)} for k, ts in rows))
+
+
+def drain_with_an_error(c, sql):
+    for name in "ceoprw":
         c.create(name, 1)
-    put((0, 0), (0, 1), (1, 2), (2, 70), (0, 100), (0, 100))  # a key with one row fails: 1 at once, and 2 in the drain
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "TUMBLE")
+    put_keys(c, (0, 0), (0, 1), (1, 2), (2, 70), (0, 100), (0, 100))  # a key with one row fails: 1 at once, and 2 in the drain
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql.replace("SESSION", "TUMBLE"))
     wait_for("a closed window", 60, lambda: rows_of(c, "o") and rows_of(c, "c"))
-    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "SESSION").stderr
+    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql).stderr
     wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
-    put((3, 200), (4, 900), ("bad", 900))
+
+
+def crash_after_the_error(c):
+    """The checkpoint is then beyond the error of the drain, which still waits in the snapshot."""
+    wait_for("the error", 60, lambda: ("DIVIDE_BY_ZERO", 2) in rows_of(c, "c"))
+    put_keys(c, (5, 101), (5, 101))
+    wait_for("a later checkpoint", 60, lambda: describe(c)["counts"]["read"] == 8)
+    c.local("kill", "analyst-1")
+
+
+def test_errors_of_a_drain_that_kept_state_misses_are_reported(own_cluster):
+    c = own_cluster
+    drain_with_an_error(c, DIVIDING + """CREATE STREAM w WITH ('stream' = 'w') AS
+        SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME, SESSION(ROWTIME, INTERVAL '1' HOUR);""")
+    assert "kept state does not get the errors of the drain" in c.log("analyst-1")
+    wait_for("the finding", 60, lambda: "may lack its errors" in health(c))
+
+
+@pytest.mark.parametrize("cause", ["lost", "dropped"])
+def test_the_loss_of_a_snapshot_with_errors_is_reported(own_cluster, cause):
+    c = own_cluster
+    drain_with_an_error(c, DIVIDING)
+    crash_after_the_error(c)
+    if cause == "lost":
+        delete_snapshots(c)
+    else:
+        c.run("weirctl", "sql", "update", "a", "-", stdin=TABLES.splitlines()[0] + ERRORS + COPIED)
+    c.local("start", "analyst-1")
+    wait_for("the finding", 60, lambda: "may lack its errors" in health(c))
+    assert "the snapshot with the errors of an update is lost" in c.log("analyst-1")
+
+
+@pytest.mark.parametrize("is_updated_again", [False, True])
+def test_kept_state_counts_the_errors_of_a_drain(own_cluster, is_updated_again):
+    c = own_cluster
+    drain_with_an_error(c, DIVIDING)
+    if is_updated_again:
+        crash_after_the_error(c)
+        c.run("weirctl", "sql", "update", "a", "-", stdin=DIVIDING + COPIED)
+        c.local("start", "analyst-1")
+        wait_for("the second migration", 90, lambda: c.log("analyst-1").count("the update keeps") > 1)
+    put_keys(c, (3, 200), (4, 900), ("bad", 900))
     wait_for("the last rows", 60, lambda: ("COERCION", 1) in rows_of(c, "c") and ("COERCION",) in rows_of(c, "r"))
     assert rows_of(c, "c") == [*(("DIVIDE_BY_ZERO", n) for n in (1, 2, 3)), ("COERCION", 1)]
     assert rows_of(c, "r") == [("DIVIDE_BY_ZERO",)] * 3 + [("COERCION",)]

@@ -213,6 +213,7 @@ static bool switch_layout(struct scheduled_app *app)
     }
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         tasks[0].status.may_repeat |= app->tasks[i].status.may_repeat;
+        tasks[i % app->next.writers].status.defers_errors |= app->tasks[i].status.defers_errors;
     }
     if (falls_back) {
         app->epoch = app->fallback.epoch;

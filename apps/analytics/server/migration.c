@@ -153,7 +153,8 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct app_text *old = &run->migration.old;
     bool needs_snapshot =
-        runner->transition.needs_snapshot || (old->plan && replay_next(checkpoint));
+        runner->transition.needs_snapshot ||
+        (old->plan && (replay_next(checkpoint) || runner->news.status.defers_errors));
     if (loses_marks(run) && must_catch_up(runner) && !runner->has_tried_recovery &&
         layout_tasks(&app->layout) == 1) {
         return app->crashed_ms;
@@ -285,6 +286,7 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));
+    rerun_check_drain(run->runner);
     if (!rewinds || (rejecting & ~drained) == 0 || errors.all == 0) {
         return true;
     }

@@ -52,12 +52,24 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
                      forecast_repeats_from(run->text.plan, &run->text.body.handover, stored));
 }
 
+static void raise_warning(struct runner *runner)
+{
+    runner->news.status.may_repeat = true;
+    runner->warns_until_ms = 0;
+}
+
 void repeats_report(struct runner *runner, const char *cause)
 {
     trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
           cause);
-    runner->news.status.may_repeat = true;
-    runner->warns_until_ms = 0;
+    raise_warning(runner);
+}
+
+void repeats_report_lost_errors(struct runner *runner, const char *cause)
+{
+    trace(TRACE_WARNING, "sql", "%s: %s, so results of error_stream may lack errors", runner->label,
+          cause);
+    raise_warning(runner);
 }
 
 bool repeats_allowed(struct run *run, const char *cause)
@@ -95,7 +107,7 @@ const char *repeats_warning(struct runner *runner)
     }
     status->may_repeat &= clock_steady_ms() < runner->warns_until_ms;
     return status->may_repeat
-               ? "an update could not continue exactly from the old version, so records may be in rows of both versions"
+               ? "an update could not continue exactly from the old version, so records may be in rows of both versions, or results of error_stream may lack its errors"
                : "";
 }
 

@@ -85,6 +85,15 @@ bool rerun_drain(struct run *run)
     return is_good;
 }
 
+void rerun_check_drain(struct runner *runner)
+{
+    const struct transition *transition = &runner->transition;
+    if (transition->drain.outputs != 0 && !transition->drain.defers_errors &&
+        transition->errors.reach_kept_state && runner->drain_errors > 0) {
+        repeats_report_lost_errors(runner, "kept state does not get the errors of the drain");
+    }
+}
+
 bool rerun_prepare(struct run *run)
 {
     struct rerun *rerun = &run->migration.rerun;

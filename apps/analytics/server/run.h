@@ -165,6 +165,8 @@ enum weir_status run_check_retained(const struct run *run, struct weir_error *er
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
+/* Before any snapshot is read or written: reports it if the run will lose or repeat the errors that wait in one. */
+void run_check_deferred(struct run *run);
 /* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has
  * been dropped from the checkpoint. */
 bool run_restore(struct run *run);
@@ -214,6 +216,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* For a repeat that needs no consent: sets task_status.may_repeat. */
 void repeats_report(struct runner *runner, const char *cause);
+/* The same for errors of an update that an output may never get. */
+void repeats_report_lost_errors(struct runner *runner, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
@@ -228,6 +232,8 @@ bool rerun_prepare(struct run *run);
 /* With drain.defers_errors: drains a copy of the old version, and defers its errors in the course's task.
  * False: run.error. */
 bool rerun_drain(struct run *run);
+/* After the drain: reports it if kept state needs its errors and they cannot be deferred. */
+void rerun_check_drain(struct runner *runner);
 /* After handover_close(). False: out of memory. */
 bool rerun_start(struct run *run);
 /* At a position: reports it if the comparison has left a doubt. */

@@ -75,10 +75,32 @@ static enum status restore_course(struct run *run, struct snapshot_reader *reade
                           snapshot_read, reader);
 }
 
+static bool has_own_snapshot(const struct run *run)
+{
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    return checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
+}
+
+void run_check_deferred(struct run *run)
+{
+    struct task_status *status = &run->runner->news.status;
+    status->defers_errors &= task_wants_errors(run->course->task);
+    if (!status->defers_errors || has_own_snapshot(run)) {
+        return;
+    }
+    if (!run->migration.has_snapshot) {
+        repeats_report_lost_errors(run->runner,
+                                   "the snapshot with the errors of an update is lost or not used");
+        status->defers_errors = false;
+    } else if (status->checkpoint.snapshot_ms < status->checkpoint.time_ms) {
+        repeats_report(run->runner, "the errors of the previous update may be written again");
+    }
+}
+
 bool run_restore(struct run *run)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    bool has_snapshot = checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
+    bool has_snapshot = has_own_snapshot(run);
     if (has_snapshot && !run_read_snapshot(run, run->course->task, restore_course)) {
         return false;
     }
@@ -146,7 +168,9 @@ bool run_write_snapshot(struct run *run,
         return false;
     }
     if (is_saved) {
+        struct task *saved = run->migration.task ? run->migration.task : run->course->task;
         snapshot_ref_encode(&ref, checkpoint->snapshot);
+        run->runner->news.status.defers_errors = errors_have_deferred(task_errors(saved));
     } else {
         *error =
             (struct weir_error){.status = WEIR_UNAVAILABLE, .text = "the state cannot be saved"};

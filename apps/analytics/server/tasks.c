@@ -215,6 +215,7 @@ static bool on_start(void *context, struct course *course)
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
         return false;
     }
+    run_check_deferred(run);
     if (run->migration.time_ms != 0 && !migration_start(run)) {
         return false;
     }
