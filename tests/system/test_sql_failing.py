@@ -257,6 +257,39 @@ def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_clus
     expect_report(c, bool(removed))
 
 
+@pytest.mark.parametrize("way", ["in-order", "by-shard", "tasks"])
+def test_errors_from_a_reference_table_are_known_at_an_update(own_cluster, tmp_path, way):
+    c, path = own_cluster, tmp_path / "a.sql"
+    lookup = f"""{SORTED.splitlines()[0]} {ERRORS} CREATE TABLE t (k INT, n INT) WITH ('path' = 't.csv', 'format' = 'csv');
+        CREATE STREAM u WITH ('stream' = 'u') AS SELECT f.k, 1 / t.n AS n FROM f JOIN t ON f.k = t.k;"""
+    sql = lookup + COUNTED_ERRORS + """CREATE VIEW v AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;
+        CREATE STREAM s WITH ('stream' = 's') AS SELECT k, COUNT(*) AS n FROM v GROUP BY k;"""
+
+    def deploy(command, text, *options):
+        path.write_text(text)
+        c.run("weirctl", "sql", command, "a", str(path), *options)
+
+    def put(*rows):
+        c.run("weir", "put", "f", stdin=lines({"k": k, "ts": stamp(ts), "us": stamp(us)} for k, ts, us in rows))
+
+    (tmp_path / "t.csv").write_text("1,0\n")
+    for name in "cfrsu":
+        c.create(name, 1)
+    deploy("create", lookup if way == "by-shard" else sql % "ts", "--from", "trim-horizon", "--tasks", "1+1" if way == "tasks" else "1")
+    if way == "by-shard":  # the update keeps that mode
+        deploy("update", sql % "ts")
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == 1 + (way == "tasks"))
+    put((0, 0, 0), (1, 11, 100), (2, 12, 10))
+    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 3 and rows_of(c, "c"))
+    deploy("update", sql % "us")
+    wait_for("the new error", 90, lambda: ("LATE_ROW",) in rows_of(c, "r"))
+    put(("bad", 900, 900))
+    wait_for("the last rows", 60, lambda: ("COERCION", 1) in rows_of(c, "c") and ("COERCION",) in rows_of(c, "r"))
+    assert rows_of(c, "r") == [("DIVIDE_BY_ZERO",), ("LATE_ROW",), ("COERCION",)]
+    assert dict(rows_of(c, "c")) == {"DIVIDE_BY_ZERO": 1, "LATE_ROW": 1, "COERCION": 1}
+    expect_report(c, False)
+
+
 DIVIDING = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
     CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, SESSION(ts, INTERVAL '1' MINUTE);"""
 COPIED = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;"
