@@ -1,6 +1,7 @@
 /* The effect of each entry. */
 #include "apps/analytics/schedule/internal.h"
 #include "base/array.h"
+#include "base/check.h"
 
 enum { CLOCK_STEP_MAX_MS = 2 * SCHEDULE_HEARTBEAT_MS, ABSENCE_MS = 60000 };
 
@@ -200,6 +201,7 @@ static bool switch_layout(struct scheduled_app *app)
     }
     struct checkpoint last = app_checkpoint(app);
     last.drains = common_drains(app);
+    CHECK(app->next.writers > 0);
     bool falls_back = app->next.writers == app->fallback.layout.writers;
     for (uint32_t i = 0; i < app->next.writers; i++) {
         struct task_status *status = &tasks[i].status;
