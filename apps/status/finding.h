@@ -17,7 +17,8 @@ struct judge_finding {
 };
 
 struct judge {
-    size_t count, left_out; /* more than fit */
+    size_t count, left_out;   /* more than fit */
+    bool has_unjudged_shards; /* a broker with replicas is awaited */
     struct judge_finding finding[JUDGE_FINDINGS_MAX];
 };
 

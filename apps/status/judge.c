@@ -22,16 +22,10 @@ static void add_name(char names[NAMES_BYTES], const char *name)
     (void)snprintf(names + size, NAMES_BYTES - size, "%s%s", size > 0 ? ", " : "", name);
 }
 
-bool judge_is_awaited(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
-{
-    return cluster->active_controller != 0 && broker->alive && !broker->session &&
-           broker->beat_age_ms == 0;
-}
-
 bool judge_is_away(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
 {
     /* Only the active controller has sessions with brokers. */
-    bool is_known = cluster->active_controller != 0 && !judge_is_awaited(cluster, broker);
+    bool is_known = cluster->active_controller != 0 && !broker->awaited;
     return !broker->alive || (is_known && (!broker->session || broker->held));
 }
 
@@ -141,9 +135,10 @@ static void judge_awaited(struct judge *judge, const struct weir_cluster *cluste
     char names[NAMES_BYTES] = "";
     size_t absent = who_is_away(cluster).count;
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        if (judge_is_awaited(cluster, &cluster->brokers[i])) {
+        if (cluster->brokers[i].awaited) {
             add_name(names, cluster->brokers[i].name);
             absent += !has_no_replicas(cluster, i);
+            judge->has_unjudged_shards |= !has_no_replicas(cluster, i);
         }
     }
     if (names[0] != '\0') {
@@ -513,6 +508,11 @@ bool judge_stops(const struct judge *judge)
         }
     }
     return false;
+}
+
+bool judge_knows_if_stopped(const struct judge *judge)
+{
+    return !judge->has_unjudged_shards || judge_stops(judge);
 }
 
 bool judge_worst(const struct weir_cluster *cluster, uint64_t now_ms, char *out, size_t size)

@@ -41,8 +41,9 @@ void judge_issuer(struct judge *judge, const char *process, uint64_t end_ms, uin
 /* `used` of a limit of a process or the cluster, 1: all; nothing when that is far. */
 void judge_limit(struct judge *judge, const char *where, const char *limit, double used);
 
-/* A controller has just become active, and the broker still has time to register with it. */
-bool judge_is_awaited(const struct weir_cluster *cluster, const struct weir_broker_status *broker);
+/* False: no finding stops records, but the shards of an awaited broker may take none. */
+bool judge_knows_if_stopped(const struct judge *judge);
+
 /* As the active controller sees it; without one, as the metadata have it. An awaited one is not. */
 bool judge_is_away(const struct weir_cluster *cluster, const struct weir_broker_status *broker);
 /* Brokers are given by their index in the cluster. */

@@ -244,6 +244,7 @@ static void fill_broker(const Weir__BrokerStatus *from, struct weir_broker_statu
     out->reclaimed = from->reclaimed;
     out->holes = from->holes;
     out->held = from->held;
+    out->awaited = from->awaited;
     out->isolated_ms = from->isolated_ms;
     out->waits_ms = from->waits_ms;
     (void)snprintf(out->unfit, sizeof(out->unfit), "%s", from->unfit);

@@ -6,7 +6,6 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "base/minmax.h"
 #include "controller/core/fitness.h"
 #include "controller/rpc/internal.h"
 #include "controller/rpc/lost.h"
@@ -131,10 +130,8 @@ static void fill_broker(const struct controller *c, struct broker_message *out,
         out->status.held = live->held;
         out->status.isolated_ms =
             live->isolated_ms == 0 || live->dead ? 0 : controller_now(c) - live->isolated_ms + 1;
-        /* Of a living broker without a session, 0 tells clients that it is awaited. */
-        out->status.beat_age_ms = liveness_is_awaited(&c->liveness, controller_now(c), row->id)
-                                      ? 0
-                                      : max_u64(controller_now(c) - live->beat_ms, 1);
+        out->status.beat_age_ms = controller_now(c) - live->beat_ms;
+        out->status.awaited = liveness_is_awaited(&c->liveness, controller_now(c), row->id);
     }
     if (client != NULL) {
         out->status.session = true;

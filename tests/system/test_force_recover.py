@@ -82,3 +82,31 @@ def test_health_calls_no_broker_down_that_has_yet_to_register(own_cluster):
         for pid in pids:
             os.kill(pid, signal.SIGCONT)
     wait_for("no findings", 60, lambda: not health()["findings"])
+
+
+@pytest.mark.cluster(controllers=1, controller_settings=("broker-timeout=60s",))
+def test_a_new_controller_does_not_vouch_for_dead_brokers(own_cluster):
+    def health_after_restart(*killed, registering):
+        for name in "controller-1", *killed:
+            own_cluster.local("kill", name)
+        own_cluster.local("start", "controller-1")
+        wait_for("the registrations", 30, lambda: sum(broker["session"] for broker in brokers()) == registering)
+        assert own_cluster.run("weirctl", "upgrade", "check", check=False).returncode == 1
+        done = own_cluster.run("weirctl", "health", "--json", check=False)
+        report = json.loads(done.stdout)
+        assert done.returncode == 1 and not report["healthy"]
+        return report["takes_records"], {finding["code"] for finding in report["findings"]} & {"broker_down", "brokers_awaited"}
+
+    def brokers():
+        return own_cluster.json("weirctl", "cluster", "status")["brokers"]
+
+    own_cluster.create("s", 1)
+    own_cluster.local("kill", "broker-3")
+    wait_for("its death", 30, lambda: not brokers()[2]["alive"])
+    own_cluster.run("weir", "put", "s", stdin="taken\n")
+    assert health_after_restart(registering=2) == (True, {"broker_down"})
+    assert health_after_restart("broker-2", registering=1) == (None, {"broker_down", "brokers_awaited"})
+    assert "records are accepted" not in own_cluster.run("weirctl", "cluster", "status").stdout
+    assert [broker["awaited"] for broker in brokers()] == [False, True, False]
+    for name in "broker-2", "broker-3":
+        own_cluster.local("start", name)

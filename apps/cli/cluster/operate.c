@@ -40,6 +40,7 @@ static void broker_fields(struct json *json, const struct weir_broker_status *br
     json_number(json, "port", broker->port);
     json_bool(json, "alive", broker->alive);
     json_bool(json, "session", broker->session);
+    json_bool(json, "awaited", broker->awaited);
     json_number(json, "beat_age_ms", broker->beat_age_ms);
     json_number(json, "boot", broker->boot);
     json_number(json, "disk_gen", broker->disk_gen);
@@ -221,7 +222,10 @@ static int print_brokers(const struct program *program, const struct weir_cluste
         } else if (broker->alive && cluster->active_controller == 0) {
             table_add(&table, TABLE_FAINT, "?");
         } else {
-            table_add(&table, TABLE_BAD, "%s", broker->alive ? "silent" : "down");
+            table_add(&table, TABLE_BAD, "%s",
+                      broker->awaited ? "awaited"
+                      : broker->alive ? "silent"
+                                      : "down");
         }
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->replicas);
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->leaders);
@@ -307,8 +311,9 @@ static void print_state(const struct program *program, const struct weir_cluster
     weir_archive_free(archive);
     (void)printf("state     %s\n", judge.count == 0      ? "healthy"
                                    : judge_stops(&judge) ? "writes or reads are failing:"
-                                   : cluster->active_controller == 0
-                                       ? "not known:"
+                                   : cluster->active_controller == 0 ? "not known:"
+                                   : !judge_knows_if_stopped(&judge)
+                                       ? "not known until the brokers have registered"
                                        : "records are accepted; weirctl health has warnings");
     for (size_t i = 0; i < judge.count; i++) {
         if (judge.finding[i].is_problem) {

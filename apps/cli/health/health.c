@@ -71,7 +71,7 @@ static int print(const struct program *program, const struct health *health)
         json_object_begin(&json, NULL);
         json_number(&json, "time_ms", clock_unix_ms());
         json_bool(&json, "healthy", judge->count == 0);
-        if (cluster == NULL) {
+        if (cluster == NULL || !judge_knows_if_stopped(judge)) {
             json_null(&json, "takes_records"); /* only controllers know where the brokers are */
         } else {
             json_bool(&json, "takes_records", !judge_stops(judge));

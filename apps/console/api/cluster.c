@@ -51,7 +51,8 @@ void health_write(struct call *call, const struct view *view, const struct flow_
                 : is_known    ? "healthy"
                               : "unknown");
     json_string(json, "summary", first != NULL ? first->what : summary);
-    json_bool_if(json, "takes_records", is_known, !judge_stops(&c->findings));
+    json_bool_if(json, "takes_records", is_known && judge_knows_if_stopped(&c->findings),
+                 !judge_stops(&c->findings));
     json_nonzero(json, "no_controller_since_ms", c->no_controller_since_ms);
 }
 

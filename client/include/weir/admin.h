@@ -270,6 +270,7 @@ struct weir_broker_status {
     bool held;      /* silent, but so are too many: see WEIR_CONSENT_FAILOVER */
     char unfit[16]; /* why its leaderships move away: "slow disk", "slow", "clock off", "disk full",
                      * "cert expired"; "": it may lead */
+    bool awaited;   /* a controller has just become active, and it still has time to register */
     int64_t clock_offset_ms;    /* of its clock to cluster time, the middle of the controllers' */
     uint32_t sync_us, stall_us; /* lately 99 of 100 of its journal writes took no longer; and the
                                  * latest that it was with what it does */

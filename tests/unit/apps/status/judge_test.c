@@ -23,7 +23,6 @@ static void begin(void)
         brokers[i] = (struct weir_broker_status){.id = i + 1,
                                                  .alive = true,
                                                  .session = true,
-                                                 .beat_age_ms = 50,
                                                  .disk_bytes = 100000,
                                                  .disk_free_bytes = 50000};
         (void)snprintf(brokers[i].name, sizeof(brokers[i].name), "broker-%u", i + 1);
@@ -142,10 +141,11 @@ TEST(brokers_that_a_new_controller_awaits_are_neither_down_nor_well)
     details[3].assigned_replicas = 0;
     for (size_t awaited = 1; awaited <= 4; awaited++) {
         brokers[4 - awaited].session = false;
-        brokers[4 - awaited].beat_age_ms = 0;
+        brokers[4 - awaited].awaited = true;
         expect(false, "has just become active, and waits for broker-");
         assert_int_equal(judge.count, 1);
         assert_int_equal(judge.finding[0].is_problem, awaited > 2);
+        assert_int_equal(judge_knows_if_stopped(&judge), awaited == 1);
     }
 }
 

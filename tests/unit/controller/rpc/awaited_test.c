@@ -47,7 +47,7 @@ TEST_IN(restart_with_a_shard, rig_teardown, the_status_shows_who_is_awaited_and_
     assert_non_null(s);
     assert_int_equal(s->shards_without_majority, 0);
     assert_int_equal(s->shards_under_replicated, 1);
-    assert_true(s->brokers[0]->beat_age_ms > 0 && s->brokers[1]->beat_age_ms == 0);
+    assert_true(!s->brokers[0]->awaited && s->brokers[1]->awaited);
     weir__cluster_status__free_unpacked(s, NULL);
 }
 
