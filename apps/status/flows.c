@@ -23,6 +23,7 @@ void flow_write(const Weir__Flow *flow, struct json *json)
     json_bool(json, "rejecting", flow->is_rejecting);
     json_number(json, "waiting", flow->waiting);
     json_bool(json, "waiting_is_upper_bound", flow_waiting_is_upper_bound(flow));
+    json_bool(json, "waiting_is_estimate", flow->is_estimate);
     json_number(json, "oldest_ms", flow->oldest_ms);
     json_number(json, "advanced_ms", flow->advanced_ms);
     json_number(json, "still_ms", flow->still_ms);

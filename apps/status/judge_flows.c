@@ -144,8 +144,10 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
                    flow->detail, has_detail ? ")" : "");
     if (flow->waiting > 0) {
         (void)snprintf(waiting, sizeof(waiting), "; %s%" PRIu64 " %s%s",
-                       flow_waiting_is_upper_bound(flow) ? "up to " : "", flow->waiting,
-                       wording->unit, flow->waiting == 1 ? " waits" : "s wait");
+                       flow_waiting_is_upper_bound(flow) ? "up to "
+                       : flow->is_estimate               ? "about "
+                                                         : "",
+                       flow->waiting, wording->unit, flow->waiting == 1 ? " waits" : "s wait");
     }
     (void)snprintf(out->facts, sizeof(out->facts), "%s%s%.64s%s%s", waiting,
                    flow->runner[0] != '\0' ? "; it runs on " : "", flow->runner,

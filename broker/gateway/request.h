@@ -52,8 +52,9 @@ struct gateway_request {
     /* The service's. */
     const struct value *input; /* the decoded body */
     void *state;
-    gateway_step *on_free;  /* releases what `state` has outside the arena; may be NULL */
-    struct net_timer timer; /* free to use, except during gateway_wait() */
+    gateway_step *on_free;   /* releases what `state` has outside the arena; may be NULL */
+    struct net_timer timer;  /* free to use, except during gateway_wait() */
+    bool has_inexact_counts; /* a header of the response says so */
 
     /* What decisions go by. The gateway sets the rule and the tags; the service may replace them. */
     enum access_rule rule;

@@ -12,7 +12,7 @@
 #include "lib/aws/crc32.h"
 
 enum {
-    HEADERS_MAX = 10,
+    HEADERS_MAX = 11,
     EXTENDED_ID_NOISE = 72,
     EXTENDED_ID_BYTES = EXTENDED_ID_NOISE / 3 * 4,
 };
@@ -57,6 +57,7 @@ static void head_begin(struct head *head, const struct gateway_request *r, const
         add_extended_id(head);
     }
     add(head, "Content-Type", content_type);
+    add(head, "x-weir-counts", r->has_inexact_counts ? "inexact" : "");
     if (strcmp(content_type, aws_protocol_type(AWS_CBOR)) == 0) {
         add(head, "smithy-protocol", "rpc-v2-cbor");
     }

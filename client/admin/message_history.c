@@ -81,6 +81,10 @@ static void note_coverage(struct asking *a)
         if (since_ms > a->created_ms) {
             a->result->complete_since_ms = max_u64(a->result->complete_since_ms, since_ms);
         }
+        if (reply != NULL) {
+            a->result->complete_since_ms =
+                max_u64(a->result->complete_since_ms, reply->inexact_until_ms);
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 /* The public struct cannot grow. */
 struct whole_view {
     struct weir_queue_view view;
-    bool is_upper_bound;
+    bool is_upper_bound, is_estimate;
 };
 
 void weir_queue_view_free(struct weir_queue_view *view)
@@ -16,6 +16,11 @@ void weir_queue_view_free(struct weir_queue_view *view)
 bool weir_queue_view_is_upper_bound(const struct weir_queue_view *view)
 {
     return ((const struct whole_view *)view)->is_upper_bound;
+}
+
+bool weir_queue_view_is_estimate(const struct weir_queue_view *view)
+{
+    return ((const struct whole_view *)view)->is_estimate;
 }
 
 static struct weir_queue_counts decode_counts(const Weir__QueueCounts *from)
@@ -65,6 +70,7 @@ static enum status decode_view(struct queue_call *call, struct bytes packed, voi
         .cursor_size = reply->cursor.len,
     };
     whole->is_upper_bound = total->is_upper_bound;
+    whole->is_estimate = total->is_estimate;
     return view->messages != NULL ? STATUS_OK : STATUS_CORRUPT;
 }
 

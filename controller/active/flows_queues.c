@@ -38,6 +38,7 @@ static void add_lane(struct flows *all, const Weir__QueueLane *from, const char 
                              .requests = from->requests,
                              .waiting = from->waiting,
                              .is_upper_bound = from->is_upper_bound,
+                             .is_estimate = from->is_estimate,
                              .oldest_ms = from->oldest_ms,
                              .retention_ms = retention_s * 1000,
                              .dropped = from->dropped,

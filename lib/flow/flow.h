@@ -57,7 +57,13 @@ bool flow_has_unread_records(const Weir__Flow *flow);
 
 static inline bool flow_waiting_is_upper_bound(const Weir__Flow *flow)
 {
-    return flow->is_upper_bound || flow->kind == FLOW_KIND(SUBSCRIPTION); /* topics share shards */
+    return (flow->is_upper_bound && !flow->is_estimate) ||
+           flow->kind == FLOW_KIND(SUBSCRIPTION); /* topics share shards */
+}
+
+static inline bool flow_waiting_is_inexact(const Weir__Flow *flow)
+{
+    return flow->is_estimate || (flow->waiting > 0 && flow_waiting_is_upper_bound(flow));
 }
 
 /* `late_ms` of an archive with this configured lag. */

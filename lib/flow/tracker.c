@@ -196,6 +196,7 @@ static void add_backlog(struct flow *flow, const struct flow_lane *lane)
                      part_of_retention(facts->oldest_ms, facts->retention_ms);
     facts->waiting += lane->waiting;
     facts->is_upper_bound |= lane->is_upper_bound;
+    facts->is_estimate |= lane->is_estimate;
     if (is_oldest) {
         facts->oldest_ms = lane->oldest_ms;
         facts->retention_ms = lane->retention_ms;

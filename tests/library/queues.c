@@ -66,7 +66,7 @@ static struct weir_queue_counts counts_of(const char *queue)
     OK(is_async ? awaited(weir_queue_inspect_async(client, queue, &query, 0, on_view, &view))
                 : weir_queue_inspect(client, queue, &query, 0, &view, &why));
     struct weir_queue_counts counts = view->counts;
-    assert_false(weir_queue_view_is_upper_bound(view));
+    assert_false(weir_queue_view_is_upper_bound(view) || weir_queue_view_is_estimate(view));
     weir_queue_view_free(view);
     return counts;
 }

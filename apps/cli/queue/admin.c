@@ -41,7 +41,8 @@ int queue_count(const struct program *program, const char *name, struct queue_to
         WEIR_OK) {
         return program_error(program, &error);
     }
-    *out = (struct queue_total){view->counts, weir_queue_view_is_upper_bound(view)};
+    *out = (struct queue_total){view->counts, weir_queue_view_is_upper_bound(view),
+                                weir_queue_view_is_estimate(view)};
     weir_queue_view_free(view);
     return EXIT_CODE_OK;
 }
@@ -199,6 +200,7 @@ static int list_one(struct listing *listing, const struct weir_queue *queue)
         if (listing->with_counts) {
             queue_json_counts(&listing->json, &total.counts);
             json_bool(&listing->json, "visible_is_upper_bound", total.is_upper_bound);
+            json_bool(&listing->json, "counts_are_estimates", total.is_estimate);
         }
         json_object_end(&listing->json);
         return EXIT_CODE_OK;
@@ -208,11 +210,12 @@ static int list_one(struct listing *listing, const struct weir_queue *queue)
     text_duration((uint64_t)settings->visibility_s * 1000, visibility);
     (void)printf("%-*s  %-8s  ", listing->name_width, queue->name, queue_kind_name(queue->kind));
     if (listing->with_counts) {
-        char visible[32];
-        (void)snprintf(visible, sizeof(visible), "%s%" PRIu64, total.is_upper_bound ? "<=" : "",
+        const char *about = total.is_estimate ? "~" : "";
+        char visible[32], delayed[32];
+        (void)snprintf(visible, sizeof(visible), "%s%" PRIu64, total.is_upper_bound ? "<=" : about,
                        total.counts.visible);
-        (void)printf("%10s  %10" PRIu64 "  %10" PRIu64 "\n", visible, total.counts.in_flight,
-                     total.counts.delayed);
+        (void)snprintf(delayed, sizeof(delayed), "%s%" PRIu64, about, total.counts.delayed);
+        (void)printf("%10s  %10" PRIu64 "  %10s\n", visible, total.counts.in_flight, delayed);
     } else {
         (void)printf("%-10s  %s\n", visibility,
                      settings->max_receives == 0             ? "-"

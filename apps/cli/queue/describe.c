@@ -43,6 +43,7 @@ static int print_json(const struct program *program, const struct weir_queue *qu
     queue_json_settings(&json, queue);
     queue_json_counts(&json, &view->counts);
     json_bool(&json, "visible_is_upper_bound", weir_queue_view_is_upper_bound(view));
+    json_bool(&json, "counts_are_estimates", weir_queue_view_is_estimate(view));
     if (why_none_ready(&view->counts) != NULL) {
         json_string(&json, "none_ready", why_none_ready(&view->counts));
     }
@@ -125,12 +126,13 @@ static void print_settings(const struct weir_queue *queue)
 static void print_messages(const struct weir_queue *queue, const struct weir_queue_view *view)
 {
     const struct weir_queue_counts *counts = &view->counts;
+    const char *about = weir_queue_view_is_estimate(view) ? "about " : "";
     queue_print_field("messages",
-                      "%s%" PRIu64 " visible, %" PRIu64 " in flight, %" PRIu64 " delayed",
-                      weir_queue_view_is_upper_bound(view) ? "up to " : "", counts->visible,
-                      counts->in_flight, counts->delayed);
+                      "%s%" PRIu64 " visible, %" PRIu64 " in flight, %s%" PRIu64 " delayed",
+                      weir_queue_view_is_upper_bound(view) ? "up to " : about, counts->visible,
+                      counts->in_flight, about, counts->delayed);
     if (queue->kind == WEIR_QUEUE_OVER_STREAM) {
-        queue_print_field("dead letters", "%" PRIu64, counts->dead);
+        queue_print_field("dead letters", "%s%" PRIu64, about, counts->dead);
     }
     if (counts->oldest_ms != 0) {
         print_seconds("oldest",

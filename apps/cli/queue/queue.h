@@ -9,6 +9,7 @@
 struct queue_total {
     struct weir_queue_counts counts;
     bool is_upper_bound; /* of `visible` */
+    bool is_estimate;
 };
 
 /* ---- admin.c: these return the exit code ---- */

@@ -186,6 +186,13 @@ static void merge(struct reading *reading, uint32_t broker, const Weir__History 
         moment_text(history->complete_since_ms, since);
         add_gap(reading, broker, "may be missing samples from before", since);
     }
+    if (history->inexact_until_ms != 0) {
+        char until[MOMENT_TEXT_BYTES];
+        moment_text(history->inexact_until_ms, until);
+        add_gap(reading, broker,
+                "has only upper bounds or estimates of a backlog for some minutes before", until);
+        reading->r->has_inexact_counts = true;
+    }
 }
 
 static void finish(struct reading *reading)

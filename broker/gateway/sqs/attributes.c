@@ -282,6 +282,7 @@ static void on_counted(struct sqs_request *q, const void *message)
 {
     const Weir__QueueLookReply *reply = message;
     const struct selection *s = q->state;
+    q->r->has_inexact_counts = reply->counts->is_estimate; /* SQS has no queues over streams */
     for (size_t i = 0; i < ATTRIBUTES; i++) {
         const struct attribute *a = &attributes[i];
         if (s->is_wanted[i] && a->kind == COUNT) { /* KEDA parses it into 32 bits */

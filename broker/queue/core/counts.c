@@ -76,6 +76,7 @@ static void tally_page(struct tally *t, const struct line *line, uint32_t index,
         }
         t->status = t->status == STATUS_MORE ? STATUS_MORE : status;
     }
+    t->counts->is_estimate |= is_mixed;
     uint64_t left = page->count - taken;
     uint64_t alive = min_u64(left, share_from(page->born_ms, t->horizon_ms, page->count));
     uint64_t delayed = min_u64(alive, share_from(page->due_ms, t->due_ms + 1, page->count));
@@ -110,6 +111,7 @@ static void tally_cursors(struct tally *t, uint32_t stream)
         const struct ledger_backlog backlog = hooks->stream_backlog(hooks->context, &position);
         t->counts->visible += backlog.records;
         t->counts->is_upper_bound |= backlog.is_upper_bound;
+        t->counts->is_estimate |= backlog.is_estimate;
     }
 }
 
@@ -145,6 +147,7 @@ enum status part_count(struct part *part, const Weir__QueueRow *row, Weir__Queue
         tally_cursors(&t, row->stream);
     }
     out->oldest_ms = t.oldest_ms == NEVER ? 0 : min_u64(t.oldest_ms, t.now_ms);
+    out->is_upper_bound &= !out->is_estimate;
     return t.status;
 }
 

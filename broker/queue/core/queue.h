@@ -116,7 +116,7 @@ struct ledger_stream_record {
 
 struct ledger_backlog {
     uint64_t records;
-    bool is_upper_bound;
+    bool is_upper_bound, is_estimate;
 };
 
 /* What a hook is given is valid until it returns. What it returns must stay valid until the

@@ -107,15 +107,16 @@ static bool may_count_too_many(const struct source *source, uint64_t offset)
     bool is_floor_current = net_clock_us() < source->floor_until_us;
     uint64_t examined =
         is_floor_current && offset >= listed.begin ? max_u64(offset, listed.end) : offset;
-    return !source->has_gaps ||
-           gaps_count_records(source->gaps, source->gap_values, examined, source->local_start) > 0;
+    return gaps_count_records(source->gaps, source->gap_values, examined, source->local_start) > 0;
 }
 
 struct ledger_backlog streams_backlog(void *context, const struct ledger_position *position)
 {
     struct source *source;
-    if (source_find(context, position->part, position->shard, &source) != STATUS_OK) {
-        return (struct ledger_backlog){0};
+    enum status status = source_find(context, position->part, position->shard, &source);
+    if (status != STATUS_OK) {
+        return (struct ledger_backlog){.is_estimate =
+                                           status != STATUS_SEALED && status != STATUS_NOT_FOUND};
     }
     source->cursor = position->offset;
     (void)source_is_measured(context, source, net_clock_us() - SIZE_FRESH_US);
@@ -127,5 +128,9 @@ struct ledger_backlog streams_backlog(void *context, const struct ledger_positio
         offset = found.batch_end;
     }
     uint64_t records = backlog_count(source, offset);
-    return (struct ledger_backlog){records, records > 0 && may_count_too_many(source, offset)};
+    /* Without the word of the leader, the end of the shard may be outdated too. */
+    return (struct ledger_backlog){.records = records,
+                                   .is_upper_bound =
+                                       records > 0 && may_count_too_many(source, offset),
+                                   .is_estimate = !source->has_gaps};
 }

@@ -33,7 +33,8 @@ struct gauge {
 static struct history_backlog backlog_of(const Weir__QueueCounts *counts)
 {
     return (struct history_backlog){counts->visible, counts->in_flight, counts->delayed,
-                                    counts->oldest_ms};
+                                    counts->oldest_ms,
+                                    counts->is_upper_bound || counts->is_estimate};
 }
 
 struct counting {

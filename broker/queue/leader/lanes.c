@@ -93,7 +93,8 @@ static void add_messages(struct lanes *all, const struct ledger_part *part,
     Weir__QueueCounts counts = WEIR__QUEUE_COUNTS__INIT;
     ledger_count(all->leadership->core, all->now_ms, part->id, &counts);
     Weir__QueueLane lane = {.waiting = counts.visible + counts.in_flight,
-                            .is_upper_bound = counts.is_upper_bound};
+                            .is_upper_bound = counts.is_upper_bound,
+                            .is_estimate = counts.is_estimate};
     if (is_recent_drop(all, counters->dropped_ms)) {
         lane.dropped = counters->expired + counters->lost_ranges;
         lane.dropped_ms = age_ms(all, counters->dropped_ms);

@@ -11,7 +11,7 @@ struct family {
     const char *help;
 };
 
-enum { VALUES_MAX = 14, QUEUE_AGE = 0 };
+enum { VALUES_MAX = 15, QUEUE_AGE = 0 };
 
 /* In the order of add_part(). */
 static const struct family queue_families[VALUES_MAX] = {
@@ -31,6 +31,7 @@ static const struct family queue_families[VALUES_MAX] = {
      "Ranges of its stream that a queue skipped because they had expired or were lost."},
     {"weir_queue_upper_bound_parts", METRIC_GAUGE,
      "Parts whose count of visible messages is only an upper bound."},
+    {"weir_queue_estimated_parts", METRIC_GAUGE, "Parts whose counts of messages are estimates."},
 };
 
 /* In the order of describe_ledger(). */
@@ -165,7 +166,8 @@ static void add_part(const struct gathering *g, const struct ranked_part *ranked
                                            c->deduplicated,
                                            c->empty_receives,
                                            c->lost_ranges,
-                                           counts.is_upper_bound != 0};
+                                           counts.is_upper_bound != 0,
+                                           counts.is_estimate != 0};
     for (size_t i = 1; i < VALUES_MAX; i++) {
         to->values[i] += (double)sums[i - 1];
     }

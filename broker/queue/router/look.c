@@ -41,7 +41,9 @@ static void add_counts(struct look *l, struct part_address part, Weir__QueueCoun
 {
     Weir__QueueCounts *total = &l->total;
     total->visible += counts->visible;
-    total->is_upper_bound |= counts->is_upper_bound;
+    total->is_estimate |= counts->is_estimate;
+    total->is_upper_bound =
+        (total->is_upper_bound || counts->is_upper_bound) && !total->is_estimate;
     total->in_flight += counts->in_flight;
     total->delayed += counts->delayed;
     total->dead += counts->dead;

@@ -273,11 +273,22 @@ static void cut_holds(struct history *history, uint64_t queue, uint64_t last_ms)
     }
 }
 
+/* Its series of HISTORY_QUEUE_VISIBLE is 1 in the minutes whose backlog is inexact. */
+static struct history_subject marks_of(uint64_t queue)
+{
+    return (struct history_subject){.resource = queue, .detail = 1};
+}
+
 void history_set_backlog(struct history *history, uint64_t queue,
                          const struct history_backlog *backlog)
 {
     const struct history_subject subject = {.resource = queue};
     cut_holds(history, queue, minute_start_ms(history) - 1);
+    const struct series *marks = find(history, marks_of(queue), HISTORY_QUEUE_VISIBLE);
+    if (backlog->is_inexact ||
+        (marks != NULL && marks->points[marks->count - 1].minute >= history->minute)) {
+        history_set(history, marks_of(queue), HISTORY_QUEUE_VISIBLE, backlog->is_inexact);
+    }
     for (enum history_metric m = HISTORY_QUEUE_VISIBLE; m <= HISTORY_QUEUE_AGE; m++) {
         history_set(history, subject, m, backlog_value(backlog, m, history->now_ms));
     }
@@ -289,6 +300,9 @@ void history_set_backlog(struct history *history, uint64_t queue,
 bool history_hold_backlog(struct history *history, uint64_t queue,
                           const struct history_backlog *backlog)
 {
+    if (backlog->is_inexact) {
+        return false;
+    }
     for (enum history_metric m = HISTORY_QUEUE_VISIBLE; m <= HISTORY_QUEUE_AGE; m++) {
         const struct series *s = find(history, (struct history_subject){.resource = queue}, m);
         if (s != NULL && s->points[s->count - 1].minute >= history->minute) {
@@ -492,6 +506,20 @@ static void read_with_holds(const struct history *history, const struct series *
     free(all);
 }
 
+static uint64_t inexact_until_ms(const struct history *history, const Weir__HistoryQuery *query)
+{
+    bool is_backlog = query->metric >= HISTORY_QUEUE_VISIBLE && query->metric <= HISTORY_QUEUE_AGE;
+    const struct series *marks =
+        is_backlog ? find(history, marks_of(query->resource), HISTORY_QUEUE_VISIBLE) : NULL;
+    for (uint32_t i = marks == NULL ? 0 : marks->count; i > 0; i--) {
+        const struct point *p = &marks->points[i - 1];
+        if (p->sum > 0 && p->minute >= query->start_minute && p->minute < query->end_minute) {
+            return ((uint64_t)p->minute + 1) * HISTORY_MINUTE_MS;
+        }
+    }
+    return 0;
+}
+
 enum status history_read(const struct history *history, const Weir__GetHistory *request,
                          struct arena *arena, Weir__History *out)
 {
@@ -514,6 +542,7 @@ enum status history_read(const struct history *history, const Weir__GetHistory *
         }
         out->complete_since_ms = max_u64(out->complete_since_ms,
                                          history->pools[pool_of(query->metric)].complete_since_ms);
+        out->inexact_until_ms = max_u64(out->inexact_until_ms, inexact_until_ms(history, query));
         weir__history_series__init(&all[i]);
         out->series[out->n_series++] = &all[i];
         if (has_holds(history, query)) {
@@ -536,6 +565,7 @@ enum status history_merge(Weir__History *to, const Weir__History *from, struct a
         return STATUS_INVALID;
     }
     to->complete_since_ms = max_u64(to->complete_since_ms, from->complete_since_ms);
+    to->inexact_until_ms = max_u64(to->inexact_until_ms, from->inexact_until_ms);
     for (size_t s = 0; s < to->n_series; s++) {
         const Weir__HistorySeries a = *to->series[s], *b = from->series[s];
         if (b->n_minute == 0) {

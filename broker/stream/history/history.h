@@ -76,6 +76,7 @@ void history_touch(struct history *history, struct history_subject subject,
 struct history_backlog {
     uint64_t visible, in_flight, delayed;
     uint64_t oldest_ms; /* when the oldest message was sent; 0: there is none */
+    bool is_inexact;    /* an upper bound or an estimate; it cannot be held */
 };
 
 /* Sets a queue's gauges for this minute, and touches its counters. */

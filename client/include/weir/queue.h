@@ -247,8 +247,11 @@ struct weir_queue_view {
 };
 void weir_queue_view_free(struct weir_queue_view *view);
 /* Whether `visible` may be too high, in the total and in any part. That happens over a stream, until
- * its archive has been examined or while a shard has no leader. */
+ * its archive has been examined. */
 bool weir_queue_view_is_upper_bound(const struct weir_queue_view *view);
+/* Whether the counts other than `in_flight` may be too high or too low, because storage is damaged
+ * or slow, or a shard has no leader. An estimate is no upper bound. */
+bool weir_queue_view_is_estimate(const struct weir_queue_view *view);
 typedef void weir_queue_view_fn(struct weir_queue_view *view, const struct weir_error *error,
                                 void *context);
 
