@@ -42,6 +42,14 @@ static void end_read(struct lag_read *read)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
+static void count_records(struct lag *lag, const struct weir_stream *stream, uint32_t shard,
+                          uint64_t offset)
+{
+    lag->records_known = true;
+    lag->records = weir_stream_records_from(stream, shard, offset);
+    lag->is_upper_bound = weir_stream_records_is_upper_bound(stream, shard, offset);
+}
+
 static void on_got(struct weir_records *records, const struct weir_error *error, void *context)
 {
     struct lag_read *read = context;
@@ -53,13 +61,12 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
         lag->known = true;
         weir_sequence_number(&records->records[0].position, lag->first_unread);
         if (!lag->records_known) { /* the lease begins at a time */
-            lag->records_known = true;
-            lag->records = weir_stream_records_from(read->stream, read->shard,
-                                                    records->records[0].position.offset);
+            count_records(lag, read->stream, read->shard, records->records[0].position.offset);
         }
     } else if (records != NULL && (records->ended || records->at_tip)) {
         lag->known = lag->records_known = true;
         lag->records = 0;
+        lag->is_upper_bound = false;
     }
     weir_records_free(records);
     end_read(read);
@@ -149,9 +156,7 @@ static void work_out_lag(struct reads *all, const struct weir_app_lease *lease,
         return;
     }
     if (at->type != WEIR_APP_AT_TIMESTAMP) {
-        lag->records_known = true;
-        lag->records = weir_stream_records_from(stream, lease->shard,
-                                                at->type == WEIR_APP_AT_OFFSET ? at->offset : 0);
+        count_records(lag, stream, lease->shard, at->type == WEIR_APP_AT_OFFSET ? at->offset : 0);
         lag->known = lag->records == 0;
     }
     if (!lag->known && (all->ages == LAG_ALL_AGES ||

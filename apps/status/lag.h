@@ -8,6 +8,7 @@
 /* What is worked out of a lease. Unknown: nobody who knows has answered, or it begins at LATEST. */
 struct lag {
     bool known, records_known;
+    bool is_upper_bound; /* of `records` */
     uint64_t ms, records;
     uint64_t retention_ms; /* of its stream; 0: unknown */
     char sequence_number[WEIR_SEQUENCE_NUMBER_BYTES];

@@ -265,6 +265,7 @@ static void add_sizes(struct loads *l, struct traffic *t)
         out->shard = shard->id;
         struct log_records records = shard_log_records(shard->log, shard->commit, shard->seal_end);
         out->start = shard_first(shard);
+        out->local_start = shard->log_start;
         out->end = records.end;
         out->records = shard_count_records(shard, out->start, shard->commit);
         out->gaps = t->gaps + t->gap_values;

@@ -39,6 +39,7 @@ struct describe {
 struct shard_gaps {
     uint64_t *values;
     size_t count;
+    uint64_t local_start; /* some below it are missing */
 };
 
 /* What a weir_stream of this file is part of. */
@@ -105,6 +106,14 @@ uint64_t weir_stream_records_from(const struct weir_stream *stream, uint32_t sha
     const struct shard_gaps *gaps = &gaps_of(stream)[shard];
     return gaps_count_records(gaps->values, gaps->count,
                               offset > row->log_start ? offset : row->log_start, row->commit);
+}
+
+bool weir_stream_records_is_upper_bound(const struct weir_stream *stream, uint32_t shard,
+                                        uint64_t offset)
+{
+    uint64_t records = weir_stream_records_from(stream, shard, offset);
+    return records > 0 &&
+           records > weir_stream_records_from(stream, shard, gaps_of(stream)[shard].local_start);
 }
 
 const char *weir_stream_state_name(enum weir_stream_state state)
@@ -304,7 +313,9 @@ static void take_status(struct weir_stream *stream, Weir__ShardStatus *status)
     struct weir_shard *shard = &stream->shards[number];
     struct shard_gaps *gaps = &gaps_of(stream)[number];
     free(gaps->values);
-    *gaps = (struct shard_gaps){.values = status->gaps, .count = status->n_gaps}; /* moved */
+    *gaps = (struct shard_gaps){.values = status->gaps,
+                                .count = status->n_gaps,
+                                .local_start = status->local_start}; /* moved */
     status->gaps = NULL;
     status->n_gaps = 0;
     shard->status_known = true;

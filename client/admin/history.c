@@ -164,7 +164,9 @@ static enum weir_status get_lag(struct weir_client *client, const struct weir_hi
          reply != NULL && i < reply->n_minute && i < reply->n_records && i < reply->n_ms; i++) {
         struct weir_history_point *point = point_at(a, reply->minute[i]);
         if (point != NULL) {
-            point->known = point->complete = true;
+            bool is_upper_bound = i < reply->n_is_upper_bound && reply->is_upper_bound[i];
+            point->complete = (point->complete || !point->known) && !is_upper_bound;
+            point->known = true;
             point->lag_records = max_u64(point->lag_records, reply->records[i]);
             point->lag_ms = max_u64(point->lag_ms, reply->ms[i]);
         }

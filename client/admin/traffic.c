@@ -104,13 +104,13 @@ static void take_sizes(const Weir__Sizes *reply, struct arena *arena, struct wei
     struct weir_lag *lags = in_arena_take(arena, reply->n_lags * sizeof(*lags));
     for (size_t i = 0; streams != NULL && i < reply->n_streams; i++) {
         const Weir__Sizes__Stream *s = reply->streams[i];
-        streams[i] =
-            (struct weir_stream_size){s->stream, s->known, s->bytes, s->records, s->written_ms};
+        streams[i] = (struct weir_stream_size){s->stream, s->known,   s->is_upper_bound,
+                                               s->bytes,  s->records, s->written_ms};
     }
     for (size_t i = 0; lags != NULL && i < reply->n_lags; i++) {
         const Weir__Sizes__Lag *l = reply->lags[i];
-        lags[i] =
-            (struct weir_lag){l->application, l->is_kcl, l->stream, l->known, l->records, l->ms};
+        lags[i] = (struct weir_lag){l->application,    l->is_kcl,  l->stream, l->known,
+                                    l->is_upper_bound, l->records, l->ms};
     }
     *out = (struct weir_sizes){reply->n_streams, reply->n_lags, streams, lags};
 }

@@ -57,6 +57,7 @@ struct weir_lease {
     bool is_cut_off;             /* reads fail although the shard has a leader */
     /* How far the last thing read was behind the newest, then. */
     uint64_t tip_records, tip_bytes, tip_ms;
+    bool tip_is_upper_bound;
     uint64_t newest_ms; /* arrival of the last record read */
     struct consumer_trouble trouble, job_trouble;
     struct list checkpoint; /* on consumer.checkpoints */

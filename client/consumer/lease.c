@@ -154,6 +154,7 @@ void lease_open(struct weir_lease *lease)
 static void note_lag(struct weir_lease *lease, const struct weir_records *records)
 {
     lease->tip_records = records->records_behind;
+    lease->tip_is_upper_bound = records->behind_is_upper_bound;
     lease->tip_bytes = records->bytes_behind;
     lease->tip_ms = records->millis_behind;
     if (records->count > 0) {
@@ -291,6 +292,7 @@ static void fill_delivery(struct weir_lease *lease, const struct core_effect *ef
         .behind_ms = lease->tip_ms,
         .skipped = (effect->batch->gaps & GAP_EXPIRED) != 0,
         .lost = (effect->batch->gaps & GAP_LOST) != 0,
+        .behind_is_upper_bound = lease->tip_records > 0 && lease->tip_is_upper_bound,
     };
     if (ahead > 0) {
         delivery->behind_ms += lease->newest_ms > arrival_ms ? lease->newest_ms - arrival_ms : 1;

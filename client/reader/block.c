@@ -40,6 +40,7 @@ enum status records_block_new(struct session *session, const struct session_repl
                                         .behind_ms = body->behind_ms,
                                         .behind_bytes = body->behind_bytes,
                                         .behind_gaps = body->behind_gaps,
+                                        .lacks_gaps = body->lacks_gaps,
                                         .ended = body->ended};
     }
     weir__read_reply__free_unpacked(body, NULL);

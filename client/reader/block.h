@@ -16,6 +16,7 @@ struct records_block {
     struct records_block *rest;  /* owned: the next part, not decoded; or NULL */
     /* As in ReadReply. */
     uint64_t commit, behind_ms, behind_bytes, behind_gaps;
+    bool lacks_gaps;
     bool ended;
 
     uint64_t misrouted; /* records_misrouted() */

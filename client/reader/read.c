@@ -404,6 +404,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
     uint64_t behind_ms = block->behind_ms;
     uint64_t behind_bytes = block->behind_bytes;
     uint64_t behind_gaps = block->behind_gaps;
+    bool lacks_gaps = block->lacks_gaps;
     uint64_t commit = block->commit;
     uint64_t next = block->decoded.next_offset;
     size_t size = block->size;
@@ -430,6 +431,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
     }
     uint64_t offsets = commit > next ? commit - next : 0;
     reader->records_behind = offsets > behind_gaps ? offsets - behind_gaps : 0;
+    reader->behind_is_upper_bound = lacks_gaps;
     reader->bytes_behind = behind_bytes;
     reader->knows_lag = true;
     reader->is_behind = size >= BACKLOG_READ_BYTES && reader->bytes_behind >= size;
@@ -441,6 +443,7 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
         reader->caught_up = false;
         reader->ready->millis_behind = behind_ms;
         reader->ready->records_behind = reader->records_behind;
+        reader->ready->behind_is_upper_bound = lacks_gaps;
         reader->ready->bytes_behind = reader->bytes_behind;
         reader->ready->next_offset = next;
         reader->ready->over = reader->until.reached;

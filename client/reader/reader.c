@@ -125,6 +125,7 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
                                        (reader->asked == ASK_READ && !reader->is_long_poll));
         records->millis_behind = behind_ms;
         records->records_behind = reader->records_behind;
+        records->behind_is_upper_bound = reader->behind_is_upper_bound;
         records->bytes_behind = reader->bytes_behind;
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;

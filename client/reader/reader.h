@@ -123,8 +123,9 @@ struct weir_reader {
     struct weir_records *ready; /* for the next get */
     struct list undecoded;      /* records_block.node: what follows `ready` */
     uint64_t records_behind, bytes_behind; /* by the last reply */
-    bool knows_lag;                        /* a read has been answered */
-    uint64_t promised_ms;                  /* while the tip is told */
+    bool behind_is_upper_bound;
+    bool knows_lag;       /* a read has been answered */
+    uint64_t promised_ms; /* while the tip is told */
     struct reader_push push;
     struct read_history history; /* may be set right after reader_open() */
     struct reader_verify verify;

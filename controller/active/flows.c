@@ -187,6 +187,7 @@ void flows_metrics(const struct controller *c, struct metrics *m)
         {"weir_flow_oldest_seconds", "Age of the oldest of them, at least."},
         {"weir_flow_still_seconds", "For how long a part of it has had work without advancing."},
         {"weir_flow_dropped", "Records or messages that it is known to have lost."},
+        {"weir_flow_waiting_inexact", "1 if weir_flow_waiting is an upper bound or an estimate."},
     };
     const struct flow_tracker *tracker = &own(c)->tracker;
     write_findings(tracker, m);
@@ -196,7 +197,8 @@ void flows_metrics(const struct controller *c, struct metrics *m)
         IDMAP_FOR_EACH (node, &tracker->flows) {
             const Weir__Flow *flow = &flow_of(node)->facts;
             const double values[] = {(double)flow->waiting, (double)flow->oldest_ms / 1000,
-                                     (double)flow->still_ms / 1000, (double)flow->dropped};
+                                     (double)flow->still_ms / 1000, (double)flow->dropped,
+                                     flow_waiting_is_inexact(flow)};
             if (values[i] > 0) {
                 metrics_put(m, values[i], "flow", flow_of(node)->id, "kind",
                             flow_kind_name(flow->kind), NULL);

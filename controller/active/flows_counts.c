@@ -68,6 +68,7 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     }
     Weir__Flow *facts = &flow->facts;
     totals->pending = facts->waiting;
+    totals->is_pending_inexact = flow_waiting_is_inexact(facts);
     facts->counts = totals;
     facts->is_rejecting = flow_totals_are_rejecting(totals, all->clock_ms);
     if (totals->given_up > 0) {
@@ -138,6 +139,7 @@ static Weir__FlowCounts *find_totals(const struct flows *all, const Weir__Flow *
         return stored;
     }
     stored->pending = flow->facts.waiting;
+    stored->is_pending_inexact = flow_waiting_is_inexact(&flow->facts);
     return flow->facts.counts != NULL && flow->facts.counts->owner == stored->owner
                ? flow->facts.counts
                : stored;

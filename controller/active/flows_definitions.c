@@ -194,6 +194,7 @@ static bool add_inputs(struct flows *all, struct flow *flow, const char *inputs,
         for (uint32_t i = 0; i < stream.shard_count; i++) {
             struct flow_lane lane = flows_shard_lane(all, db_shard_id(stream.id, i), &position);
             has_input |= lane.has_work;
+            lane.is_estimate = lane.has_work;
             lane.has_work = false; /* the tasks have it */
             lane.first = 0;        /* and report their gaps */
             flow_track_lane(&all->tracker, flow, &lane);

@@ -48,6 +48,7 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
     lane.first = next;
     lane.end = size->end;
     lane.waiting = lag_behind_records(size, next);
+    lane.is_upper_bound = lag_is_upper_bound(size, next, checkpoint->type == DB_AT_TIMESTAMP);
     lane.has_work = lane.waiting > 0;
     if (lane.has_work) {
         lane.oldest_ms = lag_behind_ms(sizes_lag(c), shard, next, all->clock_ms);

@@ -44,6 +44,7 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .written_ms = from->written_ms,
                                         .gaps = from->gaps,
                                         .gap_values = from->n_gaps,
+                                        .local_start = from->local_start,
                                         .reported_ms = controller_now(c)};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
@@ -95,7 +96,7 @@ bool sizes_next_offset(const struct controller *c, uint64_t shard,
 /* ---- streams ---- */
 
 struct stream_size {
-    uint64_t bytes, records, written_ms;
+    uint64_t bytes, records, written_ms, upper_bounds;
     bool is_unknown;
 };
 
@@ -109,9 +110,8 @@ static struct stream_size size_of(const struct controller *c, const struct db_st
         if (shard != NULL && row != NULL && row->phase != DB_SHARD_DELETED) {
             size.bytes += shard->bytes;
             size.records += shard->records;
-            if (shard->records > 0 && shard->written_ms > size.written_ms) {
-                size.written_ms = shard->written_ms;
-            }
+            size.upper_bounds += lag_is_upper_bound(shard, 0, false);
+            size.written_ms = max_u64(size.written_ms, shard->records > 0 ? shard->written_ms : 0);
         }
     }
     return size;
@@ -135,18 +135,21 @@ static void write_streams(const struct controller *c, struct metrics *m)
         {"weir_stream_written_seconds",
          "When its newest record arrived, in Unix seconds; 0: it has none."},
         {"weir_stream_retention_seconds", "For how long it keeps its records."},
+        {"weir_stream_upper_bound_shards", "Shards whose count of records may be too high."},
     };
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams(c->watch, &count);
-    for (size_t f = 0; f < 4; f++) {
+    for (size_t f = 0; f < sizeof(families) / sizeof(*families); f++) {
         metrics_family(m, families[f].name, METRIC_GAUGE, families[f].help);
         for (size_t i = 0; c->active && i < count; i++) {
             struct stream_size size = size_of(c, streams[i]);
             double value = f == 0   ? (double)size.bytes
                            : f == 1 ? (double)size.records
                            : f == 2 ? (double)size.written_ms / 1000
-                                    : (double)streams[i]->retention_hours * 3600;
-            if ((f == 3 || !size.is_unknown) && !stream_is_hidden(streams[i]->name)) {
+                           : f == 3 ? (double)streams[i]->retention_hours * 3600
+                                    : (double)size.upper_bounds;
+            if ((f == 3 || !size.is_unknown) && (f != 4 || value > 0) &&
+                !stream_is_hidden(streams[i]->name)) {
                 metrics_put(m, value, "stream", streams[i]->name, NULL);
             }
         }
@@ -159,7 +162,8 @@ static void write_streams(const struct controller *c, struct metrics *m)
 struct lag_family {
     const struct controller *c;
     struct metrics *m;
-    bool of_time, by_shard;
+    enum lag_figure { OF_RECORDS, OF_TIME, OF_UPPER_BOUNDS } figure;
+    bool by_shard;
 };
 
 struct app_lag {
@@ -168,7 +172,7 @@ struct app_lag {
     /* The label that keeps a KCL application apart from a native one of the same name. NULL for a
      * native one, where it ends the list of labels. */
     const char *kind_label;
-    uint64_t now_ms, records, ms, leases;
+    uint64_t now_ms, records, ms, leases, upper_bounds;
     bool is_unknown;
 };
 
@@ -190,13 +194,14 @@ static void add_checkpoint(struct app_lag *app, uint64_t shard_id, struct db_pos
     uint64_t records = lag_behind_records(shard, next);
     uint64_t ms = records == 0 ? 0 : lag_behind_ms(lag_of(c), shard_id, next, app->now_ms);
     app->records += records;
+    app->upper_bounds += lag_is_upper_bound(shard, next, checkpoint.type == DB_AT_TIMESTAMP);
     app->ms = ms > app->ms ? ms : app->ms;
     if (family->by_shard && app->leases++ < LEASES_SHOWN_MAX) {
         char id[32];
         (void)snprintf(id, sizeof(id), "shardId-%012u", (unsigned)shard_id);
-        metrics_put(family->m, family->of_time ? (double)ms / 1000 : (double)records, "application",
-                    app->application, "stream", stream->name, "shard", id, app->kind_label, "kcl",
-                    NULL);
+        metrics_put(family->m, family->figure == OF_TIME ? (double)ms / 1000 : (double)records,
+                    "application", app->application, "stream", stream->name, "shard", id,
+                    app->kind_label, "kcl", NULL);
     }
 }
 
@@ -205,8 +210,10 @@ static void write_sum(const struct app_lag *app)
 {
     const struct lag_family *family = app->family;
     if (!family->by_shard && !app->is_unknown) {
-        metrics_put(family->m, family->of_time ? (double)app->ms / 1000 : (double)app->records,
-                    "application", app->application, app->kind_label, "kcl", NULL);
+        const double figures[] = {(double)app->records, (double)app->ms / 1000,
+                                  (double)app->upper_bounds};
+        metrics_put(family->m, figures[family->figure], "application", app->application,
+                    app->kind_label, "kcl", NULL);
     }
 }
 
@@ -259,21 +266,24 @@ static void write_applications(const struct controller *c, struct metrics *m)
 {
     static const struct {
         const char *name, *help;
-        bool of_time, by_shard;
+        enum lag_figure figure;
+        bool by_shard;
     } families[] = {
         {"weir_application_behind_records", "Records that it has not checkpointed, of all shards.",
-         false, false},
+         OF_RECORDS, false},
         {"weir_application_behind_seconds",
-         "For how long its oldest record that is not checkpointed has waited, at least.", true,
+         "For how long its oldest record that is not checkpointed has waited, at least.", OF_TIME,
          false},
-        {"weir_lease_behind_records", "The same of each shard, of up to 1,000.", false, true},
-        {"weir_lease_behind_seconds", "The same of each shard, of up to 1,000.", true, true},
+        {"weir_lease_behind_records", "The same of each shard, of up to 1,000.", OF_RECORDS, true},
+        {"weir_lease_behind_seconds", "The same of each shard, of up to 1,000.", OF_TIME, true},
+        {"weir_application_upper_bound_shards",
+         "Shards in which its lag in records is only an upper bound.", OF_UPPER_BOUNDS, false},
     };
     struct arena arena = {0};
     size_t kcl_count = 0;
     const Weir__AppReply *kcl = c->active ? describe_kcl_applications(c, &arena, &kcl_count) : NULL;
-    for (size_t f = 0; f < 4; f++) {
-        struct lag_family family = {c, m, families[f].of_time, families[f].by_shard};
+    for (size_t f = 0; f < sizeof(families) / sizeof(*families); f++) {
+        struct lag_family family = {c, m, families[f].figure, families[f].by_shard};
         metrics_family(m, families[f].name, METRIC_GAUGE, families[f].help);
         if (c->active) {
             db_application_each(c->db, write_native, &family);
@@ -340,6 +350,7 @@ static void lags_add(struct lags *lags, uint64_t shard, struct db_position check
     if (row != NULL) {
         row->known = row->known && !one.is_unknown;
         row->records += one.records;
+        row->is_upper_bound |= one.upper_bounds > 0;
         row->ms = max_u64(row->ms, one.ms);
     }
 }
@@ -405,6 +416,7 @@ void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *
             rows[i].known = !size.is_unknown;
             rows[i].bytes = size.bytes;
             rows[i].records = size.records;
+            rows[i].is_upper_bound = size.upper_bounds > 0;
             rows[i].written_ms = size.written_ms;
             reply.streams[reply.n_streams++] = &rows[i];
         }
@@ -502,6 +514,7 @@ static uint64_t sample(struct controller *c)
         for (; i < lags.count && lags.rows[i]->application == first->application; i++) {
             is_known = is_known && lags.rows[i]->known;
             sum.records += lags.rows[i]->records;
+            sum.is_upper_bound |= lags.rows[i]->is_upper_bound;
             sum.ms = max_u64(sum.ms, lags.rows[i]->ms);
         }
         struct app_trend *app =
@@ -522,6 +535,7 @@ void handle_lag_history(struct controller *c, struct session_call *call, Weir__G
     struct trend_point points[TREND_POINTS];
     uint32_t minutes[TREND_POINTS];
     uint64_t records[TREND_POINTS], ms[TREND_POINTS];
+    protobuf_c_boolean is_upper_bound[TREND_POINTS];
     if (!rights_see_application(c, call, in->application)) {
         session_reply_error(call, STATUS_DENIED, NULL,
                             "the lag of an application needs weir:DescribeApplication");
@@ -536,12 +550,14 @@ void handle_lag_history(struct controller *c, struct session_call *call, Weir__G
         minutes[i] = points[i].minute;
         records[i] = points[i].records;
         ms[i] = points[i].ms;
+        is_upper_bound[i] = points[i].is_upper_bound;
     }
     Weir__LagHistory reply = WEIR__LAG_HISTORY__INIT;
     reply.minute = minutes;
     reply.records = records;
     reply.ms = ms;
-    reply.n_minute = reply.n_records = reply.n_ms = count;
+    reply.is_upper_bound = is_upper_bound;
+    reply.n_minute = reply.n_is_upper_bound = reply.n_records = reply.n_ms = count;
     reply_message(call, &reply.base);
 }
 

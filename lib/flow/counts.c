@@ -42,18 +42,20 @@ void flow_counts_write(const struct flow_counts *counts, struct json *json)
         json_number(json, flow_outcome_name(i), counts->of[i]);
     }
     json_number(json, "pending", counts->pending);
+    json_bool(json, "pending_is_inexact", counts->is_pending_inexact);
     json_string(json, "reason", counts->reason);
     json_object_end(json);
 }
 
 const char *flow_counts_text(const struct flow_counts *counts, char out[FLOW_COUNTS_TEXT_BYTES])
 {
-    (void)snprintf(
-        out, FLOW_COUNTS_TEXT_BYTES,
-        counts->is_known ? "%" PRIu64 " read: %" PRIu64 " delivered, %" PRIu64 " filtered, %" PRIu64
-                           " rejected, %" PRIu64 " given up, %" PRIu64 " pending"
-                         : "?",
-        records_read(counts), counts->of[OUTCOME_DELIVERED], counts->of[OUTCOME_FILTERED],
-        counts->of[OUTCOME_REJECTED], counts->of[OUTCOME_GIVEN_UP], counts->pending);
+    (void)snprintf(out, FLOW_COUNTS_TEXT_BYTES,
+                   counts->is_known ? "%s%" PRIu64 " read: %" PRIu64 " delivered, %" PRIu64
+                                      " filtered, %" PRIu64 " rejected, %" PRIu64
+                                      " given up, %s%" PRIu64 " pending"
+                                    : "?",
+                   flow_counts_mark(counts), records_read(counts), counts->of[OUTCOME_DELIVERED],
+                   counts->of[OUTCOME_FILTERED], counts->of[OUTCOME_REJECTED],
+                   counts->of[OUTCOME_GIVEN_UP], flow_counts_mark(counts), counts->pending);
     return out;
 }

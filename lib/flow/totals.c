@@ -100,6 +100,7 @@ struct flow_counts flow_totals_counts(const Weir__FlowCounts *totals)
                                         [OUTCOME_REJECTED] = totals->rejected + with_errors,
                                         [OUTCOME_GIVEN_UP] = totals->given_up},
                                  .pending = totals->pending,
+                                 .is_pending_inexact = totals->is_pending_inexact,
                                  .errors = totals->errors};
     flow_reason_copy(counts.reason, totals->reason);
     return counts;

@@ -165,6 +165,21 @@ def expired_certificate(page):
         return check_outage(page, "has expired")
 
 
+def bounds_are_marked(page):
+    from archived import archived  # on the path that browser.py has set
+    with archived(page.cluster.bin, console=True) as archive, Browser(archive.cluster) as other:
+        records = archive.create("orders")
+        records.put(10)
+        records.wait_dropped()
+        archive.cluster.run("weir", "consume", "billing", "orders", "--count", "1")
+        archive.cluster.local("term", "archivist-1")
+        archive.cluster.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
+        other.sign_in()
+        for path in "/queues", "/consumers", "/consumers/billing":
+            other.go(path)
+            other.see("≤")
+
+
 def console_restarts(page):
     page.tolerate("net::ERR_|status of (401|503)")
     page.go("/sql")
@@ -187,7 +202,7 @@ def main():
         cluster.run("weir", "queue", "create", "pager")
         shop.create_topic(cluster, "alarms", {"pager": None})
         return run_all(page.cases(one_broker, two_brokers, frozen_broker, no_controller, full_disk, expired_certificate, console_restarts,
-                                  hot_key_comes_first, figures_agree), arguments.only)
+                                  hot_key_comes_first, figures_agree, bounds_are_marked), arguments.only)
 
 
 if __name__ == "__main__":

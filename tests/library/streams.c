@@ -84,6 +84,7 @@ CASE(a_description_shows_shards_key_and_archive)
     assert_int_equal(stream->shard_count, 3);
     assert_string_not_equal(weir_stream_key(stream), "");
     assert_int_equal(weir_stream_archive_local_s(stream), 7200);
+    assert_false(weir_stream_records_is_upper_bound(stream, 0, 0));
     assert_int_equal(weir_stream_newest_ms(stream, 0) > 0, stream->shards[0].status_known);
     weir_stream_free(stream);
     OK(weir_archive_status(client, 0, &archive, &why));

@@ -1,5 +1,6 @@
 """Leases and checkpoints."""
 import contextlib
+import sys
 import threading
 
 import pytest
@@ -150,3 +151,27 @@ def test_a_worker_whose_name_is_taken_ends(client, stream):
         run(client.consumer(stream, application=stream, worker="w"), print, on_lost=lost.append,
             on_assign=lambda _: client.consumer(stream, application=stream, worker="w"))
     assert len(lost) == 1
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="the modules of tests/integration need Python 3.11")
+def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
+    from archived import archived
+
+    def handle(batch):
+        lags.append((batch.records_behind, batch.behind_is_upper_bound))
+        if len(lags) == 30:
+            consumer.close()
+
+    lags = []
+    with archived(bin_dir) as archive:
+        records = archive.create("orders")
+        for _ in range(3):  # roll batches lie between them
+            records.put(10)
+            records.wait_dropped()
+        for name, value in archive.cluster.env.items():
+            monkeypatch.setenv(name, value)
+        with weir.Client() as client:
+            consumer = client.consumer("orders", application="billing", max_records=1)
+            run(consumer, handle)
+    assert all(lag == 29 - at or (is_bound and lag > 29 - at) for at, (lag, is_bound) in enumerate(lags)), lags
+    assert lags[-1] == (0, False)

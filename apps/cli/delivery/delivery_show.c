@@ -183,8 +183,8 @@ static int print_list(const struct program *program, const struct weir_definitio
                   (unsigned long long)(view.counts.is_known ? view.counts.of[OUTCOME_DELIVERED]
                                                             : view.sum.records));
         table_add(&table, TABLE_PLAIN, "%llu", (unsigned long long)view.sum.objects);
-        table_add(&table, TABLE_PLAIN, view.behind_known ? "%llu" : "?",
-                  (unsigned long long)view.sum.behind_records);
+        table_add(&table, TABLE_PLAIN, view.behind_known ? "%s%llu" : "?",
+                  flow_counts_mark(&view.counts), (unsigned long long)view.sum.behind_records);
         table_add(&table, TABLE_PLAIN, "%s", view.sum.trouble);
     }
     weir_cluster_free(outage);
@@ -300,8 +300,8 @@ static void print_view(const struct weir_definition *row, const struct view *vie
         (void)printf("  reason      %s\n", view->counts.reason);
     }
     if (view->behind_known) {
-        (void)printf("  behind      %llu records, %s\n", (unsigned long long)sum->behind_records,
-                     behind);
+        (void)printf("  behind      %s%llu records, %s\n", flow_counts_mark(&view->counts),
+                     (unsigned long long)sum->behind_records, behind);
     } else {
         (void)printf("  behind      ?\n");
     }

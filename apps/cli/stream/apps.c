@@ -68,6 +68,7 @@ static void lease_json(struct json *json, const struct description *d, size_t at
     json_number(json, "owned_ms", lease->owned_ms);
     number_or_null(json, "lag_ms", lag->known, lag->ms);
     number_or_null(json, "lag_records", lag->records_known, lag->records);
+    json_bool(json, "lag_is_upper_bound", lag->is_upper_bound);
     json_number(json, "bytes_per_s", lease->bytes_per_s);
     json_bool(json, "handing_over", lease->hand_over_ms != 0);
     json_bool(json, "waits_for_parents", lease->waits_for_parents);
@@ -140,7 +141,8 @@ static int print_leases(const struct program *program, const struct description 
             table_add(&table, TABLE_FAINT, "?");
         }
         if (lag->records_known) {
-            table_add(&table, TABLE_PLAIN, "%llu", (unsigned long long)lag->records);
+            table_add(&table, TABLE_PLAIN, "%s%llu", lag->is_upper_bound ? "<=" : "",
+                      (unsigned long long)lag->records);
         } else {
             table_add(&table, TABLE_FAINT, "?");
         }
@@ -179,13 +181,18 @@ int run_app_list(struct program *program, const char *const *words)
         json_number(&json, "leases", app->leases);
         json_number(&json, "unowned", app->unowned);
         json_number(&json, "finished", app->finished);
-        double records = 0, seconds = 0;
+        double records = 0, seconds = 0, bounds = 0;
         bool is_kcl = strncmp(apps->kinds[i], "kcl", 3) == 0;
         bool known = figures_find_application(&figures, "weir_application_behind_records",
                                               app->name, is_kcl, &records) &&
                      figures_find_application(&figures, "weir_application_behind_seconds",
                                               app->name, is_kcl, &seconds);
+        bool is_upper_bound =
+            figures_find_application(&figures, "weir_application_upper_bound_shards", app->name,
+                                     is_kcl, &bounds) &&
+            bounds > 0;
         number_or_null(&json, "records_behind", known, (uint64_t)records);
+        json_bool(&json, "behind_is_upper_bound", is_upper_bound);
         number_or_null(&json, "ms_behind", known, (uint64_t)(seconds * 1000));
         json_object_end(&json);
         table_add(&table, TABLE_PLAIN, "%s", app->name);
@@ -195,7 +202,7 @@ int run_app_list(struct program *program, const char *const *words)
         table_add(&table, app->unowned > 0 ? TABLE_BAD : TABLE_PLAIN, "%u", app->unowned);
         table_add(&table, TABLE_PLAIN, "%u", app->finished);
         if (known) {
-            table_add(&table, TABLE_PLAIN, "%.0f", records);
+            table_add(&table, TABLE_PLAIN, "%s%.0f", is_upper_bound ? "<=" : "", records);
             table_add(&table, TABLE_PLAIN, "%.0f s", seconds);
         } else {
             table_add(&table, TABLE_FAINT, "?");

@@ -174,7 +174,7 @@ static enum table_colour state_colour(enum weir_stream_state state)
 
 /* Of a stream as its shards' leaders say; the controllers know it some seconds after they began. */
 struct stream_size {
-    bool known;
+    bool known, is_upper_bound;
     double bytes, records, written_s;
 };
 
@@ -185,6 +185,8 @@ static struct stream_size size_of(const struct figures *figures, const char *nam
         figures_find(figures, "weir_stream_bytes", "stream", name, &size.bytes) &&
         figures_find(figures, "weir_stream_records", "stream", name, &size.records) &&
         figures_find(figures, "weir_stream_written_seconds", "stream", name, &size.written_s);
+    size.is_upper_bound =
+        figures_find(figures, "weir_stream_upper_bound_shards", "stream", name, &(double){0});
     return size;
 }
 
@@ -199,6 +201,7 @@ static void size_fields(struct json *json, const struct stream_size *size)
         json_null(json, "records");
         json_null(json, "last_write_ms");
     }
+    json_bool(json, "records_is_upper_bound", size->is_upper_bound);
 }
 
 static void add_size(struct table *table, const struct stream_size *size)
@@ -210,7 +213,7 @@ static void add_size(struct table *table, const struct stream_size *size)
     }
     table_add(table, TABLE_PLAIN, "%s", size->known ? bytes : "?");
     if (size->known) {
-        table_add(table, TABLE_PLAIN, "%.0f", size->records);
+        table_add(table, TABLE_PLAIN, "%s%.0f", size->is_upper_bound ? "<=" : "", size->records);
     } else {
         table_add(table, TABLE_PLAIN, "?");
     }

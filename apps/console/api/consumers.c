@@ -12,7 +12,7 @@ enum {
     FALLING_BEHIND_MS = 2 * 60 * 1000,
 };
 
-enum { WORKERS, UNOWNED, LAG_MS, LAG_RECORDS, TREND, CAUGHT_UP, LOSES, FIGURES };
+enum { WORKERS, UNOWNED, LAG_MS, LAG_RECORDS, TREND, CAUGHT_UP, LOSES, UPPER_BOUND, FIGURES };
 static const char *const columns[] = {"application",
                                       "workers",
                                       "unowned",
@@ -77,6 +77,9 @@ static struct list_row row_of(const struct view *view, const char *name,
         figures[UNOWNED] = app->app.unowned;
         figures[LAG_MS] = series_get(&app->lag_ms, step);
         figures[LAG_RECORDS] = app->records;
+        for (size_t i = 0; i < app->lag_count; i++) {
+            figures[UPPER_BOUND] = fmax(figures[UPPER_BOUND], app->lags[i].is_upper_bound);
+        }
         figures[TREND] = slope(&app->lag_records, step);
         if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && app->app.workers > 0) {
             figures[CAUGHT_UP] = round(figures[LAG_RECORDS] / -figures[TREND] * 1000);
@@ -91,6 +94,7 @@ static void write_members(const struct view *view, const struct list_row *row, s
     const struct consumer *consumer = row->item;
     const struct tracked_app *app = consumer->app;
     row_write(row, columns, json);
+    json_bool(json, "lag_is_upper_bound", row->figures[UPPER_BOUND] > 0);
     json_string(json, "kind", app == NULL ? "fan-out" : app->is_kcl ? "kcl" : "weir");
     json_bool_if(json, "reading", consumer->fan_out != NULL, !isnan(row->figures[LAG_MS]));
     json_array_begin(json, "streams");
@@ -218,6 +222,7 @@ static void write_lease(const struct view *view, const struct description *d, si
     json_nonzero(json, "checkpoint_ms", lease->checkpoint_ms);
     json_figure(json, "lag_ms", figure_if(lag->known, lag->ms));
     json_figure(json, "lag_records", figure_if(lag->records_known, lag->records));
+    json_bool(json, "lag_is_upper_bound", lag->is_upper_bound);
     json_nonempty(json, "stuck", stuck);
     json_nonempty(json, "next_sequence_number", lag->first_unread);
     json_object_end(json);
@@ -227,7 +232,7 @@ void handle_app(struct call *call)
 {
     AUTO(description_release) struct description d = {0};
     AUTO(view_close) struct view view = {0};
-    double records = 0, age_ms = 0, left_ms = UNKNOWN;
+    double records = 0, upper_bounds = 0, age_ms = 0, left_ms = UNKNOWN;
     if (!describe(call, &d) || !view_open(&view, call)) {
         return;
     }
@@ -237,6 +242,7 @@ void handle_app(struct call *call)
     for (size_t i = 0; i < d.lease_count; i++) {
         write_lease(&view, &d, i, &call->json);
         records += figure_if(d.lags[i].records_known, d.lags[i].records);
+        upper_bounds += d.lags[i].is_upper_bound;
         age_ms = d.lags[i].known && !isnan(age_ms) ? fmax(age_ms, (double)d.lags[i].ms) : UNKNOWN;
         if (d.lags[i].known && d.lags[i].records > 0 && d.lags[i].retention_ms > 0) {
             left_ms = fmin(left_ms, fmax(0, (double)d.lags[i].retention_ms - (double)d.lags[i].ms));
@@ -252,6 +258,7 @@ void handle_app(struct call *call)
     row.figures[WORKERS] = d.app.workers;
     row.figures[UNOWNED] = d.app.unowned;
     row.figures[LAG_RECORDS] = isnan(records) ? row.figures[LAG_RECORDS] : records;
+    row.figures[UPPER_BOUND] = isnan(records) ? row.figures[UPPER_BOUND] : upper_bounds;
     row.figures[LAG_MS] = isnan(age_ms) ? row.figures[LAG_MS] : age_ms;
     if (app != NULL) {
         row.figures[LOSES] = loses_records_in_ms(&view, app, row.figures, left_ms);
@@ -263,7 +270,7 @@ void handle_app(struct call *call)
 
 /* The number of a shard's records from a position on, or UNKNOWN. */
 static double records_from(struct call *call, const struct weir_stream *stream, uint32_t shard,
-                           const struct weir_app_position *at)
+                           const struct weir_app_position *at, bool *is_upper_bound)
 {
     uint64_t offset = at->type == WEIR_APP_AT_OFFSET ? at->offset : 0;
     if (stream == NULL || shard >= stream->shard_count) {
@@ -278,6 +285,7 @@ static double records_from(struct call *call, const struct weir_stream *stream, 
                      (clock_steady_ms() < call->deadline_ms &&
                       weir_offsets_get(call->client, stream->name, shard, &at->timestamp_ms, 1,
                                        call_left_ms(call), &offset, NULL) == WEIR_OK));
+    *is_upper_bound |= weir_stream_records_is_upper_bound(stream, shard, offset);
     return figure_if(is_known, weir_stream_records_from(stream, shard, offset));
 }
 
@@ -306,6 +314,7 @@ void handle_reset_preview(struct call *call)
     const char *only = params_text(&call->params, "stream");
     struct weir_app_position to;
     double repeated = 0, skipped = 0;
+    bool is_upper_bound = false;
     uint32_t shards = 0, described = 0;
     if (!read_position(call, &to) || !describe(call, &d)) {
         return;
@@ -324,8 +333,8 @@ void handle_reset_preview(struct call *call)
                 stream = NULL;
             }
         }
-        double more = records_from(call, stream, lease->shard, &to) -
-                      records_from(call, stream, lease->shard, &lease->checkpoint);
+        double more = records_from(call, stream, lease->shard, &to, &is_upper_bound) -
+                      records_from(call, stream, lease->shard, &lease->checkpoint, &is_upper_bound);
         repeated += more < 0 ? 0 : more;
         skipped -= more > 0 ? 0 : more;
         shards++;
@@ -333,4 +342,5 @@ void handle_reset_preview(struct call *call)
     json_number(&call->json, "shards", shards);
     json_figure(&call->json, "repeated", repeated);
     json_figure(&call->json, "skipped", skipped);
+    json_bool(&call->json, "is_upper_bound", is_upper_bound);
 }

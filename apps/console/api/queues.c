@@ -28,7 +28,7 @@ enum weir_status queues_each(struct call *call,
     return WEIR_OK;
 }
 
-enum { VISIBLE, IN_FLIGHT, DELAYED, DEAD, OLDEST_AGE, UPPER_BOUND, FIGURES };
+enum { VISIBLE, IN_FLIGHT, DELAYED, DEAD, OLDEST_AGE, UPPER_BOUND, ESTIMATE, FIGURES };
 
 /* Only the leaders of a queue's ledgers know its counts. Their metrics, which the collector has, give
  * those of most queues. The others of a page are requested all at once. */
@@ -86,7 +86,8 @@ static void take_samples(struct listing *listing, const char *metrics)
     static const char *const families[FIGURES] = {
         "weir_queue_visible_messages",       "weir_queue_in_flight_messages",
         "weir_queue_delayed_messages",       "weir_queue_dead_messages",
-        "weir_queue_oldest_message_seconds", "weir_queue_upper_bound_parts"};
+        "weir_queue_oldest_message_seconds", "weir_queue_upper_bound_parts",
+        "weir_queue_estimated_parts"};
     char name[PROM_LABEL_BYTES];
     double value = 0;
     for (size_t i = 0; i < FIGURES; i++) {
@@ -126,6 +127,7 @@ static void on_counts(struct weir_queue_view *view, const struct weir_error *err
         row->figures[OLDEST_AGE] =
             counts->oldest_ms == 0 ? 0 : (double)(now_ms - counts->oldest_ms) / 1000;
         row->figures[UPPER_BOUND] = weir_queue_view_is_upper_bound(view);
+        row->figures[ESTIMATE] = weir_queue_view_is_estimate(view);
         weir_queue_view_free(view);
     }
     (void)sem_post(row->replies);
@@ -163,9 +165,9 @@ static void count_dead_letters(struct listing *listing)
         const char *name = rows[i].dead_letter_queue;
         ARRAY_SEARCH(size_t, at, listing->count, strcmp(rows[at].name, name) < 0);
         if (name[0] != '\0') {
-            listing->rows[i].figures[DEAD] = at < listing->count && strcmp(rows[at].name, name) == 0
-                                                 ? rows[at].figures[VISIBLE]
-                                                 : UNKNOWN;
+            bool is_listed = at < listing->count && strcmp(rows[at].name, name) == 0;
+            listing->rows[i].figures[DEAD] = is_listed ? rows[at].figures[VISIBLE] : UNKNOWN;
+            listing->rows[i].figures[ESTIMATE] += is_listed && rows[at].figures[ESTIMATE] > 0;
         }
     }
 }
@@ -184,6 +186,7 @@ static void write_row(const struct queue_row *row, uint64_t now_ms, struct json 
     }
     json_figure(json, "visible", row->figures[VISIBLE]);
     json_bool(json, "visible_is_upper_bound", row->figures[UPPER_BOUND] > 0);
+    json_bool(json, "counts_are_estimates", row->figures[ESTIMATE] > 0);
     json_figure(json, "in_flight", row->figures[IN_FLIGHT]);
     json_figure(json, "delayed", row->figures[DELAYED]);
     json_figure(json, "dead", row->figures[DEAD]);

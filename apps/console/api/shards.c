@@ -193,6 +193,8 @@ void handle_shard(struct call *call)
     json_figure(
         json, "records",
         figure_if(shard_has_offsets(shard), weir_stream_records_from(stream, shard->number, 0)));
+    json_bool(json, "records_is_upper_bound",
+              weir_stream_records_is_upper_bound(stream, shard->number, 0));
     json_array_begin(json, "replicas");
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct weir_replica *replica = &shard->replicas[i];
@@ -269,7 +271,7 @@ void handle_hot_keys(struct call *call)
 struct timeline {
     uint64_t times_ms[INTERVALS + 1], counts[INTERVALS];
     uint64_t stored, covered; /* the records of all shards, and of those that were asked */
-    bool lacks_shard;
+    bool is_inexact;
 };
 
 static bool add_shard(struct call *call, const struct weir_stream *stream, uint32_t shard,
@@ -286,6 +288,7 @@ static bool add_shard(struct call *call, const struct weir_stream *stream, uint3
         timeline->counts[i] +=
             max_u64(weir_stream_records_from(stream, shard, offsets[i]), later) - later;
     }
+    timeline->is_inexact |= weir_stream_records_is_upper_bound(stream, shard, offsets[0]);
     return true;
 }
 
@@ -302,7 +305,7 @@ static void add_shards(struct call *call, const struct weir_stream *stream,
         if (!shard_has_log(&stream->shards[i]) || params_number(&call->params, "shard", i) != i) {
             continue;
         }
-        timeline->lacks_shard |= !shard_has_offsets(&stream->shards[i]);
+        timeline->is_inexact |= !shard_has_offsets(&stream->shards[i]);
         timeline->stored += records;
         if (records > 0 && seen++ % ((filled - 1) / TIMELINE_SHARDS_MAX + 1) == 0 &&
             add_shard(call, stream, i, timeline)) {
@@ -329,7 +332,7 @@ void handle_timeline(struct call *call)
         timeline.times_ms[i] = min_u64(from_ms + i * step_ms, to_ms);
     }
     add_shards(call, stream, &timeline);
-    bool is_complete = !timeline.lacks_shard && timeline.covered == timeline.stored;
+    bool is_complete = !timeline.is_inexact && timeline.covered == timeline.stored;
     json_number(&call->json, "from_ms", from_ms);
     json_number(&call->json, "step_ms", step_ms);
     json_bool(&call->json, "complete", is_complete);

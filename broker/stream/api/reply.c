@@ -75,8 +75,13 @@ static void measure_rest(const struct shard *shard, const struct read_result *re
         out->behind_bytes +=
             shard_log_bytes_between(shard->log, bytes_from, shard->commit, result->read);
     }
-    out->behind_gaps = min_u64(result->archived.gaps, from - result->next_offset) + shard->commit -
-                       from - shard_count_records(shard, from, shard->commit);
+    /* The archivist and the log each know some of the archive's gaps. */
+    uint64_t archived = from - result->next_offset;
+    archived = min_u64(archived - min_u64(result->archived.gaps, archived),
+                       shard_count_records(shard, result->next_offset, from));
+    out->lacks_gaps = archived > 0;
+    out->behind_gaps = shard->commit - result->next_offset - archived -
+                       shard_count_records(shard, from, shard->commit);
 }
 
 void api_reply_read(const struct api *api, struct session_call *call, const struct shard *shard,

@@ -205,6 +205,9 @@ WEIR_NODISCARD enum weir_status weir_stream_describe_async(struct weir_client *c
  * pointer that weir_stream_describe() gave. 0 unless the shard's status_known is true. */
 uint64_t weir_stream_records_from(const struct weir_stream *stream, uint32_t shard,
                                   uint64_t offset);
+/* Whether that number may be too high, because some of those records are only in the archive. */
+bool weir_stream_records_is_upper_bound(const struct weir_stream *stream, uint32_t shard,
+                                        uint64_t offset);
 
 /* All streams by name, without their shards. */
 struct weir_stream_list {

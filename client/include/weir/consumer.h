@@ -82,6 +82,7 @@ struct weir_delivery {
     uint64_t behind_records, behind_bytes, behind_ms;
     bool skipped; /* records before these expired unread, in this shard or in a parent */
     bool lost;    /* a forced recovery of the shard lost records, see weir/reader.h */
+    bool behind_is_upper_bound; /* behind_records may be too high: some are only in the archive */
 };
 
 /* What to call; `records` is needed, all others may be NULL. */

@@ -58,9 +58,10 @@ WEIR_NODISCARD enum weir_status weir_traffic_get(struct weir_client *client, con
 /* ---- sizes and lag ---- */
 
 struct weir_stream_size {
-    uint32_t stream; /* its id */
-    bool known;      /* every shard's leader has reported */
-    uint64_t bytes;  /* of one replica */
+    uint32_t stream;     /* its id */
+    bool known;          /* every shard's leader has reported */
+    bool is_upper_bound; /* `records` may be too high: some are only in the archive */
+    uint64_t bytes;      /* of one replica */
     uint64_t records;
     uint64_t written_ms; /* of the newest record; 0: there is none */
 };
@@ -71,8 +72,9 @@ struct weir_lag {
     bool is_kcl;
     uint32_t stream; /* its id */
     bool known;
-    uint64_t records; /* that are not checkpointed */
-    uint64_t ms;      /* the oldest of them has waited at least so long */
+    bool is_upper_bound; /* of `records`: some are only in the archive, or it begins at a time */
+    uint64_t records;    /* that are not checkpointed */
+    uint64_t ms;         /* the oldest of them has waited at least so long */
 };
 
 struct weir_sizes {
@@ -130,7 +132,7 @@ struct weir_history_query {
 struct weir_history_point {
     uint64_t time_ms; /* the beginning of the step */
     bool known;       /* some process has recorded some of this step; else it is a gap */
-    bool complete;    /* every broker has recorded all of it so far; for lag as `known` */
+    bool complete;    /* every broker has recorded all of it so far; a lag is no upper bound */
     struct weir_counters counters; /* within the step */
     uint64_t lag_records, lag_ms;  /* the greatest of the samples, three a minute */
 };
@@ -167,7 +169,8 @@ struct weir_message_series {
 
 struct weir_message_history {
     uint64_t from_ms;
-    uint64_t complete_since_ms; /* some broker's share is missing before; UINT64_MAX: throughout */
+    /* Before it, some broker's share is missing or a backlog is inexact. UINT64_MAX: throughout. */
+    uint64_t complete_since_ms;
     uint32_t step_minutes;
     size_t steps, count;
     const struct weir_message_series *series;

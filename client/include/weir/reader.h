@@ -96,6 +96,7 @@ struct weir_records {
                       * repairing the next records, which takes up to 5 s */
     bool
         unreachable; /* count is 0: all reads have failed for 5 s or more. The reader keeps trying */
+    bool behind_is_upper_bound; /* records_behind may be too high: some are only in the archive */
     /* The number of the newest data key with which any of them is encrypted at rest; 0: none is.
      * A stream gets a higher one when its KMS key is changed or rotated. */
     uint32_t data_key;

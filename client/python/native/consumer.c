@@ -16,9 +16,9 @@ static _Thread_local PyObject *polling;
 
 static PyObject *delivery_new(const char *stream, const struct weir_delivery *delivery)
 {
-    return Py_BuildValue("Nndii", records_new(stream, delivery->records, delivery->count),
+    return Py_BuildValue("Nndiii", records_new(stream, delivery->records, delivery->count),
                          (Py_ssize_t)delivery->behind_records, (double)delivery->behind_ms / 1000,
-                         delivery->skipped, delivery->lost);
+                         delivery->skipped, delivery->lost, delivery->behind_is_upper_bound);
 }
 
 /* Only a result of True counts as processed. An exception stays set, and poll() raises it. */

@@ -111,11 +111,14 @@ class Batch(Sequence[Record]):
     """One or more records of one shard, in order.
 
     `records_behind` and `seconds_behind` tell how far its end is behind the shard's newest record. `skipped` means that records
-    before it have expired unread, and `lost` that a forced recovery or a restore has lost some."""
+    before it have expired unread, and `lost` that a forced recovery or a restore has lost some.
+    `behind_is_upper_bound` means that `records_behind` may be too high, because some of them are only in the archive."""
 
-    def __init__(self, lease: Lease, records: list[Record], records_behind: int, seconds_behind: float, skipped: int, lost: int) -> None:
+    def __init__(self, lease: Lease, records: list[Record], records_behind: int, seconds_behind: float, skipped: int, lost: int,
+                 behind_is_upper_bound: int = 0) -> None:
         self.lease, self.stream, self.shard = lease, lease.stream, lease.shard
         self.records_behind, self.seconds_behind = records_behind, seconds_behind
+        self.behind_is_upper_bound = bool(behind_is_upper_bound)
         self.skipped, self.lost = bool(skipped), bool(lost)
         self._records = records
 

@@ -19,6 +19,7 @@ struct lag_shard {
     uint64_t bytes, written_ms; /* on one disk; when the newest record arrived, Unix milliseconds */
     const uint64_t *gaps;       /* as in base/gaps.h; lag_report() copies them */
     size_t gap_values;
+    uint64_t local_start; /* offsets below it are only in the archive, and may be unlisted gaps */
     uint64_t reported_ms; /* by any clock: it is only stored */
 };
 
@@ -40,6 +41,8 @@ const struct lag_shard *lag_find(const struct lag *lag, uint64_t shard);
 
 /* The number of its records at `offset` and after it. */
 uint64_t lag_behind_records(const struct lag_shard *shard, uint64_t offset);
+/* Whether that number may be too high. `is_by_time`: the offset is from lag_offset_at(). */
+bool lag_is_upper_bound(const struct lag_shard *shard, uint64_t offset, bool is_by_time);
 
 /* For how long the record at `offset` has waited at `now_ms` at least; 0: there is none yet, or
  * nothing is known of it. */
@@ -58,7 +61,8 @@ enum {
 };
 
 struct trend_point {
-    uint32_t minute; /* since 1970; 0: none */
+    uint32_t minute;     /* since 1970; 0: none */
+    bool is_upper_bound; /* of `records` */
     uint64_t records, ms;
 };
 

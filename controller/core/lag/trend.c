@@ -6,6 +6,7 @@ static void raise_to(struct trend_point *point, struct trend_point sample)
     if (point->minute == sample.minute) {
         sample.records = max_u64(sample.records, point->records);
         sample.ms = max_u64(sample.ms, point->ms);
+        sample.is_upper_bound |= point->is_upper_bound;
     }
     *point = sample;
 }

@@ -23,6 +23,12 @@ function significant(value: number): string {
 
 export const count = known(whole);
 
+/** Goes before a count. */
+export function mark(isUpperBound?: boolean, isEstimate?: boolean) {
+  if (isEstimate) return "~";
+  return isUpperBound ? "≤" : "";
+}
+
 /** Three significant digits, but every digit before the point. */
 export const decimal = known((value) => (Math.abs(value) >= 100 ? whole : significant)(value));
 

@@ -39,7 +39,7 @@ export function chartOf(history: History, metric: keyof Series, color: SeriesCol
     series: [{ label, color, values }],
     times: values.map((_, i) => history.from_ms + (first + i) * history.step_ms),
     shaded,
-    note: shaded.length ? "Shaded: a broker's share is missing." : undefined,
+    note: shaded.length ? "Shaded: a broker's share is missing, or a count is not exact." : undefined,
   };
 }
 

@@ -1,5 +1,5 @@
 import type { FlowCounts } from "@/api/types";
-import { count } from "@/lib/format";
+import { count, mark } from "@/lib/format";
 import { visible } from "@/lib/text";
 import { Facts } from "./Layout";
 
@@ -9,14 +9,17 @@ export function Outcomes({ counts }: { counts: FlowCounts | null }) {
   return (
     <Facts
       facts={{
-        Read: count(counts.read),
+        Read: about(counts) + count(counts.read),
         Delivered: count(counts.delivered),
         Filtered: count(counts.filtered),
         Rejected: count(counts.rejected),
         "Given up": count(counts.given_up),
-        Pending: count(counts.pending),
+        Pending: about(counts) + count(counts.pending),
         "Last reason": counts.reason ? <code>{visible(counts.reason)}</code> : false,
       }}
     />
   );
 }
+
+/** Goes before a number that includes the pending records. */
+export const about = (counts: FlowCounts | null) => mark(false, counts?.pending_is_inexact);

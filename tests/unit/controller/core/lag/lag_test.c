@@ -84,8 +84,8 @@ TEST(a_trend_has_the_maxima_of_a_day_and_forgets_the_rest)
     static struct trend trend;
     struct trend_point points[TREND_POINTS];
     for (uint32_t now = START; now < START + 2 * DAY; now++) {
-        trend_record(&trend, (struct trend_point){now, now, 1});
-        trend_record(&trend, (struct trend_point){now, 0, 2});
+        trend_record(&trend, (struct trend_point){now, false, now, 1});
+        trend_record(&trend, (struct trend_point){now, false, 0, 2});
         size_t count = trend_read(&trend, now, points);
         assert_true(points[0].minute == START || points[0].minute + DAY <= now);
         for (size_t i = 0; i < count; i++) { /* each ends where the next begins */
@@ -143,4 +143,14 @@ TEST(a_new_controller_learns_ages_from_the_leader)
         assert_int_equal(lag_behind_ms(lag, 7, 30, 10000), 0); /* not committed */
     }
     lag_free(lag);
+}
+
+TEST(a_lag_is_a_bound_if_it_counts_archived_offsets_or_begins_at_a_time)
+{
+    const struct lag_shard shard = {
+        .end = 20, .local_start = 10, .gaps = (const uint64_t[]){8, 10}, .gap_values = 2};
+    assert_true(lag_is_upper_bound(&shard, 7, false));
+    assert_false(lag_is_upper_bound(&shard, 8, false));
+    assert_true(lag_is_upper_bound(&shard, 19, true));
+    assert_false(lag_is_upper_bound(&shard, 20, true));
 }

@@ -15,6 +15,7 @@ import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
 import { Delete, Reset } from "./actions";
+import { recordsBehind } from "./ConsumersPage";
 import { KINDS, Outlook } from "./Outlook";
 
 function Owner({ lease: { owner, stuck } }: { lease: Lease }) {
@@ -41,7 +42,7 @@ const LEASE_COLUMNS: Column<Lease>[] = [
   },
   { title: "Saved", width: 96, kind: "number", cell: (lease) => <Ago ms={lease.checkpoint_ms} /> },
   { title: "Lag", width: 96, kind: "number", cell: (lease) => duration(lease.lag_ms) },
-  { title: "Records behind", width: 116, kind: "number", cell: (lease) => count(lease.lag_records) },
+  { title: "Records behind", width: 116, kind: "number", cell: recordsBehind },
   { title: "Actions", width: 128, kind: "actions", cell: (lease) => <FirstUnread lease={lease} /> },
 ];
 
@@ -64,7 +65,7 @@ function Details({ app }: { app: App }) {
         <Figure label="Lag" value={duration(app.lag_ms)} note="of the slowest shard" />
         <Figure
           label="Records behind"
-          value={count(app.lag_records)}
+          value={recordsBehind(app)}
           note={trend ? `${trend > 0 ? "growing" : "shrinking"} by ${rate(Math.abs(trend))}` : ""}
         />
         <Figure label="Workers" value={count(app.workers)} />
@@ -79,7 +80,11 @@ function Details({ app }: { app: App }) {
         {(data) => (
           <div className="columns">
             <Chart title="Lag, at least" format={duration} {...chartOf(data, "lag_ms", "blue")} />
-            <Chart title="Lag in records" format={decimal} {...chartOf(data, "lag_records", "blue")} />
+            <Chart
+              title={app.lag_is_upper_bound ? "Lag in records, at most" : "Lag in records"}
+              format={decimal}
+              {...chartOf(data, "lag_records", "blue")}
+            />
           </div>
         )}
       </Loaded>

@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { AppRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { atLeast, count, duration } from "@/lib/format";
+import { atLeast, count, duration, mark } from "@/lib/format";
 import { here, navigate, useParam, withQuery } from "@/lib/router";
 import { shell } from "@/lib/text";
 import { Action } from "@/ui/Action";
@@ -15,6 +15,9 @@ import { Pager, useListing, useListParam } from "@/ui/Paging";
 import { type Column, Table } from "@/ui/Table";
 import { KINDS, Outlook } from "./Outlook";
 
+export const recordsBehind = (row: Pick<AppRow, "lag_records" | "lag_is_upper_bound">) =>
+  mark(row.lag_is_upper_bound) + count(row.lag_records);
+
 const COLUMNS: Column<AppRow>[] = [
   { title: "Name", sort: "application", cell: (app) => app.application },
   { title: "Outlook", width: 232, cell: (app) => <Outlook app={app} /> },
@@ -22,7 +25,7 @@ const COLUMNS: Column<AppRow>[] = [
   { title: "Streams", cell: (app) => app.streams.join(", ") },
   { title: "Workers", width: 84, kind: "number", sort: "workers", cell: (app) => count(app.workers) },
   { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (app) => atLeast(app.lag_ms) },
-  { title: "Records behind", width: 128, kind: "number", sort: "lag_records", cell: (app) => count(app.lag_records) },
+  { title: "Records behind", width: 128, kind: "number", sort: "lag_records", cell: recordsBehind },
   { title: "Last 5 min", width: 132, minor: true, cell: (app) => <Sparkline values={app.spark} color="blue" /> },
 ];
 

@@ -13,11 +13,12 @@ function ResetPreview({ args }: { args: { app: string; from: string; stream: str
   const from = useDebounced(args.from, 400);
   const { data, error } = useApi("GET /apps/:app/reset", from && from === args.from ? args : null, ONCE);
   if (!data) return <Notice tone="idle">{error ? sentence(error.message) : "Counting the records…"}</Notice>;
+  const upTo = (records: number | null) => (data.is_upper_bound && records ? "up to " : "");
   return (
     <Notice tone={data.skipped ? "warning" : "info"}>
       <p>
-        In {plural(data.shards, "shard")}, {plural(data.repeated, "record")} will be read again and{" "}
-        {count(data.skipped)} skipped.
+        In {plural(data.shards, "shard")}, {upTo(data.repeated) + plural(data.repeated, "record")} will be read again
+        and {upTo(data.skipped) + count(data.skipped)} skipped.
       </p>
       {/^\d{4}-/.test(from) && Date.parse(from) > serverNow() && <b>This time is in the future.</b>}
     </Notice>

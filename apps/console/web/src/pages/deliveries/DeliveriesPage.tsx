@@ -6,6 +6,7 @@ import { useParam } from "@/lib/router";
 import { Filter } from "@/ui/Field";
 import { Card, Empty, Page } from "@/ui/Layout";
 import { Loaded } from "@/ui/Loaded";
+import { about } from "@/ui/Outcomes";
 import { type Column, Table } from "@/ui/Table";
 import { CreateDelivery } from "./CreateDelivery";
 import { DeliveryState, reported } from "./Flow";
@@ -19,7 +20,12 @@ const COLUMNS: Column<Delivery>[] = [
     cell: ({ definition }) => [definition.source, definition.function, definition.target].filter(Boolean).join(" → "),
   },
   { title: "Read lag", width: 96, kind: "number", cell: (row) => duration(reported(row, "behind_ms")) },
-  { title: "Records behind", width: 124, kind: "number", cell: (row) => count(reported(row, "behind_records")) },
+  {
+    title: "Records behind",
+    width: 124,
+    kind: "number",
+    cell: (row) => about(row.counts) + count(reported(row, "behind_records")),
+  },
   { title: "Last error", cell: ({ report }) => report.trouble ?? "" },
 ];
 

@@ -8,7 +8,7 @@ import { Field } from "@/ui/Field";
 import { Figure } from "@/ui/Figure";
 import { Card, Facts, Page } from "@/ui/Layout";
 import { Loaded } from "@/ui/Loaded";
-import { Outcomes } from "@/ui/Outcomes";
+import { about, Outcomes } from "@/ui/Outcomes";
 import { DeliveryState, Flow, reported } from "./Flow";
 
 function Actions({ delivery }: { delivery: Delivery }) {
@@ -138,13 +138,13 @@ export function DeliveryPage({ name }: { name: string }) {
               />
               <Figure
                 label="Records waiting"
-                value={count(reported(delivery, "behind_records"))}
+                value={about(delivery.counts) + count(reported(delivery, "behind_records"))}
                 note={bytes(reported(delivery, "behind_bytes"))}
               />
               <Figure
                 label="Records delivered"
                 value={count(delivery.counts?.delivered ?? null)}
-                note={`of ${count(delivery.counts?.read ?? null)} read`}
+                note={`of ${about(delivery.counts)}${count(delivery.counts?.read ?? null)} read`}
               />
               <Figure
                 label="Objects or batches written"

@@ -13,7 +13,7 @@ import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
 import { PurgeAndDelete, Redrive, Replay, Send } from "./actions";
 import { Messages } from "./Messages";
-import { oldestAge, QUEUE_KINDS, readyCount } from "./QueuesPage";
+import { countOf, oldestAge, QUEUE_KINDS } from "./QueuesPage";
 import { QueueSettings } from "./settings";
 import "./queues.css";
 
@@ -30,10 +30,12 @@ const CHARTS: HistoryChart[] = [
   { title: "Age of the oldest message", format: duration, lines: { "": "oldest_ms" } },
 ];
 
-function Dead({ queue: { dead, dead_letter_queue: name } }: { queue: Queue }) {
+function Dead({ queue }: { queue: Queue }) {
+  const name = queue.dead_letter_queue;
   const target = useApi("GET /queues/:queue", name ? { queue: name } : null, SLOW).data;
   const note = name && <Link to={pageOf("queue", name)}>in {name}</Link>;
-  return <Figure label="Dead" value={count(name ? target?.visible : dead)} note={note} alarm="warning" />;
+  const value = name ? countOf(target, "visible") : countOf(queue, "dead");
+  return <Figure label="Dead" value={value} note={note} alarm="warning" />;
 }
 
 function LastRedrive({
@@ -66,9 +68,9 @@ function Details({ queue, sources = [] }: { queue: Queue; sources?: QueueRow[] }
   return (
     <>
       <div className="figures">
-        <Figure label="Ready" value={readyCount(queue)} />
+        <Figure label="Ready" value={countOf(queue, "visible")} />
         <Figure label="In flight" value={count(queue.in_flight)} />
-        <Figure label="Delayed" value={count(queue.delayed)} />
+        <Figure label="Delayed" value={countOf(queue, "delayed")} />
         <Dead queue={queue} />
         <Figure label="Oldest message" value={oldestAge(queue)} />
       </div>

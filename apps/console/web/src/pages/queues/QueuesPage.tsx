@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { QueueRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { count, duration } from "@/lib/format";
+import { count, duration, mark } from "@/lib/format";
 import { serverNow } from "@/lib/time";
 import { Filter } from "@/ui/Field";
 import { Card, Empty, Page } from "@/ui/Layout";
@@ -15,15 +15,16 @@ export const QUEUE_KINDS = { standard: "Standard", fifo: "FIFO", stream: "Over a
 export const oldestAge = ({ oldest_ms }: QueueRow) =>
   oldest_ms === 0 ? "None" : duration(oldest_ms && Math.max(serverNow() - oldest_ms, 0));
 
-export const readyCount = (queue: QueueRow) => `${queue.visible_is_upper_bound ? "≤" : ""}${count(queue.visible)}`;
+export const countOf = (queue: QueueRow | undefined, figure: "visible" | "delayed" | "dead") =>
+  mark(figure === "visible" && queue?.visible_is_upper_bound, queue?.counts_are_estimates) + count(queue?.[figure]);
 
 const COLUMNS: Column<QueueRow>[] = [
   { title: "Name", cell: (queue) => queue.name },
   { title: "Kind", width: 120, minor: true, cell: (queue) => QUEUE_KINDS[queue.kind] },
-  { title: "Ready", width: 104, kind: "number", cell: readyCount },
+  { title: "Ready", width: 104, kind: "number", cell: (queue) => countOf(queue, "visible") },
   { title: "In flight", width: 96, kind: "number", cell: (queue) => count(queue.in_flight) },
-  { title: "Delayed", width: 96, kind: "number", cell: (queue) => count(queue.delayed) },
-  { title: "Dead", width: 88, kind: "number", cell: (queue) => count(queue.dead) },
+  { title: "Delayed", width: 96, kind: "number", cell: (queue) => countOf(queue, "delayed") },
+  { title: "Dead", width: 88, kind: "number", cell: (queue) => countOf(queue, "dead") },
   { title: "Oldest", width: 112, kind: "number", cell: oldestAge },
   { title: "Dead-letter queue", width: 208, cell: (queue) => queue.dead_letter_queue ?? "" },
 ];

@@ -139,7 +139,8 @@ export function Replay({ queue: { name: queue } }: Props) {
 
 export function PurgeAndDelete({ queue: row }: Props) {
   const queue = row.name;
-  const total = row.visible_is_upper_bound ? null : sum([row.visible, row.in_flight, row.delayed, row.dead]);
+  const inexact = row.visible_is_upper_bound || row.counts_are_estimates;
+  const total = inexact ? null : sum([row.visible, row.in_flight, row.delayed, row.dead]);
   const messages = <b>{total === null ? "all its messages" : plural(total, "message")}</b>;
   const action = (label: string) => ({ label, title: `${label} ${queue}`, args: () => ({ queue }), confirm: queue });
   return (

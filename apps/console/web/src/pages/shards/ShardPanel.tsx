@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { Replica, Shard, ShardRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { count } from "@/lib/format";
+import { count, mark } from "@/lib/format";
 import { withQuery } from "@/lib/router";
 import { shell, visible } from "@/lib/text";
 import { Command, LongId } from "@/ui/Copy";
@@ -58,7 +58,7 @@ function ShardFacts({ shard }: { shard: Shard }) {
         Created: <Time ms={shard.created_ms} />,
         Closed: !shard.open && <Time ms={shard.closed_ms} />,
         Parents: shard.parents.join(", ") || false,
-        Records: count(shard.records),
+        Records: mark(shard.records_is_upper_bound) + count(shard.records),
         "First sequence": <LongId id={shard.first_sequence_number} what="first sequence number" />,
         "Next sequence": <LongId id={shard.next_sequence_number} what="next sequence number" />,
         "First hash key": <LongId id={shard.hash_first} what="first hash key" />,

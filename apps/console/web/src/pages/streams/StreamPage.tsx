@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { Envelope, Stream } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { byteRate, bytes, isKnown, plural } from "@/lib/format";
+import { byteRate, bytes, isKnown, mark, plural } from "@/lib/format";
 import { withQuery } from "@/lib/router";
 import { ConsumerList } from "@/pages/consumers/ConsumersPage";
 import { PutRecord } from "@/pages/records/PutRecord";
@@ -29,7 +29,7 @@ const TABS = {
 function Summary({ stream }: { stream: Envelope & Stream }) {
   const figures = [
     isKnown(stream.shard_count) && plural(stream.shard_count, "shard"),
-    isKnown(stream.records) && plural(stream.records, "record"),
+    isKnown(stream.records) && mark(stream.records_is_upper_bound) + plural(stream.records, "record"),
     isKnown(stream.bytes) && bytes(stream.bytes),
     isKnown(stream.in_bytes_per_s) && `${byteRate(stream.in_bytes_per_s)} in`,
     without(stream),
