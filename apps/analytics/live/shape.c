@@ -89,9 +89,6 @@ static void take_flags(struct op *reader, void *context)
 static void find_feeders(struct plan *plan, const struct lineage *lineages, const struct op *output,
                          uint8_t *flags)
 {
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        plan->operators[i]->number = i;
-    }
     flags[output->number] = FEEDS_OUTPUT;
     for (bool has_news = true; has_news;) {
         has_news = false;

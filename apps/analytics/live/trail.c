@@ -144,7 +144,6 @@ struct trail *trail_new(struct plan *plan, enum trail_scope scope)
                                           .drained_until = INT64_MIN,
                                           .scanned_at = INT64_MIN,
                                           .oldest_start = INT64_MIN};
-        plan->operators[i]->number = i;
     }
     CHECK(plan->streams[0].kind == STREAM_ERRORS);
     trail->errors = &trail->stages[plan->streams[0].op->number];

@@ -175,7 +175,6 @@ static bool trace(struct traced *t, struct diff_side *side, struct plan_diff *di
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        plan->operators[i]->number = i;
         side->operators[i] = (struct op_diff){.op = plan->operators[i], .reach_ms = REACH_NONE};
         t->waits[i] = 1;
     }

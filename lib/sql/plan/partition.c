@@ -191,7 +191,6 @@ static bool can_be_divided(struct plan *plan)
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
-        op->number = i;
         can &= has_shared_time(op, joins_table) && op->width <= MARKS;
     }
     for (size_t i = 0; i < plan->stream_count; i++) {

@@ -488,6 +488,9 @@ static void build(struct planner *planner)
         connect_upserts(planner);
         connect_watermark(planner);
         find_state(planner);
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            plan->operators[i]->number = i;
+        }
     }
 }
 
