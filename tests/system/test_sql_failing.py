@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
-from test_sql_closed import TABLES, delete_snapshots, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
-from test_sql_update import FAKETIME
+from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 
 from harness import wait_for, wait_until
+from harness.base import FAKETIME_THREADED
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -93,7 +93,7 @@ def test_an_update_waits_for_a_version_that_cannot_recover(own_cluster, monkeypa
         accept_repeats(c, sql)
     else:
         c.local("down")
-        for name, value in {"LD_PRELOAD": FAKETIME.replace("time.so", "timeMT.so"), "FAKETIME": "+13h",
+        for name, value in {"LD_PRELOAD": FAKETIME_THREADED, "FAKETIME": "+13h",
                             "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
             monkeypatch.setenv(name, value)
         c.local("up", "--bin", c.bin)
@@ -194,167 +194,6 @@ def test_rows_of_other_outputs_need_no_consent(own_cluster):
 
 
 ERRORS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT ERROR_NAME FROM error_stream;"
-SORTED = """CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
-    CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
-
-
-REMOVED_INPUT = "CREATE TABLE g (k INT); CREATE STREAM u WITH ('stream' = 'u') AS SELECT k FROM g;"
-
-
-def expect_report(cluster, is_reported):
-    assert ("both versions" in cluster.log("analyst-1")) == is_reported
-    wait_for("the report", 60, lambda: ("both versions" in describe(cluster)["trouble"]) == is_reported)
-
-
-# Without one of its inputs, the old version cannot show which errors it has written.
-@pytest.mark.parametrize(("keeps_state", "removed", "errors", "repeats"), [
-    (False, "", 1, 0), (True, "", 1, 0), (False, REMOVED_INPUT, 0, 0), (False, REMOVED_INPUT, 1, 1), (True, REMOVED_INPUT, 1, 1),
-], ids=["rebuilt", "kept", "removed-none", "removed-rebuilt", "removed-kept"])
-def test_errors_that_repeat_for_lack_of_a_drain_are_reported(own_cluster, keeps_state, removed, errors, repeats):
-    c = own_cluster
-    sql = SHARED + ERRORS + SORTED
-    for name in "efgopqrsu":
-        c.create(name, 1)
-    c.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(1)} for k in [0, *["bad"] * errors, 1]))
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts") + removed)
-    wait_for("open windows", 60, lambda: describe(c)["counts"]["read"] == 2 + errors and len(rows_of(c, "r")) == errors)
-    sql = sql if keeps_state else sql.replace("'5' SECOND", "'6' SECOND")
-    assert "errors from shortly before" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y", "us")).stderr
-    assert not finish(c, 2)
-    assert rows_of(c, "r") == [("COERCION",)] * (errors + repeats)
-    expect_report(c, repeats > 0)
-
-
-COUNTED_ERRORS = "CREATE STREAM c WITH ('stream' = 'c') AS SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME;"
-
-
-@pytest.mark.parametrize(("drain", "counted", "removed"), [
-    *itertools.product(["skipped", "unplanned"], ["", COUNTED_ERRORS], [""]), ("unplanned", "", REMOVED_INPUT),
-], ids=["skipped", "skipped-counted", "unplanned", "unplanned-counted", "unplanned-removed"])
-def test_a_buffered_row_that_becomes_late_beside_kept_state_is_an_error(own_cluster, drain, counted, removed):
-    c, sql = own_cluster, SHARED + ERRORS + SORTED + counted
-    earlier = [("COERCION",), ("LATE_ROW",)]
-
-    def put(*rows):
-        c.run("weir", "put", "f", stdin=lines({"k": k, "ts": stamp(ts), "us": stamp(us)} for k, ts, us in rows))
-
-    if drain == "unplanned":  # running results are not drained
-        sql = sql.replace("STREAM s WITH ('stream' = 's')", "VIEW v")
-        sql += "CREATE STREAM s WITH ('stream' = 's') AS SELECT k, COUNT(*) AS n FROM v GROUP BY k;"
-    for name in "cefgopqrsu":
-        c.create(name, 1)
-    put((0, 0, 0), ("bad", 0, 0), (3, -100, -100), (1, 11, 100), (2, 12, 10))  # 3 is late in both versions, and 2 in the new one
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % ("x", "ts") + removed)
-    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 5 and rows_of(c, "r") == earlier)
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % ("y" if drain == "skipped" else "x", "us"))
-    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
-    put((4, 900, 900), ("bad", 900, 900))
-    wait_for("the last rows", 60, lambda: rows_of(c, "r")[-1] == ("COERCION",) and 1 in (row[0] for row in rows_of(c, "s")))
-    if counted:
-        wait_for("the last count", 60, lambda: ("COERCION", 2) in rows_of(c, "c"))
-        assert rows_of(c, "c") == [("COERCION", 1), ("LATE_ROW", 1), ("LATE_ROW", 2), ("COERCION", 2)]
-    assert rows_of(c, "r") == [*earlier * (2 if removed else 1), ("LATE_ROW",), ("COERCION",)]
-    expect_report(c, bool(removed))
-
-
-@pytest.mark.parametrize("way", ["in-order", "by-shard", "tasks"])
-def test_errors_from_a_reference_table_are_known_at_an_update(own_cluster, tmp_path, way):
-    c, path = own_cluster, tmp_path / "a.sql"
-    lookup = f"""{SORTED.splitlines()[0]} {ERRORS} CREATE TABLE t (k INT, n INT) WITH ('path' = 't.csv', 'format' = 'csv');
-        CREATE STREAM u WITH ('stream' = 'u') AS SELECT f.k, 1 / t.n AS n FROM f JOIN t ON f.k = t.k;"""
-    sql = lookup + COUNTED_ERRORS + """CREATE VIEW v AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;
-        CREATE STREAM s WITH ('stream' = 's') AS SELECT k, COUNT(*) AS n FROM v GROUP BY k;"""
-
-    def deploy(command, text, *options):
-        path.write_text(text)
-        c.run("weirctl", "sql", command, "a", str(path), *options)
-
-    def put(*rows):
-        c.run("weir", "put", "f", stdin=lines({"k": k, "ts": stamp(ts), "us": stamp(us)} for k, ts, us in rows))
-
-    (tmp_path / "t.csv").write_text("1,0\n")
-    for name in "cfrsu":
-        c.create(name, 1)
-    deploy("create", lookup if way == "by-shard" else sql % "ts", "--from", "trim-horizon", "--tasks", "1+1" if way == "tasks" else "1")
-    if way == "by-shard":  # the update keeps that mode
-        deploy("update", sql % "ts")
-    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == 1 + (way == "tasks"))
-    put((0, 0, 0), (1, 11, 100), (2, 12, 10))
-    wait_for("buffered rows", 60, lambda: describe(c)["counts"]["read"] == 3 and rows_of(c, "c"))
-    deploy("update", sql % "us")
-    wait_for("the new error", 90, lambda: ("LATE_ROW",) in rows_of(c, "r"))
-    put(("bad", 900, 900))
-    wait_for("the last rows", 60, lambda: ("COERCION", 1) in rows_of(c, "c") and ("COERCION",) in rows_of(c, "r"))
-    assert rows_of(c, "r") == [("DIVIDE_BY_ZERO",), ("LATE_ROW",), ("COERCION",)]
-    assert dict(rows_of(c, "c")) == {"DIVIDE_BY_ZERO": 1, "LATE_ROW": 1, "COERCION": 1}
-    expect_report(c, False)
-
-
-DIVIDING = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
-    CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, SESSION(ts, INTERVAL '1' MINUTE);"""
-COPIED = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;"
-
-
-def put_keys(cluster, *rows):
-    cluster.run("weir", "put", "e", stdin=lines({"k": k, "ts": stamp(ts)} for k, ts in rows))
-
-
-def drain_with_an_error(c, sql):
-    for name in "ceoprw":
-        c.create(name, 1)
-    put_keys(c, (0, 0), (0, 1), (1, 2), (2, 70), (0, 100), (0, 100))  # a key with one row fails: 1 at once, and 2 in the drain
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql.replace("SESSION", "TUMBLE"))
-    wait_for("a closed window", 60, lambda: rows_of(c, "o") and rows_of(c, "c"))
-    assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql).stderr
-    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
-
-
-def crash_after_the_error(c):
-    """The checkpoint is then beyond the error of the drain, which still waits in the snapshot."""
-    wait_for("the error", 60, lambda: ("DIVIDE_BY_ZERO", 2) in rows_of(c, "c"))
-    put_keys(c, (5, 101), (5, 101))
-    wait_for("a later checkpoint", 60, lambda: describe(c)["counts"]["read"] == 8)
-    c.local("kill", "analyst-1")
-
-
-def test_errors_of_a_drain_that_kept_state_misses_are_reported(own_cluster):
-    c = own_cluster
-    drain_with_an_error(c, DIVIDING + """CREATE STREAM w WITH ('stream' = 'w') AS
-        SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME, SESSION(ROWTIME, INTERVAL '1' HOUR);""")
-    assert "kept state does not get the errors of the drain" in c.log("analyst-1")
-    wait_for("the finding", 60, lambda: "may lack its errors" in health(c))
-
-
-@pytest.mark.parametrize("cause", ["lost", "dropped"])
-def test_the_loss_of_a_snapshot_with_errors_is_reported(own_cluster, cause):
-    c = own_cluster
-    drain_with_an_error(c, DIVIDING)
-    crash_after_the_error(c)
-    if cause == "lost":
-        delete_snapshots(c)
-    else:
-        c.run("weirctl", "sql", "update", "a", "-", stdin=TABLES.splitlines()[0] + ERRORS + COPIED)
-    c.local("start", "analyst-1")
-    wait_for("the finding", 60, lambda: "may lack its errors" in health(c))
-    assert "the snapshot with the errors of an update is lost" in c.log("analyst-1")
-
-
-@pytest.mark.parametrize("is_updated_again", [False, True])
-def test_kept_state_counts_the_errors_of_a_drain(own_cluster, is_updated_again):
-    c = own_cluster
-    drain_with_an_error(c, DIVIDING)
-    if is_updated_again:
-        crash_after_the_error(c)
-        c.run("weirctl", "sql", "update", "a", "-", stdin=DIVIDING + COPIED)
-        c.local("start", "analyst-1")
-        wait_for("the second migration", 90, lambda: c.log("analyst-1").count("the update keeps") > 1)
-    put_keys(c, (3, 200), (4, 900), ("bad", 900))
-    wait_for("the last rows", 60, lambda: ("COERCION", 1) in rows_of(c, "c") and ("COERCION",) in rows_of(c, "r"))
-    assert rows_of(c, "c") == [*(("DIVIDE_BY_ZERO", n) for n in (1, 2, 3)), ("COERCION", 1)]
-    assert rows_of(c, "r") == [("DIVIDE_BY_ZERO",)] * 3 + [("COERCION",)]
-    expect_report(c, False)
-
-
 ARRIVALS = """CREATE TABLE e (k INT, ts TIMESTAMP(3), pt AS PROCTIME());
     CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, COUNT(*) AS n FROM e GROUP BY k, TUMBLE(pt, INTERVAL '%s' SECOND);"""
 ROWS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT k FROM e;"

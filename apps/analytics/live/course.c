@@ -258,19 +258,19 @@ bool course_save(struct course *course, bool (*write)(void *context, struct byte
     return is_saved;
 }
 
-void course_drain(struct course *course, const struct drain *drain)
-{
-    course->is_silent = course->is_before_epoch = false;
-    drain_operators(course->options.plan, drain->closes);
-    task_settle(course->task, INT64_MIN); /* emits the errors */
-}
-
-/* Those of the old version's drain take their place. */
+/* For drain.defers_errors: the new version emits those of a copy of the old one instead. */
 static enum error_way drop_error(void *context, const struct error_row *row)
 {
     (void)context;
     (void)row;
     return ERROR_DROPPED;
+}
+
+void course_drain(struct course *course, const struct drain *drain)
+{
+    course->is_silent = course->is_before_epoch = false;
+    errors_set_judge(task_errors(course->task), drain->defers_errors ? drop_error : NULL, NULL);
+    drain_task(course->task, course->options.plan, drain);
 }
 
 void course_empty(struct course *course, const struct drain *drain, struct plan_diff *diff,

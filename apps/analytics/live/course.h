@@ -47,6 +47,7 @@ struct closed_results {
         int64_t until_ms; /* its rows up to this time, unless they are flow.is_overdue */
         struct op *clock; /* is advanced to `clock_ms` at the update; NULL: none is */
         int64_t clock_ms;
+        bool regroups;    /* the old version has not computed the rows after `until_ms` */
         bool is_drained;  /* all its rows before the update are left out */
         bool keeps_marks; /* it is drained, and has the producer identity of `old_stream` */
         size_t old_stream;

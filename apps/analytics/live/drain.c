@@ -389,15 +389,20 @@ bool drain_finds_rerouting(const struct plan_diff *diff)
     return false;
 }
 
-bool drain_errors_reach_kept_state(const struct plan_diff *diff)
+static void mark_error_readers(const struct plan *plan, bool *marks)
 {
-    const struct plan *plan = diff->after.plan;
-    bool marks[PLAN_OPERATORS_MAX] = {0}, reach = false;
     for (size_t i = 0; i < plan->stream_count; i++) {
         if (plan->streams[i].kind == STREAM_ERRORS) {
             drain_mark_downstream(plan->streams[i].op, marks);
         }
     }
+}
+
+bool drain_errors_reach_kept_state(const struct plan_diff *diff)
+{
+    const struct plan *plan = diff->after.plan;
+    bool marks[PLAN_OPERATORS_MAX] = {0}, reach = false;
+    mark_error_readers(plan, marks);
     for (size_t i = 0; i < plan->operator_count; i++) {
         reach |= marks[i] && op_diff_continues(&diff->after.operators[i]);
     }
@@ -446,5 +451,21 @@ void drain_operators(const struct plan *plan, const bool *chosen)
         if (chosen[i] && !watermark_side_at(plan->operators[i], 0)) {
             operator_finish(plan->operators[i]);
         }
+    }
+}
+
+/* Windows that get the drain's own errors close last. */
+void drain_task(struct task *task, const struct plan *plan, const struct drain *drain)
+{
+    bool is_last[PLAN_OPERATORS_MAX] = {0}, chosen[PLAN_OPERATORS_MAX] = {0};
+    if (!drain->defers_errors) {
+        mark_error_readers(plan, is_last);
+    }
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            chosen[i] = drain->closes[i] && is_last[i] == (pass == 1);
+        }
+        drain_operators(plan, chosen);
+        task_settle(task, INT64_MIN);
     }
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "lib/sql/plan/diff.h"
+#include "lib/sql/task/task.h"
 
 /* What handover.c has found out about an output of the new plan. */
 struct drain_output {
@@ -17,7 +18,7 @@ struct drain_output {
 struct drain {
     uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
-    bool defers_errors;   /* kept state must get them, so the new version emits them */
+    bool defers_errors;   /* state must get them, so the new version emits them */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
     bool skips[PLAN_OPERATORS_MAX];   /* those of `empties` that get an op.drained_ms */
@@ -46,3 +47,5 @@ void drain_mark_downstream(struct op *op, void *context);
 
 /* Makes the operators that are `chosen`, by op.number, emit all that they hold. Only between two records. */
 void drain_operators(const struct plan *plan, const bool *chosen);
+/* The same for `drain->closes` in a task of the old plan, which also emits the resulting errors. */
+void drain_task(struct task *task, const struct plan *plan, const struct drain *drain);

@@ -316,28 +316,22 @@ static bool repeats_in_rewind(const struct output_pair *p, bool is_updating)
            (!p->is_same || p->change.renews);
 }
 
-static bool follows_kept_state(const struct plan_diff *diff, size_t stream)
+static bool is_plain(const struct shape *s)
 {
-    const struct op *op = diff->after.plan->streams[stream].op;
-    return diff->streams[stream] != SIZE_MAX && diff->after.lineages[op->number].out.states != 0;
+    return s->windows == 0 && s->keepers == 0 && !s->clock;
 }
 
-/* A drained output would get deferred errors twice. */
-static void route_drained_errors(const struct comparison *c, const struct drain_output *outputs,
-                                 const struct error_outputs *errors, struct drain *drain)
+/* Unless the new version emits the errors of the drain, the old one writes them. */
+static void route_drained_errors(const struct comparison *c, const struct error_outputs *errors,
+                                 struct drain *drain)
 {
     const struct plan *old = c->update->before;
-    uint32_t written = 0;
-    drain->defers_errors = errors->reach_kept_state && (errors->all & drain->outputs) == 0;
-    for (size_t i = 0; i < old->output_count; i++) {
+    drain->defers_errors = c->update->after->has_state && errors->all != errors->plain;
+    for (size_t i = 0; !drain->defers_errors && i < old->output_count; i++) {
         const struct shape shape = shape_of(&c->before, &old->outputs[i]);
-        written |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock) << i;
+        drain->old_outputs |= (uint32_t)(shape.has_errors && shape.windows == 0 && !shape.clock)
+                              << i;
     }
-    for (size_t i = 0; drain->defers_errors && i < c->update->after->output_count; i++) {
-        written &=
-            (errors->all >> i & 1) && outputs[i].old != SIZE_MAX ? ~(1U << outputs[i].old) : ~0U;
-    }
-    drain->old_outputs |= written;
 }
 
 static bool find_transition(const struct comparison *c, struct transition *out)
@@ -345,7 +339,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
     struct plan_diff diff = diff_of(c);
-    uint32_t rewinding = 0, unmarked = 0, kept = 0, plain = 0, errors = 0;
+    uint32_t rewinding = 0, unmarked = 0, existing = 0, plain = 0, errors = 0;
     bool is_traced = plan_diff(&diff, true), may_reject = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
@@ -376,11 +370,12 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         may_reject |= may_reject_held(&p);
         out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
         unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
-        plain |= (uint32_t)(p.b.windows == 0 && p.b.keepers == 0 && !p.b.clock) << i;
-        kept |= (uint32_t)follows_kept_state(&diff, plan->outputs[i].stream) << i;
+        out->unwindowed |= (uint32_t)(p.a.windows > 0 && p.b.windows == 0 && !is_updating) << i;
+        plain |= (uint32_t)(is_plain(&p.a) && is_plain(&p.b)) << i;
+        existing |= (uint32_t)p.a.has_errors << i;
         errors |= (uint32_t)p.b.has_errors << i;
     }
-    out->errors = (struct error_outputs){errors, errors & plain, errors & kept,
+    out->errors = (struct error_outputs){errors, errors & existing, errors & plain,
                                          is_traced && drain_errors_reach_kept_state(&diff)};
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
@@ -393,7 +388,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     }
     out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
     if (out->drain.outputs != 0) {
-        route_drained_errors(c, outputs, &out->errors, &out->drain);
+        route_drained_errors(c, &out->errors, &out->drain);
     }
     arena_release(&diff.arena);
     return is_traced;
@@ -474,7 +469,10 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         if (renews && (repeats_errors || (transition->repeating && transition->rejecting))) {
             sql_error_add(
                 warnings, output->target_place, NULL,
-                "warning: rows buffered by the old version may be late for the new one; to report each of them, errors from shortly before the update may be repeated");
+                "warning: rows buffered by the old version may be late for the new one; %s",
+                update->has_snapshots
+                    ? "if their errors cannot be told from earlier ones, the application waits for --accept-repeats"
+                    : "to report each of them, errors from shortly before the update may be repeated");
         }
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }
@@ -552,17 +550,13 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
     if (!compare(&c, update, &arena)) {
         return false;
     }
-    bool may_reject = false, rejects = false;
-    for (size_t i = 0; i < update->after->output_count; i++) {
-        const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
-        may_reject |= may_reject_held(&p);
-        rejects |= !(drain->outputs >> i & 1) && adds_late_rows(&c, &p);
-    }
     for (size_t i = 0; i < update->after->output_count; i++) {
         size_t stream = update->after->outputs[i].stream;
         const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
         bool is_updating = update->after->streams[stream].is_updating;
-        bool is_unmarked = repeats_in_rewind(&p, is_updating);
+        /* An output of errors may have new marks although it has not changed. */
+        bool is_unmarked = repeats_in_rewind(&p, is_updating) ||
+                           (p.a.has_errors && !is_updating && !p.change.rewinds);
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, &p, i);
         } else if (p.b.opener && c.may_skip) {
@@ -570,21 +564,17 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
             p.b.opener->predecessor_ms = update->now_ms;
             p.b.opener->skips_closed_rows = true;
             out->outputs[out->count++] =
-                (struct closed_output){.stream = stream, .until_ms = INT64_MIN};
-        } else if (p.timeline != TIMELINE_OTHER && !p.b.has_errors) {
+                (struct closed_output){.stream = stream, .until_ms = INT64_MIN, .regroups = true};
+        } else if (p.timeline != TIMELINE_OTHER) {
             out->outputs[out->count++] = (struct closed_output){
                 .stream = stream,
                 .until_ms = closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
-                .clock_ms = link_predecessors(&p, update->now_ms)};
-        } else if (is_unmarked && !p.b.has_errors) {
+                .clock_ms = link_predecessors(&p, update->now_ms),
+                .regroups = p.a.holders != p.b.holders};
+        } else if (is_unmarked) {
             out->outputs[out->count++] =
                 (struct closed_output){.stream = stream, .until_ms = TIME_NEVER};
-        } else if (p.b.has_errors && !rejects && !p.change.renews && !is_updating &&
-                   (p.is_same ? may_reject : is_unmarked && p.a.has_errors)) {
-            /* It has new marks only for its name, or in case the snapshot is missing. */
-            out->outputs[out->count++] = (struct closed_output){
-                .stream = stream, .until_ms = last_ms[update->before->outputs[p.old].stream]};
         }
     }
     return true;

@@ -34,11 +34,12 @@ struct transition {
     bool changes_marks;    /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating;    /* bits of the outputs that may have a record in both versions */
     uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
-    struct error_outputs { /* bits of the outputs that report those */
+    uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
+    struct error_outputs { /* bits of the outputs that read the error stream */
         uint32_t all;
-        uint32_t plain;        /* their rows pass no state */
-        uint32_t kept;         /* they pass only state that is kept */
-        bool reach_kept_state; /* also if its stream is renamed */
+        uint32_t existing; /* they did so in the old version too */
+        uint32_t plain;    /* their rows pass no state in either version */
+        bool reach_kept_state;
     } errors;
     struct drain drain;
 };

@@ -2,31 +2,38 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/shape.h"
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "lib/sql/operator/standard.h"
 
+/* Names of errors are hashed to so many slots. A collision only adds doubt. */
+enum { NAME_SLOTS = 64 };
+
 /* An error without the texts that change with the SQL, such as its line and the row's columns. */
 struct error_key {
     int64_t time, data_time;
-    uint32_t place, sum;
+    uint32_t place, sum, name_slot;
 };
 
-/* Of the errors that only one of the two tasks has raised. */
+/* Bits for the names of the errors that only one of the two tasks has raised. */
 struct unmatched {
-    bool exist;
-    bool are_delayed; /* some row had waited for event time */
+    uint64_t all;
+    uint64_t delayed; /* the row had waited for event time */
 };
 
 struct known_errors {
     const struct course *course;
     struct known_errors_options options;
-    size_t inputs[PLAN_INPUTS_MAX]; /* the new one for each old one */
+    size_t inputs[PLAN_INPUTS_MAX];     /* the new one for each old one */
+    uint16_t feeds[PLAN_OPERATORS_MAX]; /* by op.number: bits of the new plan's outputs */
+    bool follows_window[PLAN_OPERATORS_MAX];
     /* A step is a record or a move of time. */
     struct error_key
         *keys; /* of the old task's errors in this step that the new one lacks so far */
     size_t count, capacity;
-    bool step_has_new;
+    uint64_t step_names;                /* of the new task's unmatched errors in this step */
+    int64_t silent_surplus[NAME_SLOTS]; /* of the old task's delayed errors, before the rewind */
     struct unmatched before, after;
     bool is_in_doubt;
 };
@@ -52,72 +59,144 @@ static bool has_watermark(const struct plan *plan)
     return has;
 }
 
+/* Whether the inputs that the update removes have any operator in common with the others. */
+static bool needs_removed_input(const struct plan *old, const struct plan *plan)
+{
+    bool removed[PLAN_OPERATORS_MAX] = {0}, remaining[PLAN_OPERATORS_MAX] = {0}, needs = false;
+    for (size_t i = 0; i < old->input_count; i++) {
+        drain_mark_downstream(old->streams[old->inputs[i].stream].op,
+                              find_input(old, i, plan) < plan->input_count ? remaining : removed);
+    }
+    for (size_t i = 0; i < old->operator_count; i++) {
+        needs |= removed[i] && remaining[i];
+    }
+    return needs;
+}
+
 bool known_errors_can_compare(const struct task *task, const struct plan *old,
                               const struct plan *plan)
 {
-    bool can = task_wants_errors(task) &&
-               (!old->needs_sequence_numbers || plan->needs_sequence_numbers) &&
-               (!task_needs_ranges(task) || (has_watermark(plan) && plan->rules >= SQL_RULES_2));
-    for (size_t i = 0; i < old->input_count; i++) {
-        can &= find_input(old, i, plan) < plan->input_count;
-    }
-    return can;
+    return task_wants_errors(task) && !needs_removed_input(old, plan) &&
+           (!old->needs_sequence_numbers || plan->needs_sequence_numbers) &&
+           (!task_needs_ranges(task) || (has_watermark(plan) && plan->rules >= SQL_RULES_2));
 }
 
-static struct error_key key_of(const struct error_row *row)
+static bool has_pump(const struct plan *plan, const char *pump)
 {
-    uint32_t sum = crc32c(crc32c(0, row->name, strlen(row->name)), row->pump, strlen(row->pump));
+    for (size_t i = 0; plan && i < plan->operator_count; i++) {
+        if (plan->operators[i]->pump && strcmp(plan->operators[i]->pump, pump) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A pump that the `other` plan lacks may have been renamed. */
+static struct error_key key_of(const struct error_row *row, const struct plan *other)
+{
+    const uint32_t name = crc32c(0, row->name, strlen(row->name));
+    uint32_t sum = has_pump(other, row->pump) ? crc32c(name, row->pump, strlen(row->pump)) : name;
     if (!row->data.data) { /* it may only say how many were left out */
         sum = crc32c(sum, row->message.data, row->message.size);
     }
-    return (struct error_key){row->time, row->data_time, row->place, sum};
+    return (struct error_key){row->time, row->data_time, row->place, sum, name % NAME_SLOTS};
+}
+
+static bool is_delayed(struct error_key key)
+{
+    return key.time != key.data_time;
 }
 
 static void note_unmatched(struct unmatched *unmatched, struct error_key key)
 {
-    unmatched->exist = true;
-    unmatched->are_delayed |= key.time != key.data_time;
+    unmatched->all |= (uint64_t)1 << key.name_slot;
+    unmatched->delayed |= (uint64_t)is_delayed(key) << key.name_slot;
 }
 
 static enum error_way on_old_error(void *context, const struct error_row *row)
 {
     struct known_errors *known = context;
+    const struct error_key key = key_of(row, known->course->options.plan);
     if (known->course->is_silent) {
-        return ERROR_USUAL;
-    }
-    if (ARRAY_ROOM(known->keys, known->count, known->capacity)) {
-        known->keys[known->count++] = key_of(row);
+        known->silent_surplus[key.name_slot] += is_delayed(key);
+    } else if (ARRAY_ROOM(known->keys, known->count, known->capacity)) {
+        known->keys[known->count++] = key;
     } else {
         known->is_in_doubt = true;
     }
     return ERROR_USUAL;
 }
 
-static enum error_way on_new_error(void *context, const struct error_row *row)
+/* The list is short, because of ERRORS_A_SECOND. */
+static bool take_old_error(struct known_errors *known, struct error_key key)
 {
-    struct known_errors *known = context;
-    if (known->course->is_silent) {
-        return ERROR_USUAL;
-    }
-    const struct error_key key = key_of(row);
     for (struct error_key *old = known->keys; old && old < known->keys + known->count; old++) {
         if (old->time == key.time && old->data_time == key.data_time && old->place == key.place &&
             old->sum == key.sum) {
             *old = known->keys[--known->count];
-            return ERROR_USUAL;
+            return true;
         }
     }
-    note_unmatched(&known->after, key);
-    known->step_has_new = true;
-    known->is_in_doubt |= known->options.task && task_failure(known->options.task);
+    return false;
+}
+
+enum failed_row {
+    FAILED_CLOSED,  /* no output would have got it */
+    FAILED_RESULT,  /* a result that only the new version computes */
+    FAILED_PENDING, /* the old version may have held it, or rejected it too */
+};
+
+static enum failed_row classify(const struct known_errors *known, const struct error_row *row)
+{
+    const struct plan *plan = known->course->options.plan;
+    const struct closed_results *closed = &known->course->closed;
+    const uint32_t feeds = row->at ? known->feeds[row->at->number] : 0;
+    if ((feeds != 0 ? feeds : UINT32_MAX) & known->options.rejecting) {
+        return FAILED_PENDING;
+    }
+    for (size_t i = 0; row->at && i < plan->output_count; i++) {
+        for (size_t k = 0; (feeds >> i & 1) && k < closed->count; k++) {
+            const struct closed_output *o = &closed->outputs[k];
+            if (o->stream != plan->outputs[i].stream || o->is_drained ||
+                !(row->is_overdue || (o->regroups && row->data_time > o->until_ms))) {
+                continue;
+            }
+            if (row->is_overdue || row->is_result || known->follows_window[row->at->number]) {
+                return FAILED_RESULT;
+            }
+            if (known->options.unwindowed >> i & 1) {
+                return FAILED_PENDING;
+            }
+        }
+    }
+    return FAILED_CLOSED;
+}
+
+static enum error_way on_new_error(void *context, const struct error_row *row)
+{
+    struct known_errors *known = context;
+    const struct error_key key = key_of(row, known->options.plan);
+    if (known->course->is_silent) {
+        known->silent_surplus[key.name_slot] -= is_delayed(key);
+        return ERROR_USUAL;
+    }
+    const enum failed_row failed =
+        take_old_error(known, key) ? FAILED_CLOSED : classify(known, row);
+    if (failed == FAILED_CLOSED) {
+        return ERROR_USUAL;
+    }
+    if (failed == FAILED_PENDING) {
+        note_unmatched(&known->after, key);
+        known->step_names |= (uint64_t)1 << key.name_slot;
+        known->is_in_doubt |= !known->options.task || task_failure(known->options.task);
+    }
     return known->options.defers ? ERROR_DEFERRED : ERROR_OVERDUE;
 }
 
 struct known_errors *known_errors_new(struct course *course,
                                       const struct known_errors_options *options)
 {
-    const struct plan *plan = course->options.plan;
-    struct closed_results *closed = &course->closed;
+    struct plan *plan = course->options.plan;
     struct known_errors *known = calloc(1, sizeof(*known));
     if (!known) {
         return NULL;
@@ -130,9 +209,11 @@ struct known_errors *known_errors_new(struct course *course,
         errors_set_judge(task_errors(options->task), on_old_error, known);
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        if ((options->outputs >> i & 1) && closed->count < PLAN_INPUTS_MAX) {
-            closed->outputs[closed->count++] =
-                (struct closed_output){.stream = plan->outputs[i].stream, .until_ms = TIME_NEVER};
+        shape_mark_feeders(plan, &plan->outputs[i], (uint16_t)(1U << i), known->feeds);
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (shape_is_window(plan->operators[i])) {
+            operator_each_reader(plan->operators[i], drain_mark_downstream, known->follows_window);
         }
     }
     errors_set_judge(task_errors(course->task), on_new_error, known);
@@ -150,11 +231,12 @@ void known_errors_free(struct known_errors *known)
 
 static void end_step(struct known_errors *known)
 {
-    known->is_in_doubt |= known->step_has_new && known->count > 0;
     for (; known->count > 0; known->count--) {
-        note_unmatched(&known->before, known->keys[known->count - 1]);
+        const struct error_key key = known->keys[known->count - 1];
+        known->is_in_doubt |= (known->step_names >> key.name_slot & 1) != 0;
+        note_unmatched(&known->before, key);
     }
-    known->step_has_new = false;
+    known->step_names = 0;
 }
 
 void known_errors_put(struct known_errors *known, size_t input, const struct task_record *record)
@@ -183,10 +265,13 @@ void known_errors_settle(struct known_errors *known, int64_t now_ms)
     }
 }
 
-bool known_errors_may_repeat(const struct known_errors *known)
+bool known_errors_may_repeat(struct known_errors *known)
 {
-    struct known_errors ended = *known;
-    end_step(&ended);
-    return ended.is_in_doubt || (ended.before.exist && ended.after.exist &&
-                                 (ended.before.are_delayed || ended.after.are_delayed));
+    end_step(known);
+    task_finish(known->course->task);
+    for (unsigned i = 0; i < NAME_SLOTS; i++) {
+        known->before.delayed |= (uint64_t)(known->silent_surplus[i] > 0) << i;
+    }
+    return known->is_in_doubt || (known->before.delayed & known->after.all) != 0 ||
+           (known->before.all & known->after.delayed) != 0;
 }

@@ -1,16 +1,16 @@
-/* Tells the errors that an update causes from those that the old version has reported, by running the old
- * plan beside the rebuild (docs/decisions/0169). Pure. */
+/* Tells the errors that an update causes from the others that its rebuild raises. Where only the old plan
+ * can tell, that runs beside the rebuild (docs/decisions/0169). Pure. */
 #pragma once
 
 #include "apps/analytics/live/course.h"
 
 struct known_errors_options {
     /* A task of the old plan, with its reference tables and no record; borrowed. It must have passed
-     * known_errors_can_compare(). NULL: every error counts as new. */
+     * known_errors_can_compare(). NULL: an error that needs it counts as new, and may repeat. */
     struct task *task;
-    const struct plan *plan; /* of `task` */
-    uint32_t outputs;        /* bits of the new plan's outputs that get only the new errors */
-    bool defers;             /* those go into the snapshot, since state must get them too */
+    const struct plan *plan;        /* of `task` */
+    uint32_t rejecting, unwindowed; /* as in struct transition, without the drained outputs */
+    bool defers; /* new errors go into the snapshot, and not at once to the outputs */
 };
 
 /* Whether a course of `plan` reads all that this task of `old` needs. */
@@ -26,6 +26,6 @@ void known_errors_free(struct known_errors *known); /* NULL is fine */
 void known_errors_put(struct known_errors *known, size_t input, const struct task_record *record);
 void known_errors_settle(struct known_errors *known, int64_t now_ms);
 
-/* Between records: whether an error that counted as new may be one that the old task has raised at
- * another time or place. */
-bool known_errors_may_repeat(const struct known_errors *known);
+/* At the position of the update: whether the new version writes an error, now or for a row that it still
+ * holds, that the old one may have written. It finishes the course's task, whose rows must be discarded. */
+bool known_errors_may_repeat(struct known_errors *known);

@@ -168,8 +168,13 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         (rewinds || renews || needs_snapshot || checkpoint->time_ms == 0)) {
         return app->crashed_ms;
     }
+    if (runner->news.status.defers_errors && run->migration.diff.kept == 0 &&
+        runner->transition.drain.outputs == 0 && checkpoint->snapshot_ms == checkpoint->time_ms) {
+        return checkpoint->time_ms + 1; /* it emits them, since its snapshot may not be used */
+    }
     needs_snapshot |=
-        has_closed_results && task_needs_snapshots(old->plan, runner->task->server->snapshot_ms);
+        has_closed_results && ((rewinds && runner->transition.errors.all != 0) ||
+                               task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
     return needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms ? checkpoint->time_ms
                                                                            : 0;
 }
@@ -269,44 +274,21 @@ static bool drain_first(struct run *run)
     return runner->drain_state == DRAIN_DONE;
 }
 
-/* Checks for repeats and drains. Without the drain, buffered rows may be late in the rebuild, whose errors
- * must then be written. A rerun of the old version leaves out the known ones, or else their repeat is
- * reported. False: this run must end. */
+/* Checks for repeats, drains, and plans for the errors of the rebuild. False: this run must end. */
 static bool end_old_version(struct run *run, bool rewinds, bool has_closed_results)
 {
     struct migration *m = &run->migration;
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
-    const uint32_t rejecting = transition->rejecting; /* either step may clear the transition */
-    const struct error_outputs errors = transition->errors;
+    const struct transition planned = *transition; /* either step may clear it */
     if (!check_repeats(run) || (transition->drain.outputs != 0 && !drain_first(run))) {
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));
-    rerun_check_drain(run->runner);
-    if (!rewinds || (rejecting & ~drained) == 0 || errors.all == 0) {
-        return true;
-    }
-    uint32_t written = errors.all & ~errors.kept;
-    for (size_t i = 0; i < plan->output_count; i++) {
-        if (written >> i & 1) { /* so that plan_diff_isolate() does not cut it off */
-            m->diff.streams[plan->outputs[i].stream] = SIZE_MAX;
-        }
-    }
-    m->rerun.is_due = true;
-    m->rerun.options.outputs = errors.plain & ~drained;
-    m->rerun.options.defers = errors.all != errors.plain;
-    bool compares =
-        m->has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms && rerun_prepare(run);
-    if (compares
-            ? !repeats_are_ruled_out(run, written & ~errors.plain & ~drained)
-            : errors.kept != 0 || errors.reach_kept_state || !repeats_are_ruled_out(run, written)) {
-        repeats_report(run->runner, "the update may write earlier errors again");
-    }
-    return true;
+    return !rewinds || (drained != 0 && !planned.rewinds) || rerun_plan(run, &planned);
 }
 
 bool migration_plan(struct run *run, struct position *position)
@@ -314,7 +296,7 @@ bool migration_plan(struct run *run, struct position *position)
     struct migration *m = &run->migration;
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     struct transition *transition = &run->runner->transition;
-    bool has_state = run->text.plan->has_state;
+    bool needs_old = run->text.plan->has_state || run->runner->news.status.defers_errors;
     bool may_drain =
         run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
     bool may_be_ahead = run->runner->view.app.crashed_ms > checkpoint->time_ms ||
@@ -324,7 +306,7 @@ bool migration_plan(struct run *run, struct position *position)
         checkpoint->text_sum != 0 ||
         (checkpoint->time_ms == 0 && run->runner->news.status.ahead_version != 0);
     *transition = (struct transition){0};
-    if (has_old_version && (has_state || may_drain || may_be_ahead) &&
+    if (has_old_version && (needs_old || may_drain || may_be_ahead) &&
         !compare_texts(run, checkpoint)) {
         return false;
     }
@@ -332,7 +314,7 @@ bool migration_plan(struct run *run, struct position *position)
         !repeats_check_interruptions(run, common_outputs_of(run))) {
         return false;
     }
-    if (!has_state && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
+    if (!needs_old && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
         migration_release(m);
     }
     if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
@@ -352,6 +334,9 @@ bool migration_plan(struct run *run, struct position *position)
     }
     if (!end_old_version(run, rewinds, has_closed_results)) {
         return false;
+    }
+    if (m->is_dry_run) {
+        return true;
     }
     bool is_drained = transition->drain.outputs != 0;
     if (is_drained && !transition->rewinds) {
@@ -520,6 +505,9 @@ bool migration_start(struct run *run)
     if (m->is_recovery || m->is_replay) {
         return true;
     }
+    if (m->is_dry_run && !m->has_snapshot) {
+        return rerun_start(run);
+    }
     if (m->has_snapshot) {
         m->task = task_new(m->old.plan, &run->runner->task->server->limits, NULL, NULL);
         if (m->task && !run_read_snapshot(run, m->task, restore_old)) {
@@ -528,7 +516,7 @@ bool migration_start(struct run *run)
         if (m->task && migration_must_replan(run->runner, m->old.plan)) {
             return false;
         }
-        if (!m->task || (m->reads_input && (!find_closed_results(run) || !rerun_start(run)))) {
+        if (!m->task || (m->reads_input && !find_closed_results(run))) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
@@ -537,7 +525,8 @@ bool migration_start(struct run *run)
             !repeats_allowed(run, "shared state needs records that were drained before")) {
             return false;
         }
-        if (run->runner->transition.drain.defers_errors && !rerun_drain(run)) {
+        if (!rerun_start(run) ||
+            (run->runner->transition.drain.defers_errors && !m->is_dry_run && !rerun_drain(run))) {
             return false;
         }
         plan_diff_inherit(&m->diff);
@@ -569,13 +558,14 @@ static void finish_recovery(struct run *run, int64_t position_ms)
 bool migration_continues(struct run *run, int64_t position_ms)
 {
     struct migration *m = &run->migration;
-    rerun_check(run);
     m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
                         run->runner->transition.drain.outputs == 0;
     if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
         return true;
     }
-    if (m->is_replay) {
+    if (m->is_dry_run) {
+        rerun_end_dry_run(run);
+    } else if (m->is_replay) {
         replay_finish(run);
     } else if (m->is_recovery) {
         finish_recovery(run, position_ms);

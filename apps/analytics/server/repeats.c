@@ -52,26 +52,6 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
                      forecast_repeats_from(run->text.plan, &run->text.body.handover, stored));
 }
 
-static void raise_warning(struct runner *runner)
-{
-    runner->news.status.may_repeat = true;
-    runner->warns_until_ms = 0;
-}
-
-void repeats_report(struct runner *runner, const char *cause)
-{
-    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
-          cause);
-    raise_warning(runner);
-}
-
-void repeats_report_lost_errors(struct runner *runner, const char *cause)
-{
-    trace(TRACE_WARNING, "sql", "%s: %s, so results of error_stream may lack errors", runner->label,
-          cause);
-    raise_warning(runner);
-}
-
 bool repeats_allowed(struct run *run, const char *cause)
 {
     return repeats_allowed_in(run, UINT32_MAX, cause);
@@ -86,8 +66,17 @@ bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
         runner->hold[0] = '\0';
         return true;
     }
+    return repeats_are_accepted(run, cause);
+}
+
+bool repeats_are_accepted(struct run *run, const char *cause)
+{
+    struct runner *runner = run->runner;
     if (runner->accepts_repeats || input_may_expire(run)) {
-        repeats_report(runner, cause);
+        trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
+              runner->label, cause);
+        runner->news.status.may_repeat = true;
+        runner->warns_until_ms = 0;
         runner->hold[0] = '\0';
         return true;
     }

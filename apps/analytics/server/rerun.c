@@ -1,8 +1,10 @@
-/* Runs the old version again without output, to find its errors for a migration (docs/decisions/0169). */
+/* Gives the outputs of errors those that an update causes. To find them it runs the old version again, and
+ * the rebuild once before, both without output (docs/decisions/0169). */
 #include <stdio.h>
 
 #include "apps/analytics/server/run.h"
 #include "base/cleanup.h"
+#include "base/trace.h"
 
 static void discard_rows(void *context, size_t stream, const struct batch *rows)
 {
@@ -72,8 +74,7 @@ bool rerun_drain(struct run *run)
     if (is_good) {
         task_refeed(task);
         errors_set_judge(task_errors(task), defer_in_course, run->course);
-        drain_operators(text.plan, run->runner->transition.drain.closes);
-        task_settle(task, INT64_MIN);
+        drain_task(task, text.plan, &run->runner->transition.drain);
     }
     if (is_good && task_failure(task)) {
         run->error.status = WEIR_UNAVAILABLE;
@@ -85,45 +86,106 @@ bool rerun_drain(struct run *run)
     return is_good;
 }
 
-void rerun_check_drain(struct runner *runner)
-{
-    const struct transition *transition = &runner->transition;
-    if (transition->drain.outputs != 0 && !transition->drain.defers_errors &&
-        transition->errors.reach_kept_state && runner->drain_errors > 0) {
-        repeats_report_lost_errors(runner, "kept state does not get the errors of the drain");
-    }
-}
-
-bool rerun_prepare(struct run *run)
+/* Gives migration.rerun its task, if the old version can run beside the new one. False: run.error. */
+static bool prepare_comparison(struct run *run)
 {
     struct rerun *rerun = &run->migration.rerun;
+    struct weir_error error = {0};
     if (layout_tasks(&run->runner->view.app.layout) > 1) {
-        return false; /* compute tasks get rows of the new plan, and no records */
+        return true; /* compute tasks get rows of the new plan, and no records */
     }
-    struct task *task = load_old(run, &rerun->text, &(struct weir_error){0});
-    if (!task || !known_errors_can_compare(task, rerun->text.plan, run->text.plan)) {
-        task_free(task);
+    struct task *task = load_old(run, &rerun->text, &error);
+    if (!task && run_is_transient(error.status)) {
+        run->error = error;
         return false;
     }
-    rerun->options.task = task;
-    rerun->options.plan = rerun->text.plan;
+    if (task && known_errors_can_compare(task, rerun->text.plan, run->text.plan)) {
+        rerun->options.task = task;
+        rerun->options.plan = rerun->text.plan;
+    } else {
+        task_free(task);
+    }
     return true;
+}
+
+static void begin_dry_run(struct run *run, bool has_current_snapshot)
+{
+    struct migration *m = &run->migration;
+    trace(TRACE_INFO, "sql", "%s: checking whether the update would repeat errors",
+          run->runner->label);
+    if (!has_current_snapshot) { /* then no error of the rewind is left out */
+        migration_release(m);
+        m->rerun = (struct rerun){.is_due = true, .options.rejecting = UINT32_MAX};
+    }
+    m->is_dry_run = m->reads_input = true;
+    m->time_ms = run->runner->news.status.checkpoint.time_ms;
+}
+
+/* Errors that may be known already are written only after a dry run has ruled that out, or with consent. */
+static bool guard_errors(struct run *run, const struct error_outputs *errors)
+{
+    const struct migration *m = &run->migration;
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    const struct dry_run *last = &run->runner->dry_run;
+    bool is_current = m->has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms;
+    bool has_run =
+        last->time_ms == checkpoint->time_ms && last->snapshot_ms == checkpoint->snapshot_ms;
+    bool is_harmless = !errors->reach_kept_state && repeats_are_ruled_out(run, errors->existing);
+    if (!is_harmless && has_run && last->may_repeat &&
+        !repeats_are_accepted(run, "the update may write earlier errors again")) {
+        return false;
+    }
+    if (is_current && !prepare_comparison(run)) {
+        return false;
+    }
+    if (!is_harmless && (!has_run || (last->has_compared && !m->rerun.options.task))) {
+        begin_dry_run(run, is_current);
+    }
+    return true;
+}
+
+bool rerun_plan(struct run *run, const struct transition *planned)
+{
+    struct migration *m = &run->migration;
+    struct known_errors_options *options = &m->rerun.options;
+    const struct plan *plan = run->text.plan;
+    const struct error_outputs *errors = &planned->errors;
+    const uint32_t drained = run->runner->transition.drain.outputs;
+    if (errors->all == 0) {
+        return true;
+    }
+    m->rerun.is_due = true;
+    options->rejecting = planned->rejecting & ~drained;
+    options->unwindowed = m->has_snapshot ? planned->unwindowed & ~drained : 0;
+    /* Only for rows that may be rejected do these outputs get new marks, and so take an earlier time. */
+    options->defers = errors->all != errors->plain || options->rejecting == 0;
+    for (size_t i = 0; !options->defers && i < plan->output_count; i++) {
+        if (errors->all >> i & 1) { /* so that plan_diff_isolate() does not cut it off */
+            m->diff.streams[plan->outputs[i].stream] = SIZE_MAX;
+        }
+    }
+    return (options->rejecting | options->unwindowed) == 0 || guard_errors(run, errors);
 }
 
 bool rerun_start(struct run *run)
 {
     struct rerun *rerun = &run->migration.rerun;
     rerun->known = rerun->is_due ? known_errors_new(run->course, &rerun->options) : NULL;
-    return rerun->known || !rerun->is_due;
+    if (rerun->is_due && !rerun->known) {
+        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        return false;
+    }
+    return true;
 }
 
-void rerun_check(struct run *run)
+void rerun_end_dry_run(struct run *run)
 {
-    struct rerun *rerun = &run->migration.rerun;
-    if (rerun->known && !rerun->is_reported && known_errors_may_repeat(rerun->known)) {
-        repeats_report(run->runner, "the update may write earlier errors again");
-        rerun->is_reported = true;
-    }
+    const struct rerun *rerun = &run->migration.rerun;
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    run->runner->dry_run = (struct dry_run){.time_ms = checkpoint->time_ms,
+                                            .snapshot_ms = checkpoint->snapshot_ms,
+                                            .has_compared = rerun->options.task != NULL,
+                                            .may_repeat = known_errors_may_repeat(rerun->known)};
 }
 
 void rerun_release(struct rerun *rerun)

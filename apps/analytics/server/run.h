@@ -7,7 +7,7 @@
  *     counts.c     its records and errors
  *     migration.c  taking over the state of the version before
  *     repeats.c    waiting where that could repeat results
- *     rerun.c      finding the old version's errors again
+ *     rerun.c      the errors of an update
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
 #pragma once
@@ -48,6 +48,13 @@ void profile_refresh(const struct app_text *text, struct weir_client *client,
 
 enum drain_state { DRAIN_NONE, DRAIN_DUE, DRAIN_DONE, DRAIN_FAILED };
 
+/* What a rebuild without output has shown about its errors. Zeroed, none has run. */
+struct dry_run {
+    int64_t time_ms, snapshot_ms; /* of the checkpoint for which it holds */
+    bool has_compared;            /* the old version ran beside it */
+    bool may_repeat;
+};
+
 /* What lasts from one run to the next. */
 struct runner {
     struct task_thread *task;
@@ -74,7 +81,8 @@ struct runner {
     uint32_t quiet_outputs;  /* bits: only a drain has written to them beyond the checkpoint */
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
-    uint32_t pruned;         /* snapshots before this generation were deleted */
+    struct dry_run dry_run;
+    uint32_t pruned; /* snapshots before this generation were deleted */
 };
 
 struct tenancy {
@@ -87,8 +95,7 @@ struct tenancy {
 };
 
 struct rerun {
-    bool is_due; /* the rebuild may cause errors that an output must get */
-    bool is_reported;
+    bool is_due;                         /* the rebuild may cause errors that an output must get */
     struct known_errors_options options; /* owns the task */
     struct app_text text;                /* the old one again */
     struct known_errors *known;
@@ -103,6 +110,7 @@ struct migration {
     bool has_snapshot;      /* of the old text, and needs it */
     bool is_recovery;       /* see runner.recovers_version: then only `time_ms` is set */
     bool is_replay;         /* of the drain at `time_ms`, also in place of a recovery */
+    bool is_dry_run;        /* it writes and stores nothing, and sets runner.dry_run */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
     uint32_t old_version;
     struct app_text old;
@@ -165,8 +173,9 @@ enum weir_status run_check_retained(const struct run *run, struct weir_error *er
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
-/* Before any snapshot is read or written: reports it if the run will lose or repeat the errors that wait in one. */
-void run_check_deferred(struct run *run);
+/* Before any snapshot is read or written: losing or repeating the errors that wait in one needs consent.
+ * False: as repeats_allowed(). */
+NODISCARD bool run_check_deferred(struct run *run);
 /* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has
  * been dropped from the checkpoint. */
 bool run_restore(struct run *run);
@@ -180,6 +189,9 @@ bool run_write_snapshot(struct run *run,
 bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a `save` */
 /* At the position of the checkpoint: adds a snapshot to it, if one is due. */
 void run_snapshot(struct run *run);
+
+/* Whether a failure with this status may pass by itself. */
+bool run_is_transient(enum weir_status status);
 
 /* False: an output stream is missing, or a lookup failed for now, with run.error. */
 bool targets_exist(struct run *run);
@@ -214,10 +226,8 @@ NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
 /* Whether these outputs have no row that a rebuild could write again. */
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
-/* For a repeat that needs no consent: sets task_status.may_repeat. */
-void repeats_report(struct runner *runner, const char *cause);
-/* The same for errors of an update that an output may never get. */
-void repeats_report_lost_errors(struct runner *runner, const char *cause);
+/* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
+NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
@@ -227,17 +237,16 @@ void repeats_end_wait(struct runner *runner);
 /* Whether task_status.interruptions are harmless or accepted. False: as repeats_allowed(). */
 NODISCARD bool repeats_check_interruptions(struct run *run, struct common_outputs common);
 
-/* Gives migration.rerun its task. False: the old version cannot run beside the new one. */
-bool rerun_prepare(struct run *run);
+/* For a migration that rewinds, after any drain: sets migration.rerun, and may make this a dry run.
+ * `planned`: the transition before a drain was skipped. False: run.error, or as repeats_allowed(). */
+NODISCARD bool rerun_plan(struct run *run, const struct transition *planned);
 /* With drain.defers_errors: drains a copy of the old version, and defers its errors in the course's task.
  * False: run.error. */
 bool rerun_drain(struct run *run);
-/* After the drain: reports it if kept state needs its errors and they cannot be deferred. */
-void rerun_check_drain(struct runner *runner);
-/* After handover_close(). False: out of memory. */
+/* After any handover_close(). False: run.error. */
 bool rerun_start(struct run *run);
-/* At a position: reports it if the comparison has left a doubt. */
-void rerun_check(struct run *run);
+/* At the position of the update. The run must end. */
+void rerun_end_dry_run(struct run *run);
 void rerun_release(struct rerun *rerun);
 
 /* Of a migration, before migration_save(): the drains for the new version's checkpoint. */

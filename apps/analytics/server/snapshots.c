@@ -81,20 +81,22 @@ static bool has_own_snapshot(const struct run *run)
     return checkpoint->snapshot_ms != 0 && checkpoint->text_sum == run->text.sum;
 }
 
-void run_check_deferred(struct run *run)
+bool run_check_deferred(struct run *run)
 {
     struct task_status *status = &run->runner->news.status;
     status->defers_errors &= task_wants_errors(run->course->task);
-    if (!status->defers_errors || has_own_snapshot(run)) {
-        return;
+    if (!status->defers_errors || has_own_snapshot(run) ||
+        (run->migration.has_snapshot &&
+         status->checkpoint.snapshot_ms == status->checkpoint.time_ms)) {
+        return true;
     }
-    if (!run->migration.has_snapshot) {
-        repeats_report_lost_errors(run->runner,
-                                   "the snapshot with the errors of an update is lost or not used");
-        status->defers_errors = false;
-    } else if (status->checkpoint.snapshot_ms < status->checkpoint.time_ms) {
-        repeats_report(run->runner, "the errors of the previous update may be written again");
+    if (!repeats_are_accepted(
+            run,
+            "errors of an update wait in a snapshot that cannot be used, and may be lost or written again")) {
+        return false;
     }
+    status->defers_errors = run->migration.has_snapshot;
+    return true;
 }
 
 bool run_restore(struct run *run)
@@ -136,7 +138,9 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
     if (!runner->view.has_lease || (is_empty && !runner->view.is_settling)) {
         return false;
     }
-    if (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms) {
+    /* The checkpoint that passes deferred errors must no longer depend on their snapshot. */
+    if (runner->news.status.defers_errors ||
+        (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms)) {
         return checkpoint->snapshot_ms < checkpoint->time_ms &&
                (run->failed_snapshots == 0 || clock_steady_ms() >= run->snapshot_due_ms);
     }

@@ -4,13 +4,13 @@
 
 #include "apps/analytics/server/run.h"
 
-/* A lasting error is left to the producer that opens the stream. */
-static bool is_transient(enum weir_status status)
+bool run_is_transient(enum weir_status status)
 {
     return status != WEIR_OK && status != WEIR_NOT_FOUND && status != WEIR_INVALID &&
            status != WEIR_DENIED && status != WEIR_TOO_LARGE;
 }
 
+/* Callers leave a lasting error to the producer that opens the stream. */
 static enum weir_status look_up_target(const struct run *run, struct bytes target,
                                        struct weir_error *error)
 {
@@ -42,7 +42,7 @@ bool targets_exist(struct run *run)
     for (size_t i = 0; i < run->text.plan->output_count; i++) {
         struct weir_error error = {0};
         enum weir_status status = look_up_target(run, run->text.plan->outputs[i].target, &error);
-        if (status == WEIR_NOT_FOUND || is_transient(status)) {
+        if (status == WEIR_NOT_FOUND || run_is_transient(status)) {
             run->error = error;
             return false;
         }
@@ -71,13 +71,13 @@ bool targets_to_skip(struct run *run, uint32_t *out)
         dropped = outputs_only_in(plan, next.plan);
     }
     text_release(&next);
-    for (size_t i = 0; i < plan->output_count && !is_transient(status); i++) {
+    for (size_t i = 0; i < plan->output_count && !run_is_transient(status); i++) {
         if (dropped >> i & 1) {
             status = look_up_target(run, plan->outputs[i].target, &error);
             *out |= status == WEIR_NOT_FOUND ? 1U << i : 0;
         }
     }
-    if (is_transient(status)) {
+    if (run_is_transient(status)) {
         run->error = error;
         return false;
     }

@@ -215,7 +215,9 @@ static bool on_start(void *context, struct course *course)
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
         return false;
     }
-    run_check_deferred(run);
+    if (!run->migration.is_dry_run && !run_check_deferred(run)) {
+        return false;
+    }
     if (run->migration.time_ms != 0 && !migration_start(run)) {
         return false;
     }
@@ -230,7 +232,7 @@ static bool on_start(void *context, struct course *course)
         !tally_begin(run)) {
         return false;
     }
-    if (!run->migration.is_recovery && !run->migration.is_replay) {
+    if (!run->migration.is_recovery && !run->migration.is_replay && !run->migration.is_dry_run) {
         repeats_end_wait(run->runner);
     }
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
@@ -379,6 +381,7 @@ static bool set_position(struct run *run, struct live_options *options)
         }
     }
     replay_plan(run, &position);
+    options->skipped_outputs |= run->migration.is_dry_run ? UINT32_MAX : 0;
     options->resume_ms = position.time_ms;
     options->from_ms = position.from_ms;
     options->attempts = checkpoint->attempts;
@@ -517,8 +520,7 @@ static uint32_t run_once(struct runner *runner)
     if (is_trouble) {
         worker_suspect(task->server->process, ALL_TASKS, "scratch-directory");
     }
-    bool is_rejected =
-        why == WEIR_INVALID || why == WEIR_NOT_FOUND || why == WEIR_DENIED || why == WEIR_TOO_LARGE;
+    bool is_rejected = why != WEIR_OK && !run_is_transient(why);
     runner->rejections += is_rejected;
     if (run.is_held) { /* the old version gets another attempt */
         runner->has_tried_recovery = runner->stops_at_checkpoint = false;

@@ -244,7 +244,7 @@ static struct bytes partition_key(struct aggregation *g, size_t row)
 struct flow_fault group_write(struct aggregation *g, const struct group *group, int64_t time,
                               size_t row)
 {
-    struct flow_fault report = {.at = g->op, .batch = g->out, .row = row};
+    struct flow_fault report = {.at = g->op, .batch = g->out, .row = row, .is_result = true};
     struct column *column = &g->out->columns[COLUMN_FIRST];
     for (size_t i = 0; i < g->terms->count; i++, column++) {
         column->cells[row] = group->cells[i];

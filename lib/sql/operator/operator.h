@@ -39,6 +39,7 @@ struct flow_fault {
     int64_t late_ms;  /* LATE_ROW: by how much; 0: it is not said */
     int64_t ahead_ms; /* INVALID_ARGUMENT: its time is so far in the future */
     bool lacks_time;  /* INVALID_ARGUMENT: what should be its time is NULL, or no time */
+    bool is_result;   /* the row is a group's result, and no input of `at` */
 };
 
 /* For a process that runs several applications. Both may block, or fail the flow. */
@@ -197,7 +198,7 @@ struct op {
     struct op_sum columns;    /* what the projection of a SELECT computes */
     bool gives_window_starts; /* the time that it sets is that of its GROUP BY */
     bool is_union;            /* its SELECT has another one beside it */
-    size_t number;            /* for whoever walks the operators */
+    size_t number;            /* its index in a finished plan */
     const struct type *types; /* of the rows that come in, for the error stream; NULL: unknown */
     size_t width;
     size_t retraction; /* the column that marks retractions among them; 0: none */

@@ -109,7 +109,13 @@ static void push(struct errors *errors, int64_t time, const char *name, struct b
 {
     struct entry *entry = arena_take(&errors->texts, sizeof(*entry));
     if (entry) {
-        const struct error_row row = {time, time, errors->place, name, pump, message, data};
+        const struct error_row row = {.time = time,
+                                      .data_time = time,
+                                      .place = errors->place,
+                                      .name = name,
+                                      .pump = pump,
+                                      .message = message,
+                                      .data = data};
         *entry = (struct entry){errors->first, errors->count++, row};
         errors->first = entry;
     }
@@ -266,7 +272,11 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
                                         text, values[0] ? ": " : "", values);
     push(errors, time, name, message, row_text(&errors->texts, fault), fault->at->pump);
     if (!errors->texts.failed) {
-        errors->first->row.data_time = data_time;
+        struct error_row *row = &errors->first->row;
+        row->data_time = data_time;
+        row->at = fault->at;
+        row->is_result = fault->is_result;
+        row->is_overdue = fault->at->flow->is_overdue;
     }
 }
 

@@ -20,6 +20,8 @@ struct error_row {
     uint32_t place; /* how many rows its record had given, where they come one by one */
     const char *name, *pump;
     struct bytes message, data; /* data in hexadecimal */
+    const struct op *at;        /* that has raised it; NULL: none has, or the error was deferred */
+    bool is_result, is_overdue; /* as in flow_fault and flow */
 };
 
 struct errors;

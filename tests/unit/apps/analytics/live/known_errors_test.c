@@ -131,11 +131,14 @@ static bool migrate(struct world *w, const char *before, const char *after, int 
     const struct known_errors_options options = {
         .task = task_new(again, &(struct task_limits){0}, discard_rows, NULL),
         .plan = again,
-        .outputs = 1,
+        .rejecting = 2,
         .defers = again->output_count > 2};
     assert_true(known_errors_can_compare(options.task, again, diff.after.plan));
     begin(w, diff.after.plan, FIRST_MS + from * STEP_MS);
-    w->course.closed.time_ms = UPDATE_MS;
+    w->course.closed = (struct closed_results){
+        .time_ms = UPDATE_MS,
+        .count = 1,
+        .outputs = {{.stream = diff.after.plan->outputs[0].stream, .until_ms = TIME_NEVER}}};
     struct known_errors *known = known_errors_new(&w->course, &options);
     diff.streams[diff.after.plan->outputs[0].stream] = SIZE_MAX;
     plan_diff_isolate(&diff);
