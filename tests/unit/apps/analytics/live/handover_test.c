@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "apps/analytics/live/course.h"
+#include "apps/analytics/live/known_errors.h"
 #include "tests/support/test.h"
 #include "tests/unit/apps/analytics/live/handover_texts.h"
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
@@ -226,8 +226,10 @@ static void drain_old(struct world *w, struct text text, const struct buf *state
 
 /* Replaces the old version's `state` by the new one's. */
 static void migrate(struct world *w, const struct handover_update *change,
-                    const struct drain *drain, struct text after, size_t stop, struct buf *state)
+                    const struct transition *transition, struct text after, size_t stop,
+                    struct buf *state)
 {
+    const struct drain *drain = &transition->drain;
     struct plan_diff diff = {.before.plan = change->before, .after.plan = change->after};
     struct reader in = reader_of(buf_bytes(state));
     struct buf marks = {0};
@@ -241,12 +243,16 @@ static void migrate(struct world *w, const struct handover_update *change,
     course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
     begin_course(w, &course, change->after);
     assert_true(handover_close(change, drain, last_ms, &course.closed));
+    const struct known_errors_options options = {.rejecting =
+                                                     transition->rejecting & ~drain->outputs};
+    assert_non_null(known_errors_new(&course, &options));
     plan_diff_isolate(&diff);
     feed(w, &course, 0, stop);
     course_empty(&course, drain, &diff, unused);
     state->size = 0;
     const struct task_migration migration = {&diff, old, change->now_ms, change->now_ms};
     assert_true(course_migrate(&course, &migration, buf_bytes(&marks), write_state, state));
+    known_errors_free(course.known);
     course_release(&course);
     task_free(old);
     task_free(unused_task);
@@ -288,7 +294,7 @@ static const struct world *update_with_state(struct text before, struct text aft
     end_course(&course);
     drain_old(&w, before, &state, &transition.drain);
     w.handover = new.handover;
-    migrate(&w, &change, &transition.drain, after, stop, &state);
+    migrate(&w, &change, &transition, after, stop, &state);
     restore_course(&w, &course, after, &state);
     feed(&w, &course, stop, stop + rng_below(&rng, 50));
     end_course(&course); /* a crash */
