@@ -10,9 +10,8 @@ import time
 
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # For LD_PRELOAD. The program `faketime` fails if a killed process with the same ID has left its semaphore in /dev/shm.
-FAKETIME = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/faketime/libfaketime.so.1"
-# ThreadSanitizer reports the other build when two threads read a changed clock file.
-FAKETIME_THREADED = FAKETIME.replace(".so", "MT.so")
+# The build without MT has a race in programs with threads.
+FAKETIME = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/faketime/libfaketimeMT.so.1"
 LOCAL = os.path.join(TREE, "deploy", "local", "weir-local")
 VENV = os.path.join(TREE, "build", "venv")
 TOOLS = os.path.join(TREE, "build", "tools", "bin")

@@ -11,7 +11,7 @@ import threading
 import time
 
 from . import power
-from .base import FAKETIME_THREADED, TREE, Failed, wait_until
+from .base import FAKETIME, TREE, Failed, wait_until
 from .cluster import Cluster
 from .network import Network, address, kind_of, number, run
 from .retries import attempt, is_tolerated
@@ -200,7 +200,7 @@ class World(Cluster):
     def own_clock(self, name):
         """From NAME's next start, set_clock() has an effect."""
         self.set_clock(name, "+0")
-        self.environment(name, LD_PRELOAD=FAKETIME_THREADED, FAKETIME_TIMESTAMP_FILE=os.path.join(self.dir, name, "clock"),
+        self.environment(name, LD_PRELOAD=FAKETIME, FAKETIME_TIMESTAMP_FILE=os.path.join(self.dir, name, "clock"),
                          FAKETIME_DONT_FAKE_MONOTONIC="1", DONT_FAKE_MONOTONIC="1", FAKETIME_CACHE_DURATION="1")
 
     def set_clock(self, name, text):

@@ -33,7 +33,7 @@ import time
 import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Cluster, Failed, Skipped, alone, arguments_of, expect, not_installed, run_all, wait_until, with_modules
+from cluster import FAKETIME, Cluster, Failed, Skipped, alone, arguments_of, expect, not_installed, run_all, wait_until, with_modules
 from objects import FORMATS, rows_of
 from tools import tool
 from way import Way
@@ -43,7 +43,6 @@ KEY, SECRET = "GK" + "01234567" * 3, "0123456789abcdef" * 4
 SERVERS = []  # not empty: they are killed, too
 SKEWED = []  # not empty: the workers' clocks are wrong
 DELIVERIES = {"plain": ("--interval", "0ms"), "parts": ("--interval", "300ms", "--compression", "gzip", "--partition", "k=.k")}
-FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 PROGRAMS = {"garage": "garage", "minio": "minio", "seaweedfs": "weed"}  # of the S3 stores
 
 
@@ -234,7 +233,7 @@ class Workers(threading.Thread):
 
     def begin(self, number):
         home = os.path.join(self.cluster.dir, f"delivery-{number}")
-        clock = {"LD_PRELOAD": FAKETIME[0], "FAKETIME": "+1h" if number == 1 else "-1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        clock = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+1h" if number == 1 else "-1h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
                  "DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"} if SKEWED else {}
         with open(os.path.join(home, "log"), "ab") as log:
             self.processes[number] = subprocess.Popen([os.path.join(self.cluster.bin, "weir-delivery"), "--config", os.path.join(home, "config")],
@@ -288,11 +287,11 @@ def put_lines(cluster, first, goes_on):
 @contextlib.contextmanager
 def old_cluster(bin_dir):
     """Its certificates are valid since two hours ago."""
-    expect(FAKETIME or not SKEWED, not_installed("faketime"))
+    expect(os.path.exists(FAKETIME) or not SKEWED, not_installed("faketime"))
     with tempfile.TemporaryDirectory() as shim:
         if SKEWED:
             with open(os.path.join(shim, "openssl"), "w", encoding="utf-8") as file:
-                file.write(f'#!/bin/sh\nLD_PRELOAD={FAKETIME[0]} FAKETIME=-2h exec {shutil.which("openssl")} "$@"\n')
+                file.write(f'#!/bin/sh\nLD_PRELOAD={FAKETIME} FAKETIME=-2h exec {shutil.which("openssl")} "$@"\n')
             os.chmod(file.name, 0o755)
         with unittest.mock.patch.dict(os.environ, PATH=f"{shim}:{os.environ['PATH']}"), \
                 Cluster(bin_dir, controllers=3 if SERVERS else 1, deliveries=WORKERS) as cluster:

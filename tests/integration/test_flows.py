@@ -1,5 +1,4 @@
 """Health names the flows that stand still or lose data, and no others. Each test has many flows, so that they share the waiting."""
-import glob
 import json
 import os
 import re
@@ -11,6 +10,7 @@ from console_client import Browser
 from health import make_kcl_application
 
 from harness import ACCOUNT, policy, wait_for, wait_until
+from harness.base import FAKETIME
 
 
 def states_in(report):
@@ -231,7 +231,7 @@ def test_data_that_expires_unread(rig, monkeypatch):
     rig.queue("short", MessageRetentionPeriod="3600")
     rig.queue("long", MessageRetentionPeriod=str(30 * 3600))
     cluster.local("down")
-    for name, value in {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": "+26h",
+    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+26h",
                         "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
         monkeypatch.setenv(name, value)
     cluster.local("up")

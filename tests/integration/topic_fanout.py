@@ -188,7 +188,7 @@ def retention_ends(t):
     t.wait_for_metric("cursors", 2)
     t.cluster.local("term", WORKER)
     ahead = datetime.timedelta(days=1, seconds=-12)
-    clock = {"LD_PRELOAD": FAKETIME.replace(".so", "MT.so"), "FAKETIME": f"+{ahead.seconds}", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+    clock = {"LD_PRELOAD": FAKETIME, "FAKETIME": f"+{ahead.seconds}", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
              "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
     expect(os.path.exists(clock["LD_PRELOAD"]), not_installed("faketime", "--tests"))
     with mock.patch.dict(os.environ, clock):

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster(controllers=1, deliveries=2, analysts=2, archiv
 
 YIELDS, RETURNS = "leaving work to other workers", "taking all work again"
 MOUNT = "/proc/self/cwd/mount"  # another directory for each worker, as on separate machines
-A_DAY_AHEAD = {"LD_PRELOAD": FAKETIME.replace(".so", "MT.so"), "FAKETIME": "+25h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+A_DAY_AHEAD = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+25h", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
                "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
 SQL = """CREATE INPUT s (n BIGINT, w VARCHAR(2000)) FROM STREAM '{0}' FORMAT JSON START AT TRIM_HORIZON;
 CREATE STREAM o (n BIGINT, w VARCHAR(8));
