@@ -163,11 +163,13 @@ def test_a_full_stream_is_replaced(delivery, rig, cluster):
 
 def test_delivery_goes_on_if_no_stream_can_be_created(delivery, rig, cluster):
     delivery.stuck = None
-    rig.deliver(delivery.name, [], *delivery.options, *PARTITIONED)
+    cluster.create(delivery.name, shards=1)
+    cluster.wait_in_sync(delivery.name)
     cluster.local("kill", "broker-3")
     try:
         wait_for("the failover", 60, lambda: cluster.run("weirctl", "stream", "create", unique("probe"), check=False).returncode)
         rig.put(delivery.name, RECORDS)
+        rig.ctl("create", delivery.name, "--stream", delivery.name, "--interval", "500ms", "--error-prefix", "errors/", *delivery.options, *PARTITIONED)
         rig.waits(delivery.name, "cannot store the function's results")
         assert (delivery.counted(), delivery.ids()) == (2, [1, 2])
         delivery.health_says("without storing")

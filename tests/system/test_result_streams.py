@@ -1,14 +1,15 @@
 """The internal streams with the results of functions, beside quotas, keys, the archive, restores and time."""
 import os
 import shutil
+import time
 
 import pytest
-from test_late_keys import RECORDS, Delivery
+from test_late_keys import PARTITIONED, RECORDS, Delivery
 
 from delivery_trouble import Rig
-from harness import wait_for
+from harness import unique, wait_for
 from harness.results import result_streams
-from harness.base import FAKETIME
+from harness.base import FAKETIME, expect_throughout
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, archivists=1)
 
@@ -106,3 +107,43 @@ def test_a_source_that_is_kept_forever(delivery, cluster):
     cluster.run("weirctl", "stream", "retention", delivery.name, "forever")
     deliver_one(delivery)
     wait_for_generations(cluster, 1)
+
+
+def test_the_first_batch_needs_only_two_brokers(delivery, rig, cluster):
+    rig.ctl("update", delivery.name, *PARTITIONED)
+    time.sleep(8)  # the shard is leased and idle
+    cluster.local("kill", "broker-3")
+    try:
+        wait_for("the failover", 60,
+                 lambda: "2 are alive" in cluster.run("weirctl", "stream", "create", unique("probe"), "--timeout", "2s", check=False).stderr)
+        delivery.stuck = "raw/data/"
+        rig.put(delivery.name, RECORDS)
+        wait_for("an upload", 90, delivery.ids)
+        delivery.keys[1] = "c"
+        delivery.repeat()
+        assert delivery.ids() == [1, 2]
+    finally:
+        cluster.local("start", "broker-3")
+
+
+def test_full_disks_hold_a_batch_for_half_of_its_retention(delivery, rig, cluster, monkeypatch):
+    def reserve(size):
+        for number in 1, 2, 3:
+            cluster.configure(f"broker-{number}", f"disk-reserve = {size}")
+
+    deliver_one(delivery)
+    cluster.local("term", "delivery-1")
+    rig.put(delivery.name, RECORDS[1:])
+    try:
+        reserve("1000TiB")
+        cluster.local("start", "delivery-1")
+        delivery.health_says("cannot store the function's results")
+        expect_throughout(75, lambda: delivery.ids() == [1], "the batch does not wait")
+        with monkeypatch.context() as patch:
+            for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+13h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+                patch.setenv(key, value)
+            rig.kill_worker()
+        wait_for("the batch goes on", 150, lambda: delivery.ids() == [1, 2])
+    finally:
+        reserve("64MiB")
+        cluster.local("restart", "delivery-1")

@@ -247,15 +247,8 @@ static bool table_waits_for_backup(struct transfer *t)
         has_errors = has_errors || group_is_in(&t->bundle->groups[i], WINDOW_ERRORS);
     }
     const struct spec *spec = &t->plan->spec;
-    if (!has_errors || spec->function[0] == '\0' || spec->table[0] == '\0' ||
-        spec->backup[0] != '\0') {
-        return false;
-    }
-    struct place *place =
-        place_of(&(struct sending){t, t->sink, t->plan}, PLACE_MAIN, &(struct error){0});
-    bool waits = place != NULL && !target_has_objects(place->target.type);
-    place_drop(place);
-    return waits;
+    return has_errors && spec->function[0] != '\0' && spec->table[0] != '\0' &&
+           spec->backup[0] == '\0' && !keeps_objects(&(struct sending){t, t->sink, t->plan});
 }
 
 /* W12. False: stopped. */
@@ -272,8 +265,11 @@ static bool note_results(struct course *c)
         note->function = t->is_repeated ? WINDOW_OLD_RESULTS : WINDOW_SAME_RESULTS;
     }
     if (note->function != WINDOW_NO_FUNCTION && !window_has_results(&note->results)) {
-        bool is_stored = !table_waits_for_backup(t) &&
-                         results_store(c->lane, checksum_of_input(c), t->bundle, &note->results);
+        bool is_exact =
+            t->plan->spec.table[0] != '\0' || keeps_objects(&(struct sending){t, t->sink, t->plan});
+        bool is_stored =
+            !table_waits_for_backup(t) &&
+            results_store(c->lane, checksum_of_input(c), t->bundle, is_exact, &note->results);
         if (!is_stored) {
             note_unstored(note);
         }

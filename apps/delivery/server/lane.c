@@ -196,6 +196,14 @@ static void *run(void *context)
             !atomic_load(&lane->stop)) {
             check_last_commit(lane, sink);
         }
+        if (lane->newest->spec.function[0] != '\0' &&
+            clock_steady_ms() >= lane->results.prepare_ms && !lane->window.open.again &&
+            !lane->window.ended && !atomic_load(&lane->stop)) {
+            lane->results.prepare_ms = clock_steady_ms() + LOOK_MS; /* if it fails */
+            (void)pthread_mutex_unlock(&lane->lock);
+            results_prepare(lane);
+            (void)pthread_mutex_lock(&lane->lock);
+        }
         struct window_input input = {.type = WINDOW_TICK};
         struct window_effect effect = window_step(&lane->window, clock_steady_ms(), &input);
         while (effect.order != WINDOW_WAIT) {

@@ -20,6 +20,7 @@ enum {
     RESULTS_GENERATION_MS = 24 * 3600 * 1000,
     RESULTS_ABANDONED_HOURS = 7 * 24, /* a stream's replacement can fail for days */
     RESULTS_PATIENCE_MS = 60000,
+    RESULTS_PREPARE_MS = 600000,
     SWEEP_AGAIN_MS = 600000,
 };
 _Static_assert(sizeof(struct window_results) == SNAPSHOT_REF_BYTES,
@@ -105,8 +106,51 @@ static enum weir_status write_results(struct lane *lane, uint32_t input,
     return snapshot_writer_close(writer, &lane->results.last, error);
 }
 
-/* Waiting for longer could let the records expire, as when the brokers' disks are full. */
-bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundle,
+void results_prepare(struct lane *lane)
+{
+    struct lane_results *results = &lane->results;
+    struct weir_error why = {0};
+    if (find_results_stream(lane, &why) != WEIR_OK) {
+        return;
+    }
+    const struct snapshot_owner owner = results_owner(lane);
+    struct snapshot_ref ref = {.generation = results->last.generation};
+    struct snapshot_writer *writer = NULL;
+    if (snapshot_writer_open(&owner, &ref, &writer, &why) != WEIR_OK) {
+        return;
+    }
+    results->prepare_ms = clock_steady_ms() + RESULTS_PREPARE_MS;
+    if (snapshot_writer_close(writer, &ref, &why) == WEIR_OK &&
+        ref.generation != results->last.generation) {
+        results->last = ref;
+        results->replace_ms = clock_unix_ms() + RESULTS_GENERATION_MS;
+    }
+}
+
+/* Whether the window's records have passed half of their retention. */
+static bool window_may_expire(const struct lane *lane)
+{
+    uint64_t now_ms = clock_unix_ms(), oldest_ms = now_ms;
+    for (size_t i = 0; i < lane->sent.count; i++) {
+        const struct group *group = &lane->sent.groups[i];
+        oldest_ms = min_u64(oldest_ms, group->records > 0 ? group->items[0].arrival_ms : now_ms);
+    }
+    struct weir_stream *source = NULL;
+    bool may_expire = weir_stream_describe_cached(
+                          lane->delivery->worker->client, weir_lease_stream(lane->lease), false,
+                          WORKER_CALL_MS, &source, &(struct weir_error){0}) == WEIR_OK &&
+                      2 * (now_ms - oldest_ms) >= (uint64_t)source->retention_hours * 3600 * 1000;
+    weir_stream_free(source);
+    return may_expire;
+}
+
+/* The shard has no usable stream and gets none, although the cluster may serve everything else. */
+static bool is_stream_refused(enum weir_status status)
+{
+    return status == WEIR_PLACEMENT || status == WEIR_DENIED || status == WEIR_LIMIT;
+}
+
+bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundle, bool is_exact,
                    struct window_results *out)
 {
     struct lane_results *results = &lane->results;
@@ -115,8 +159,9 @@ bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundl
     while (!atomic_load(&lane->stop) && clock_steady_ms() >= results->resume_ms) {
         struct weir_error why = {0};
         struct error error;
-        if (find_results_stream(lane, &why) == WEIR_OK &&
-            write_results(lane, input, bundle, &why) == WEIR_OK) {
+        enum weir_status status = find_results_stream(lane, &why);
+        status = status == WEIR_OK ? write_results(lane, input, bundle, &why) : status;
+        if (status == WEIR_OK) {
             snapshot_ref_encode(&results->last, out->ref);
             results->resume_ms = 0;
             retry_done(&retry, lane);
@@ -130,9 +175,12 @@ bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundl
             /* It may have no replicas, as after a restore, so the next attempt begins with a new one. */
             results->last.filled_kib = RESULTS_GENERATION_KIB;
         }
-        if (clock_steady_ms() < until_ms) {
-            (void)error_set(&error, STATUS_UNAVAILABLE, "cannot store the function's results: %s",
-                            why.text);
+        if (clock_steady_ms() < until_ms ||
+            (is_exact && !is_stream_refused(status) && !window_may_expire(lane))) {
+            (void)error_set(
+                &error, STATUS_UNAVAILABLE,
+                "cannot store the function's results, and waits so as not to repeat records: %s",
+                why.text);
             retry_wait(&retry, lane, NULL, error.text);
         } else {
             (void)error_set(

@@ -5,9 +5,11 @@
 
 #include "apps/delivery/server/worker.h"
 
-/* They count once the note has *out. False: the shard is lost, or the cluster has not taken them for a
- * minute, which is reported. */
-bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundle,
+/* Creates the shard's stream unless it has one: that needs three brokers, and writing only two. */
+void results_prepare(struct lane *lane);
+/* They count once the note has *out. False: the shard is lost, or the cluster does not take them and
+ * the wait has ended, which is reported. `is_exact`: the target is promised each record once. */
+bool results_store(struct lane *lane, uint32_t input, const struct bundle *bundle, bool is_exact,
                    struct window_results *out);
 /* Also restores lane->sent.filtered. *out is empty before, and the caller releases it in any case.
  * NOT_FOUND: they are gone, or are of other input. UNAVAILABLE: try again. */

@@ -10,8 +10,7 @@
 
 enum { GROUPS_A_HELPER = 8, HELPERS_MAX = 7 };
 
-/* Also when there is no target now: whoever waits for it sees what it is. */
-static bool keeps_objects(const struct sending *s)
+bool keeps_objects(const struct sending *s)
 {
     struct error error;
     struct place *place = place_of(s, PLACE_MAIN, &error);

@@ -112,6 +112,8 @@ void transfer_count_objects(struct transfer *transfer, uint64_t count, uint64_t 
 /* Of rows that were delivered: their members without a column go into the report. */
 void transfer_count_unmatched(struct transfer *transfer, const struct unmatched *unmatched);
 
+/* Of the main target. Also when there is none now: whoever waits for it sees what it is. */
+bool keeps_objects(const struct sending *s);
 bool group_is_in(const struct group *group, enum window_part part);
 /* Writes lines of errors, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,

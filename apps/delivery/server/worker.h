@@ -344,6 +344,7 @@ struct lane_results {
     uint64_t leased_ms;       /* steady */
     struct snapshot_ref last;
     uint64_t replace_ms; /* Unix: when its stream counts as full */
+    uint64_t prepare_ms; /* steady: when results_prepare() is due */
     uint32_t pruned;     /* generations before it are deleted */
     uint64_t resume_ms;  /* steady: storing has failed, and is not tried before; 0: it works */
 };
