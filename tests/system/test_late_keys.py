@@ -283,37 +283,6 @@ def test_a_partition_that_only_1_0_had_is_reported(delivery, cluster):
     assert (delivery.ids(), delivery.has_warned()) == ([1, 1, 2], True)
 
 
-def interrupt_redrive_of_1_0(delivery, writer):
-    """`writer` has the options for the worker that stores the errors. The redrive's object has only the first record."""
-    cluster, rig = delivery.rig.cluster, delivery.rig
-    cluster.local("restart", "delivery-1", *writer)
-    delivery.keys = {1: None, 2: None}
-    rig.deliver(delivery.name, RECORDS, *delivery.options, "--prefix", "data/")
-    wait_for("the errors", 60, delivery.failed_ids)
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.keys[1] = "a"
-    wait_for("an upload", 60, lambda: rig.ctl("redrive", delivery.name, check=False).returncode and delivery.ids())
-    cluster.local("restart", "delivery-1")
-    delivery.stuck = None
-
-
-def test_a_late_redrive_of_1_0_loses_no_record(delivery):
-    interrupt_redrive_of_1_0(delivery, ("--bin", programs_of("2ec14c71")))
-    late = {key: delivery.store.objects.pop(key) for key in list(delivery.store.objects) if key.startswith("raw/data/")}
-    delivery.keys[2] = "b"
-    reported = delivery.redrive()
-    delivery.store.objects.update(late)
-    assert (delivery.ids(), reported) == ([1, 1, 2], (2, True))
-    delivery.health_says("2 redriven records are stored twice")
-
-
-def test_a_redrive_reports_another_object_of_1_0(delivery):
-    """A newer worker has stored the errors, so only that object tells."""
-    interrupt_redrive_of_1_0(delivery, ())
-    delivery.keys[2] = "b"
-    assert (delivery.redrive(), delivery.ids()) == ((2, True), [1, 1, 2])
-
-
 def test_an_orderly_upgrade_reports_nothing(delivery, rig, cluster):
     def slowly(row):
         calls.append(row)

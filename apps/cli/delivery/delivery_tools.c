@@ -270,7 +270,7 @@ static int print_redriven(const struct program *program, const struct redrive_re
 {
     if (report->possibly_repeated > 0) {
         (void)fprintf(stderr, "weirctl: " REDRIVE_REPEATS_FORMAT "\n",
-                      (unsigned long long)report->possibly_repeated);
+                      (unsigned long long)report->possibly_repeated, report->repeat_cause);
     }
     if (report->trouble[0] != '\0') {
         return program_fail(program, WEIR_UNAVAILABLE,

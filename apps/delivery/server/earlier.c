@@ -2,9 +2,11 @@
  *
  * An object's name has the arrival time of the first record that the function has accepted, which may be
  * another in a repetition. The UUID after that time stays the same, so a listing finds the object. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/server/leftovers.h"
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -126,13 +128,23 @@ static enum status search_directory(struct name_search *search, const struct tar
     return objects_each(sink_objects(s->sink), target, &listing, error);
 }
 
-enum status read_earlier_object(struct sink *sink, const struct target *target,
-                                const struct object *object, struct buf *out, struct error *error)
+static enum status read_earlier_object(struct sink *sink, const struct target *target,
+                                       const struct object *object, struct buf *out,
+                                       struct error *error)
 {
     enum status status = objects_get(sink_objects(sink), target, object, out, error);
     return status != STATUS_OK && objects_lacks(sink_objects(sink), target, object)
                ? STATUS_NOT_FOUND
                : status;
+}
+
+static void note_leftover(struct transfer *t, struct bytes key, bool is_kept)
+{
+    (void)pthread_mutex_lock(&t->lock);
+    struct leftover *leftover = leftovers_add(t->leftovers, t->parcel.origin.shard, key);
+    CHECK(leftover != NULL); /* as in transfer_send() */
+    leftover->is_settled = is_kept;
+    (void)pthread_mutex_unlock(&t->lock);
 }
 
 /* The names of release 1.0 do not say which records an object has, so the bodies are compared. */
@@ -152,20 +164,23 @@ static enum status find_without_digest(const struct sending *s, const struct tar
     if (status == STATUS_OK && !bytes_equal(buf_bytes(&stored), object.body)) {
         status = error_set(error, STATUS_EXISTS, "an object of release 1.0 has other contents");
     }
+    bool is_redrive = s->transfer->lane == NULL;
+    if (is_redrive && status == STATUS_OK &&
+        !objects_lacks(sink_objects(s->sink), target, &object)) {
+        status = STATUS_EXISTS; /* an attempt in between may have used the new name */
+    }
+    if (is_redrive && (status == STATUS_OK || status == STATUS_EXISTS)) {
+        note_leftover(s->transfer, old.key, status == STATUS_OK);
+    }
     if (status != STATUS_OK) {
         out->size = 0;
     }
-    bool is_old = s->transfer->function == WINDOW_OLD_RESULTS,
-         is_redrive = s->transfer->lane == NULL;
-    if (status == STATUS_NOT_FOUND && is_old) {
-        return error_set(error, status, "%s",
-                         is_redrive ? "release 1.0 may have begun to redrive them"
-                                    : "a worker of release 1.0 left the batch unfinished");
+    if (status == STATUS_NOT_FOUND && s->transfer->function == WINDOW_OLD_RESULTS) {
+        return error_set(error, status, "a worker of release 1.0 left the batch unfinished");
     }
-    /* Every redrive asks, and S3 can deny the read of a missing object. */
-    bool is_absent =
-        status == STATUS_NOT_FOUND || (status == STATUS_DENIED && is_redrive && !is_old);
-    return is_absent ? STATUS_OK : status;
+    /* A redrive also lists the leftovers, and deletes those that it has not kept. */
+    bool is_handled = is_redrive && (status == STATUS_EXISTS || status == STATUS_DENIED);
+    return status == STATUS_NOT_FOUND || is_handled ? STATUS_OK : status;
 }
 
 enum status find_earlier_object(const struct sending *s, const struct target *target,
@@ -197,7 +212,9 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
 void transfer_warn_of_repeats(struct transfer *t, const char *why)
 {
     struct error warning;
-    atomic_store(&t->may_have_repeated, true);
+    (void)pthread_mutex_lock(&t->lock);
+    (void)snprintf(t->repeat_cause, sizeof(t->repeat_cause), "%s", why);
+    (void)pthread_mutex_unlock(&t->lock);
     (void)error_set(&warning, STATUS_UNCERTAIN,
                     "it goes on, but may have stored records twice (%s): %s", t->range, why);
     if (t->lane != NULL) {

@@ -3,6 +3,8 @@
  * weirctl has chosen. Names, ids and database marks follow from the error object, so a redrive that
  * is repeated after a crash writes the same once more. It has no lease and no note, so a function's
  * results lie beside the error object until that is marked. */
+#include "apps/delivery/server/redrive.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,43 +13,112 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/trace.h"
 #include "lib/delivery/name/name.h"
-#include "lib/delivery/name/pattern.h"
-
-#define DONE_EXTENSION ".redriven"
 
 enum {
-    TIME_TEXT_BYTES = 20,
     RESULTS_KEY_BYTES = NAME_BYTES_MAX + 1,
-    REDRIVE_PART = WINDOW_MOVES_MAX + 1, /* name_origin.part, which no window has */
+    LATE_FIRST_MS = 15000,
+    LATE_LAST_MS = 15 * 60000, /* S3 rejects a request whose signature is older */
 };
 
-struct redrive {
-    struct list node; /* worker.redrives */
-    struct worker *worker;
-    pthread_t thread;
-    uint64_t definition; /* that asked for it */
-    char name[SPEC_NAME_BYTES];
-    uint64_t since_ms;               /* Unix; 0: all */
-    char since[TIME_TEXT_BYTES + 1]; /* the same as names have it */
-    atomic_bool stop;
-    struct plan *plan, *old_plan; /* the newest, and that of the last error object; or NULL */
-    struct sink *sink;
-    struct evaluator *evaluator;
-    struct place *place; /* of the errors */
-    const char *bucket, *kms_key;
-    bool met_damage;    /* an object was left as it is */
-    uint64_t warned_of; /* the main thread's: report.possibly_repeated, as the delivery has it */
-    pthread_mutex_t lock;
-    struct redrive_report report;
-};
-
-static void say(struct redrive *r, const char *trouble, bool done)
+void redrive_say(struct redrive *r, const char *trouble, bool done)
 {
     (void)pthread_mutex_lock(&r->lock);
     (void)snprintf(r->report.trouble, sizeof(r->report.trouble), "%s", trouble);
     r->report.done = done;
     (void)pthread_mutex_unlock(&r->lock);
+}
+
+static void count_repeats(struct redrive *r, struct error_object *source, const char *cause)
+{
+    if (cause[0] == '\0') {
+        return;
+    }
+    (void)pthread_mutex_lock(&r->lock);
+    r->report.possibly_repeated += source->may_be_repeated ? 0 : source->records;
+    (void)snprintf(r->report.repeat_cause, sizeof(r->report.repeat_cause), "%s", cause);
+    (void)pthread_mutex_unlock(&r->lock);
+    source->may_be_repeated = true;
+}
+
+static struct object object_at(const struct redrive *r, const char *key)
+{
+    return (struct object){.bucket = r->bucket, .kms_key = r->kms_key, .key = bytes_of_string(key)};
+}
+
+/* ---- leftovers of release 1.0 ---- */
+
+/* False: it may work later. */
+static bool search_leftovers(struct redrive *r)
+{
+    bool is_final = true;
+    r->doubt = (struct error){0};
+    for (int part = r->is_beside_data ? WINDOW_DATA : WINDOW_ERRORS; part <= WINDOW_ERRORS;
+         part++) {
+        struct error why = {0};
+        enum status status =
+            leftovers_search(&r->leftovers, (enum window_part)part, sink_objects(r->sink),
+                             &r->place->target, r->bucket, &why);
+        if (status != STATUS_OK) {
+            (void)error_set(&r->doubt, status,
+                            "cannot tell whether a redrive of release 1.0 was interrupted: %s",
+                            why.text);
+            is_final = is_final && !status_is_retryable(status);
+        }
+    }
+    if (!r->is_beside_data && r->plan->spec.table[0] != '\0' &&
+        has_function_partitions(&r->plan->spec)) {
+        (void)error_set(
+            &r->doubt, STATUS_INVALID,
+            "with partition keys, a table cannot recognize an interrupted redrive of release 1.0");
+    }
+    return is_final;
+}
+
+/* Only once all records of `source` are stored anew. A table may have skipped them instead, so its
+ * errors must stay. */
+static void delete_leftovers(struct redrive *r, struct error_object *source)
+{
+    count_repeats(r, source, r->doubt.text);
+    for (size_t i = 0; i < r->leftovers.count; i++) {
+        struct leftover *leftover = &r->leftovers.found[i];
+        if (leftover->origin != source->origin || leftover->is_settled) {
+            continue;
+        }
+        const struct object object = object_at(r, leftover->key);
+        struct error why = {0}, cause = {0};
+        if (leftover->is_redriven || !r->is_beside_data) {
+            (void)error_set(&cause, STATUS_EXISTS, "an interrupted redrive copied some to %s",
+                            leftover->key);
+        } else if (objects_delete(sink_objects(r->sink), &r->place->target, &object, &why) !=
+                   STATUS_OK) {
+            (void)error_set(&cause, STATUS_EXISTS,
+                            "delete %s, which an interrupted redrive left: %s", leftover->key,
+                            why.text);
+        }
+        trace(TRACE_WARNING, "delivery", "%s: an interrupted redrive left %s, which %s", r->name,
+              leftover->key, cause.text[0] == '\0' ? "is now replaced" : "remains");
+        count_repeats(r, source, cause.text);
+        leftover->is_settled = true;
+    }
+}
+
+/* Nothing fences an upload of release 1.0, or shows that one is under way. */
+static void delete_late_leftovers(struct redrive *r, uint64_t after_ms)
+{
+    for (uint64_t past = 0; past < after_ms && !atomic_load(&r->stop); past += WORKER_POLL_MS) {
+        clock_sleep_ms(WORKER_POLL_MS);
+    }
+    if (!atomic_load(&r->stop)) {
+        (void)search_leftovers(r); /* r->doubt tells */
+    }
+    for (size_t i = 0; i < r->count && !atomic_load(&r->stop); i++) {
+        if (r->objects[i].is_done) {
+            delete_leftovers(r, &r->objects[i]);
+        }
+    }
 }
 
 /* ---- one object ---- */
@@ -118,7 +189,7 @@ static const struct plan *plan_of(struct redrive *r, const char *key)
         plan_drop(r->old_plan);
         r->old_plan = plan_fetch(r->worker, r->name, version, &run, &error);
         if (r->old_plan == NULL && status_is_retryable(error.status)) {
-            say(r, error.text, false);
+            redrive_say(r, error.text, false);
             return NULL;
         }
     }
@@ -139,18 +210,36 @@ static bool take_saved(void *reader, void *out, size_t size)
     return bytes.size == size;
 }
 
-/* Query engines skip names that begin with an underscore. */
-static struct object results_object(const struct redrive *r, const char *key,
-                                    char room[RESULTS_KEY_BYTES])
+/* Query engines skip names that begin with an underscore. `order` 0: what all attempts' begin with. */
+static void write_results_key(const char *key, uint64_t order, char out[RESULTS_KEY_BYTES])
 {
     uint8_t digest[SHA256_BYTES];
+    char end[32];
     const char *slash = strrchr(key, '/');
     sha256_of(bytes_of_string(key), digest);
-    (void)snprintf(room, RESULTS_KEY_BYTES, "%.*s_%016llx.results",
+    (void)snprintf(end, sizeof(end), "%016llx.results", (unsigned long long)order);
+    (void)snprintf(out, RESULTS_KEY_BYTES, "%.*s_%016llx-%s",
                    slash == NULL ? 0 : (int)(slash + 1 - key), key,
-                   (unsigned long long)get_u64(digest));
-    return (struct object){
-        .bucket = r->bucket, .kms_key = r->kms_key, .key = bytes_of_string(room)};
+                   (unsigned long long)get_u64(digest), order == 0 ? "" : end);
+}
+
+/* Of objects_list(). NULL stands before the first and after the last. */
+static const char *next_key(const struct buf *keys, const char *key)
+{
+    const char *first = (const char *)keys->data;
+    size_t at = key == NULL ? 0 : (size_t)(key - first) + strlen(key) + 1;
+    return at < keys->size ? first + at : NULL;
+}
+
+/* A delivery has one order at a time, so any later redrive lists what was stored before this call. */
+static enum status check_order(const struct redrive *r, struct error *error)
+{
+    struct weir_definitions *list = worker_list(r->worker->client, SPEC_REDRIVE_KIND, false);
+    bool is_current = list != NULL && definitions_have(list, r->definition);
+    weir_definitions_free(list);
+    return is_current ? STATUS_OK
+                      : error_set(error, STATUS_UNAVAILABLE,
+                                  "the controllers do not confirm that this is the only redrive");
 }
 
 /* As bundle_load(), for an error object of so many lines. */
@@ -165,95 +254,100 @@ static enum status load_redriven(struct reader *in, size_t lines, struct bundle 
     return status;
 }
 
-/* As transfer_reenter(), with an earlier attempt's results for the same lines and version. */
-static bool reenter_once(struct redrive *r, const char *key, struct transfer *t,
+/* As transfer_reenter(), with the newest attempt's results if they are for the same lines and version.
+ * Each attempt stores them under a name of its own, so a late write of an older one changes nothing. */
+static bool reenter_once(struct redrive *r, const struct error_object *source, struct transfer *t,
                          const struct reentry *from)
 {
     AUTO(buf_release) struct buf body = {0};
-    char name[RESULTS_KEY_BYTES];
-    struct object object = results_object(r, key, name);
+    const char *newest = "";
+    for (const char *key = NULL; (key = next_key(&source->results, key)) != NULL;) {
+        newest = strcmp(key, newest) > 0 ? key : newest;
+    }
+    struct object object = object_at(r, newest);
     struct error error = {0};
     uint8_t head[12];
-    put_u64(head, t->parcel.origin.shard);
+    put_u64(head, source->origin);
     put_u32(head + 8, r->plan->version);
-    enum status status = read_earlier_object(r->sink, &r->place->target, &object, &body, &error);
+    enum status status = newest[0] == '\0' ? STATUS_OK
+                                           : objects_get(sink_objects(r->sink), &r->place->target,
+                                                         &object, &body, &error);
     struct reader in = reader_of(buf_bytes(&body));
     if (status == STATUS_OK &&
         bytes_equal(reader_take(&in, sizeof(head)), bytes_of(head, sizeof(head)))) {
         status = load_redriven(&in, from->records[0], t->bundle);
         if (status != STATUS_OK) {
-            (void)error_set(&error, status, "cannot load %s; if it is damaged, delete it", name);
+            (void)error_set(&error, status, "cannot load %s; if it is damaged, delete it", newest);
         }
-    } else if (status == STATUS_OK || status == STATUS_NOT_FOUND ||
-               status ==
-                   STATUS_DENIED) { /* S3's response for a missing object, with limited listing */
+    } else if (status == STATUS_OK) {
+        if (newest[0] != '\0' && r->is_beside_data) {
+            transfer_warn_of_repeats(t, "their redrive was interrupted before an update");
+        }
         if (!transfer_reenter(t, from)) {
             return false;
         }
         body.size = 0;
         bool is_saved = append_saved(&body, bytes_of(head, sizeof(head))) &&
                         bundle_save(t->bundle, append_saved, &body);
-        object.body = buf_bytes(&body);
-        status = is_saved ? objects_put(sink_objects(r->sink), &r->place->target, &object, &error)
-                          : error_set(&error, STATUS_NO_MEMORY, "out of memory");
+        status = is_saved ? STATUS_OK : error_set(&error, STATUS_NO_MEMORY, "out of memory");
     }
+    char name[RESULTS_KEY_BYTES];
+    write_results_key(source->key, r->definition, name);
+    object.key = bytes_of_string(name);
+    object.body = buf_bytes(&body);
+    status = status == STATUS_OK
+                 ? objects_put(sink_objects(r->sink), &r->place->target, &object, &error)
+                 : status;
+    status = status == STATUS_OK ? check_order(r, &error) : status;
     if (status != STATUS_OK) {
         (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
     }
     return status == STATUS_OK;
 }
 
-/* An interrupted redrive of release 1.0 leaves no trace, so any of its error objects may have had one.
- * Their names differ from ours only under a version with a function. */
-static enum window_function earlier_results(const struct plan *plan, const struct plan *old,
-                                            const char *key)
+static void delete_results(struct redrive *r, const char *key)
 {
-    if (plan->spec.function[0] == '\0') {
-        return WINDOW_NO_FUNCTION;
-    }
-    return old->spec.function[0] != '\0' && !name_has_checksum(key) ? WINDOW_OLD_RESULTS
-                                                                    : WINDOW_ANY_RESULTS;
+    const struct object results = object_at(r, key);
+    status_ignore(
+        objects_delete(sink_objects(r->sink), &r->place->target, &results, &(struct error){0}),
+        "nothing reads it again");
 }
 
 /* *out_failed: how many are errors again. False: told. */
-static bool deliver(struct redrive *r, const char *key, struct bytes body,
-                    const struct errors *errors, uint64_t *out_failed)
+static bool deliver(struct redrive *r, struct error_object *source, const struct errors *errors,
+                    uint64_t *out_failed)
 {
     AUTO(bundle_release) struct bundle bundle = {0};
-    const struct plan *old = plan_of(r, key);
+    const struct plan *old = plan_of(r, source->key);
     if (old == NULL) {
         return false;
     }
-    uint8_t digest[SHA256_BYTES];
-    struct sha256 hash = sha256_begin();
-    sha256_add(&hash, bytes_of(key, strlen(key) + 1));
-    sha256_add(&hash, body);
-    sha256_end(&hash, digest);
+    bool has_function = r->plan->spec.function[0] != '\0';
     AUTO(transfer_release)
     struct transfer t = {.worker = r->worker,
                          .stop = &r->stop,
                          .sink = r->sink,
                          .evaluator = &r->evaluator,
                          .parcel = {.delivery = r->name,
-                                    .origin = {.shard = get_u64(digest), .part = REDRIVE_PART},
+                                    .origin = {.shard = source->origin, .part = REDRIVE_PART},
                                     .to_offset = 1,
+                                    .is_repeated = has_function_mark(&r->plan->spec),
                                     .documents = errors->documents},
                          .range = "redrive",
                          .plan = r->plan,
                          .bundle = &bundle,
-                         .function = earlier_results(r->plan, old, key),
+                         .function = has_function ? WINDOW_ANY_RESULTS : WINDOW_NO_FUNCTION,
+                         .leftovers = &r->leftovers,
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct reentry from = {
         .spec = &old->spec, .bundle = &errors->bundle, .records = &errors->count, .count = 1};
-    bool is_done = (r->plan->spec.function[0] != '\0' ? reenter_once(r, key, &t, &from)
-                                                      : transfer_reenter(&t, &from)) &&
-                   transfer_send(&t);
+    bool is_done =
+        (has_function ? reenter_once(r, source, &t, &from) : transfer_reenter(&t, &from)) &&
+        transfer_send(&t);
     if (!is_done) {
-        say(r, t.trouble, false);
+        redrive_say(r, t.trouble, false);
     }
-    (void)pthread_mutex_lock(&r->lock);
-    r->report.possibly_repeated += atomic_load(&t.may_have_repeated) ? errors->count : 0;
-    (void)pthread_mutex_unlock(&r->lock);
+    count_repeats(r, source, t.repeat_cause);
     *out_failed = atomic_load(&t.errors);
     return is_done;
 }
@@ -264,8 +358,8 @@ static enum status mark(struct sink *sink, const struct target *target, const st
     AUTO(buf_release) struct buf key = {0};
     struct object done = *object;
     enum status status = buf_append(&key, object->key.data, object->key.size);
-    status =
-        status == STATUS_OK ? buf_append(&key, DONE_EXTENSION, strlen(DONE_EXTENSION)) : status;
+    status = status == STATUS_OK ? buf_append(&key, REDRIVEN_EXTENSION, strlen(REDRIVEN_EXTENSION))
+                                 : status;
     if (status != STATUS_OK) {
         return error_set(error, status, "out of memory");
     }
@@ -274,17 +368,72 @@ static enum status mark(struct sink *sink, const struct target *target, const st
     return status == STATUS_OK ? objects_delete(sink_objects(sink), target, object, error) : status;
 }
 
-static bool redrive_object(struct redrive *r, const char *key)
+/* Sets its origin. False: told. */
+static bool fetch_errors(struct redrive *r, struct error_object *source, struct buf *body)
+{
+    const struct object object = object_at(r, source->key);
+    struct error error = {0};
+    if (objects_get(sink_objects(r->sink), &r->place->target, &object, body, &error) != STATUS_OK) {
+        redrive_say(r, error.text, false);
+        return false;
+    }
+    uint8_t digest[SHA256_BYTES];
+    struct sha256 hash = sha256_begin();
+    sha256_add(&hash, bytes_of(source->key, strlen(source->key) + 1));
+    sha256_add(&hash, buf_bytes(body));
+    sha256_end(&hash, digest);
+    source->origin = get_u64(digest);
+    return true;
+}
+
+/* Results are deleted after their error object, so they are listed before it is read. False: told. */
+static bool survey_object(struct redrive *r, struct error_object *source)
 {
     AUTO(buf_release) struct buf body = {0};
     AUTO(errors_release) struct errors errors = {0};
-    struct object object = {
-        .bucket = r->bucket, .kms_key = r->kms_key, .key = bytes_of_string(key)};
+    struct error error = {0};
+    char start[RESULTS_KEY_BYTES];
+    write_results_key(source->key, 0, start);
+    if (objects_list(sink_objects(r->sink), &r->place->target, r->bucket, start, &source->results,
+                     &error) != STATUS_OK) {
+        redrive_say(r, error.text, false);
+        return false;
+    }
+    if (!fetch_errors(r, source, &body)) {
+        return false;
+    }
+    enum status status = read_errors(buf_bytes(&body), &errors);
+    source->records = errors.count;
+    if (status == STATUS_OK && errors.count > 0) {
+        status = leftovers_expect(&r->leftovers, source->origin, errors.bundle.groups);
+    }
+    if (status == STATUS_NO_MEMORY) {
+        redrive_say(r, "out of memory", false);
+    }
+    return status != STATUS_NO_MEMORY;
+}
+
+/* Whether it only has copies from another error object, whose redrive replaces it. */
+static bool skip_if_leftover(struct redrive *r, const struct error_object *source)
+{
+    struct leftover *own = leftovers_find(&r->leftovers, bytes_of_string(source->key));
+    for (size_t i = 0; own != NULL && i < r->leftovers.count; i++) {
+        if (r->leftovers.found[i].origin == source->origin) {
+            r->leftovers.found[i].origin = own->origin;
+        }
+    }
+    return own != NULL;
+}
+
+static bool redrive_object(struct redrive *r, struct error_object *source)
+{
+    AUTO(buf_release) struct buf body = {0};
+    AUTO(errors_release) struct errors errors = {0};
+    const char *key = source->key;
+    struct object object = object_at(r, key);
     struct error error = {0};
     uint64_t failed = 0;
-    if (objects_get(sink_objects(r->sink), &r->place->target, &object, &body, &error) !=
-        STATUS_OK) {
-        say(r, error.text, false);
+    if (!fetch_errors(r, source, &body)) {
         return false;
     }
     object.body = buf_bytes(&body);
@@ -294,23 +443,27 @@ static bool redrive_object(struct redrive *r, const char *key)
     }
     if (status != STATUS_OK) { /* before any is delivered: the next redrive would do it again */
         (void)error_set(&error, status, "cannot read line %zu of %s", errors.count + 1, key);
-        say(r, error.text, false);
+        redrive_say(r, error.text, false);
         r->met_damage = true;
         return true;
     }
-    if (!deliver(r, key, object.body, &errors, &failed)) {
+    if (!deliver(r, source, &errors, &failed)) {
         return false;
     }
+    delete_leftovers(r, source);
     if (mark(r->sink, &r->place->target, &object, &error) != STATUS_OK) {
-        say(r, error.text, false);
+        redrive_say(r, error.text, false);
         return false;
     }
     if (r->plan->spec.function[0] != '\0') {
         char name[RESULTS_KEY_BYTES];
-        const struct object results = results_object(r, key, name);
-        status_ignore(objects_delete(sink_objects(r->sink), &r->place->target, &results, &error),
-                      "nothing reads it again");
+        write_results_key(key, r->definition, name);
+        delete_results(r, name);
     }
+    for (const char *earlier = NULL; (earlier = next_key(&source->results, earlier)) != NULL;) {
+        delete_results(r, earlier);
+    }
+    source->is_done = true;
     (void)pthread_mutex_lock(&r->lock);
     r->report.records += errors.count;
     r->report.failed += failed;
@@ -329,9 +482,8 @@ static bool is_wanted(const struct redrive *r, const char *key)
            strstr(key, "-failed") != NULL; /* every error prefix has the kind of error */
 }
 
-static bool redrive_all(struct redrive *r)
+static bool list_errors(struct redrive *r)
 {
-    AUTO(buf_release) struct buf keys = {0};
     struct error error = {0};
     char prefix[PREFIX_BYTES_MAX + 1];
     (void)snprintf(prefix, sizeof(prefix), "%s", r->plan->spec.error_prefix);
@@ -339,21 +491,56 @@ static bool redrive_all(struct redrive *r)
     if (expression != NULL) {
         *expression = '\0';
     }
-    if (objects_list(sink_objects(r->sink), &r->place->target, r->bucket, prefix, &keys, &error) !=
-        STATUS_OK) {
-        say(r, error.text, false);
+    if (objects_list(sink_objects(r->sink), &r->place->target, r->bucket, prefix, &r->keys,
+                     &error) != STATUS_OK) {
+        redrive_say(r, error.text, false);
         return false;
     }
-    const char *at = (const char *)keys.data, *end = at + keys.size;
-    for (; at < end && !atomic_load(&r->stop); at += strlen(at) + 1) {
-        if (is_wanted(r, at) && !redrive_object(r, at)) {
+    for (const char *key = NULL;
+         !atomic_load(&r->stop) && (key = next_key(&r->keys, key)) != NULL;) {
+        if (!is_wanted(r, key)) {
+            continue;
+        }
+        if (!ARRAY_ROOM(r->objects, r->count, r->capacity)) {
+            redrive_say(r, "out of memory", false);
+            return false;
+        }
+        struct error_object *source = &r->objects[r->count++];
+        *source = (struct error_object){.key = key};
+        if (r->plan->spec.function[0] != '\0' && !survey_object(r, source)) {
             return false;
         }
     }
     return true;
 }
 
-static void work(struct redrive *r)
+static bool redrive_some(struct redrive *r, bool were_begun)
+{
+    for (size_t i = 0; i < r->count && !atomic_load(&r->stop); i++) {
+        struct error_object *source = &r->objects[i];
+        if (!skip_if_leftover(r, source) && (source->results.size > 0) == were_begun &&
+            !redrive_object(r, source)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool redrive_all(struct redrive *r)
+{
+    r->leftovers = (struct leftovers){.delivery = r->name, .plan = r->plan};
+    if (!list_errors(r)) {
+        return false;
+    }
+    if (!search_leftovers(r)) {
+        redrive_say(r, r->doubt.text, false);
+        return false;
+    }
+    /* One that was begun stores its new errors again, so those must not be redriven before it. */
+    return redrive_some(r, true) && redrive_some(r, false);
+}
+
+void redrive_work(struct redrive *r)
 {
     const struct spec *spec = &r->plan->spec;
     r->place = place_find(r->worker, spec->own_target, spec->target);
@@ -362,148 +549,37 @@ static void work(struct redrive *r)
         place_drop(r->place);
         r->place = place_find(r->worker, false, spec->backup);
     }
+    r->is_beside_data = beside;
     r->bucket = beside ? spec->bucket : spec->backup_bucket;
     r->kms_key = beside ? spec->kms_key : spec->backup_kms_key;
     r->sink = sink_new(&r->worker->guard, &r->stop);
     if (r->place == NULL || r->sink == NULL) {
-        say(r,
-            r->place == NULL ? "the target of its error objects does not exist" : "out of memory",
-            true);
+        redrive_say(r,
+                    r->place == NULL ? "the target of its error objects does not exist"
+                                     : "out of memory",
+                    true);
     } else {
         bool good = redrive_all(r) && !r->met_damage;
         (void)pthread_mutex_lock(&r->lock);
+        atomic_store(&r->is_watching,
+                     beside && r->report.objects > 0 && r->leftovers.second_count > 0);
         r->report.done = true;
         r->report.trouble[0] = good ? '\0' : r->report.trouble[0];
         (void)pthread_mutex_unlock(&r->lock);
     }
     evaluator_free(r->evaluator);
+    if (atomic_load(&r->is_watching)) {
+        delete_late_leftovers(r, LATE_FIRST_MS);
+        delete_late_leftovers(r, LATE_LAST_MS);
+        atomic_store(&r->is_watching, false);
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        buf_release(&r->objects[i].results);
+    }
+    free(r->objects);
+    buf_release(&r->keys);
+    leftovers_release(&r->leftovers);
     sink_free(r->sink);
     place_drop(r->place);
     plan_drop(r->old_plan);
-}
-
-static void write_since(struct redrive *r, const struct zone *zone)
-{
-    AUTO(buf_release) struct buf text = {0};
-    if (r->since_ms != 0 && pattern_write(bytes_of_string("yyyy-MM-dd-HH-mm-ss"), zone, r->since_ms,
-                                          &text) == STATUS_OK) {
-        (void)snprintf(r->since, sizeof(r->since), "%.*s", (int)text.size, (const char *)text.data);
-    }
-}
-
-static void *run(void *context)
-{
-    struct redrive *r = context;
-    struct error error = {0};
-    uint32_t number = 0;
-    r->plan = plan_fetch(r->worker, r->name, 0, &number, &error);
-    if (r->plan == NULL) {
-        say(r, error.text, true);
-    } else if (r->plan->spec.unique_keys[0] != '\0') {
-        say(r,
-            "with unique keys, a redrive would overwrite rows with older changes: use weirctl delivery rewind, which repeats the later changes too",
-            true);
-    } else {
-        write_since(r, r->plan->zone);
-        work(r);
-    }
-    plan_drop(r->plan);
-    return NULL;
-}
-
-/* ---- for reconcile.c ---- */
-
-static void end(struct redrive *r)
-{
-    list_remove(&r->node);
-    atomic_store(&r->stop, true);
-    (void)pthread_join(r->thread, NULL);
-    (void)pthread_mutex_destroy(&r->lock);
-    free(r);
-}
-
-void redrives_end(struct worker *worker)
-{
-    LIST_FOR_EACH_SAFE (node, &worker->redrives) {
-        end(CONTAINER_OF(node, struct redrive, node));
-    }
-}
-
-static void begin(struct worker *worker, const struct weir_definition *row,
-                  const struct redrive_order *order)
-{
-    struct redrive *r = calloc(1, sizeof(*r));
-    if (r == NULL) {
-        return; /* weirctl says that nobody does it */
-    }
-    r->worker = worker;
-    r->definition = row->id;
-    (void)snprintf(r->name, sizeof(r->name), "%s", row->name);
-    r->since_ms = order->since_ms;
-    (void)pthread_mutex_init(&r->lock, NULL);
-    if (pthread_create(&r->thread, NULL, run, r) != 0) {
-        (void)pthread_mutex_destroy(&r->lock);
-        free(r);
-        return;
-    }
-    list_push(&worker->redrives, &r->node);
-}
-
-static bool is_begun(const struct worker *worker, uint64_t definition)
-{
-    LIST_FOR_EACH (node, &worker->redrives) {
-        if (CONTAINER_OF(node, struct redrive, node)->definition == definition) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool redrives_look(struct worker *worker)
-{
-    struct weir_definitions *list = worker_list(worker->client, SPEC_REDRIVE_KIND, true);
-    if (list == NULL) {
-        return false;
-    }
-    LIST_FOR_EACH_SAFE (node, &worker->redrives) {
-        struct redrive *r = CONTAINER_OF(node, struct redrive, node);
-        if (!definitions_have(list, r->definition)) {
-            end(r);
-        }
-    }
-    for (size_t i = 0; i < list->count; i++) {
-        const struct weir_definition *row = &list->definitions[i];
-        struct redrive_order order;
-        if (redrive_order_parse(bytes_of(row->body, row->body_size), &order) == STATUS_OK &&
-            strcmp(order.worker, worker->process->id) == 0 && !is_begun(worker, row->id)) {
-            begin(worker, row, &order);
-        }
-    }
-    weir_definitions_free(list);
-    return true;
-}
-
-/* The redrive's own report ends with its command, and health does not read it. */
-static void warn_of_repeats(struct redrive *r, uint64_t count)
-{
-    LIST_FOR_EACH (node, &r->worker->all) {
-        struct delivery *delivery = CONTAINER_OF(node, struct delivery, node);
-        if (count > r->warned_of && strcmp(delivery->name, r->name) == 0) {
-            char text[TROUBLE_BYTES];
-            (void)snprintf(text, sizeof(text), REDRIVE_REPEATS_FORMAT, (unsigned long long)count);
-            delivery_warn(delivery, REPEATS_SHOWN_MS, text);
-            r->warned_of = count;
-        }
-    }
-}
-
-uint64_t redrive_report(struct list *node, struct json *out)
-{
-    struct redrive *r = CONTAINER_OF(node, struct redrive, node);
-    (void)pthread_mutex_lock(&r->lock);
-    const struct redrive_report report = r->report;
-    (void)pthread_mutex_unlock(&r->lock);
-    redrive_report_write(&report, out);
-    warn_of_repeats(r, report.possibly_repeated);
-    return r->definition;
 }

@@ -201,6 +201,11 @@ static enum status send_pending(const struct sending *s, const struct place *pla
                              : sink_send(s->sink, target, &parcel, &p->receipt, error);
     if (status == STATUS_OK && p->receipt.may_lack_rows) {
         status = refuse_doubtful_rows(s, p, error);
+        if (t->lane == NULL) {
+            transfer_warn_of_repeats(
+                t,
+                "a redrive of release 1.0 has committed rows, so compare the new error objects with the table before the next redrive");
+        }
     }
     if (!is_database && t->lane != NULL) {
         trial_note_response(t->lane->delivery, s->sink, false);

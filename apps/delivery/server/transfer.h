@@ -4,6 +4,7 @@
  *     send.c      the parts in their order, and objects
  *     results.h   a function's results, for the next attempt at a window
  *     earlier.c   the objects of an attempt whose results are not stored
+ *     leftovers.h those of an interrupted redrive of release 1.0
  *     requests.c  targets that take records
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
@@ -60,11 +61,12 @@ struct transfer {
     atomic_int failure;            /* enum objects_failure of the last attempt */
     bool is_repeated;              /* an earlier worker may have delivered any part */
     enum window_function function; /* ... and with which results of the function */
-    atomic_bool may_have_repeated; /* transfer_warn_of_repeats() was called */
 
     pthread_mutex_t lock;
-    char trouble[TROUBLE_BYTES]; /* `lock`: why a function below has returned false */
-    struct {                     /* `lock`: of the groups that are sent, under any plan */
+    struct leftovers *leftovers;      /* `lock`: a redrive's, borrowed */
+    char repeat_cause[TROUBLE_BYTES]; /* `lock`: of transfer_warn_of_repeats(); "": none */
+    char trouble[TROUBLE_BYTES];      /* `lock`: why a function below has returned false */
+    struct {                          /* `lock`: of the groups that are sent, under any plan */
         uint64_t records, rejected, given_up, unconverted;
         char reason[FLOW_REASON_BYTES];
     } counts;
@@ -136,10 +138,6 @@ NODISCARD enum status find_earlier_object(const struct sending *s, const struct 
                                           const struct group *group, struct object object,
                                           struct buf *out, struct error *error);
 
-/* As objects_get(), but NOT_FOUND if the object is missing. */
-NODISCARD enum status read_earlier_object(struct sink *sink, const struct target *target,
-                                          const struct object *object, struct buf *out,
-                                          struct error *error);
 /* Reports that an earlier attempt may have stored some of the records too. */
 void transfer_warn_of_repeats(struct transfer *transfer, const char *why);
 

@@ -64,6 +64,7 @@ struct worker {
     struct list places;           /* struct place; `lock` */
     atomic_ullong places_changed; /* rises when a target is another one: what waits tries again */
     struct list redrives;         /* that were asked for; reconcile.c's */
+    struct list past_redrives;    /* that still look for late uploads; reconcile.c's */
     struct waiting *waiting;      /* `lock`: of all deliveries, for the metrics */
     size_t waiting_count;
     struct worker_watch watch;
@@ -325,7 +326,7 @@ void members_take(struct members *members, const struct weir_definitions *list, 
 /* Opens the deliveries that are this worker's, and ends the others. */
 void members_assign(struct worker *worker, uint64_t now_ms);
 
-/* redrive.c */
+/* redrives.c */
 
 /* Begins what `weirctl delivery redrive` asks of this worker, and ends what it asks no more. False:
  * the definitions could not be read. */
@@ -333,6 +334,8 @@ bool redrives_look(struct worker *worker);
 /* Of one of worker.redrives; returns the id of the definition that asked for it. Possible repeats also
  * become a warning of its delivery. */
 uint64_t redrive_report(struct list *node, struct json *out);
+/* The same warning for worker.past_redrives. Frees those that have ended. */
+void redrives_check_past(struct worker *worker);
 void redrives_end(struct worker *worker);
 
 /* lane.c */

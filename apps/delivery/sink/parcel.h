@@ -48,7 +48,7 @@ struct parcel {
     /* Of a window, else NULL: whether no other worker can have its shard by now. */
     bool (*is_leased)(const void *lease);
     const void *lease;
-    bool is_repeated; /* an earlier lease has prepared the window */
+    bool is_repeated; /* an earlier lease or redrive may have sent it */
 };
 
 /* What came of it. A zeroed struct is empty. */

@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/hex.h"
 #include "base/rng.h"
 #include "lib/delivery/name/pattern.h"
+#include "lib/delivery/name/prefix_search.h"
 
 #define DEFAULT_PATTERN "yyyy/MM/dd/HH/"
 
-enum { RANDOM_CHARACTERS = 11 };
+enum { RANDOM_CHARACTERS = 11, READING_STEPS_MAX = 100000 };
 
 enum kind { TEXT, TIMESTAMP, RANDOM_STRING, ERROR_TYPE, PARTITION_KEY };
 
@@ -250,4 +252,104 @@ bool prefix_separates(const char *prefix, const struct zone *zone, uint64_t a_ms
         }
     }
     return false;
+}
+
+/* ---- from a name back to its keys ---- */
+
+bool prefix_has_key(const char *prefix, const char *name)
+{
+    struct part part = {0};
+    while (*prefix != '\0' && next_part(&prefix, &part, NULL) == STATUS_OK) {
+        if (part.kind == PARTITION_KEY && is_text(part.value, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum status prefix_write_start(const char *prefix, const struct prefix_facts *facts,
+                               struct buf *out)
+{
+    if (!prefix_has_expressions(prefix)) {
+        return prefix_write(prefix, facts, out);
+    }
+    struct part part = {0};
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && *prefix != '\0' && next_part(&prefix, &part, NULL) == STATUS_OK &&
+           (part.kind == TEXT || part.kind == TIMESTAMP)) {
+        status = write_part(&part, facts, 0, 0, out);
+    }
+    return status;
+}
+
+struct key_reading {
+    const struct prefix_facts *facts;
+    struct bytes text;
+    struct prefix_key *keys;
+    enum status (*check)(void *context);
+    void *context;
+    size_t steps;
+};
+
+/* NOLINTBEGIN(misc-no-recursion): once for each part of the prefix */
+static enum status read_parts(struct key_reading *r, const char *prefix, size_t at);
+
+static enum status read_key(struct key_reading *r, struct bytes name, const char *rest, size_t at)
+{
+    uint8_t value[PREFIX_BYTES_MAX] = {0};
+    const uint8_t *text = r->text.data;
+    for (size_t size = 0; size < sizeof(value); size++) {
+        for (size_t i = 0; i < r->facts->key_count; i++) {
+            if (is_text(name, r->keys[i].name)) {
+                r->keys[i].value = bytes_of(value, size);
+            }
+        }
+        bool shares_slash = *rest == '/' && at > 0 && text[at - 1] == '/';
+        enum status status = read_parts(r, rest, at - shares_slash);
+        if (status != STATUS_NOT_FOUND || at == r->text.size ||
+            (text[at] == '/' && !r->facts->keys_are_folders)) {
+            return status;
+        }
+        value[size] = text[at++];
+        if (value[size] == '%' && at + 2 <= r->text.size && hex_read(text + at, 1, &value[size])) {
+            at += 2;
+        }
+    }
+    return STATUS_NOT_FOUND;
+}
+
+static enum status read_parts(struct key_reading *r, const char *prefix, size_t at)
+{
+    AUTO(buf_release) struct buf known = {0};
+    struct part part = {0};
+    if (++r->steps > READING_STEPS_MAX) {
+        return STATUS_TOO_LARGE;
+    }
+    if (at > r->text.size || *prefix == '\0' || next_part(&prefix, &part, NULL) != STATUS_OK) {
+        return at == r->text.size ? r->check(r->context) : STATUS_NOT_FOUND;
+    }
+    if (part.kind == PARTITION_KEY) {
+        return read_key(r, part.value, prefix, at);
+    }
+    if (part.kind == RANDOM_STRING) {
+        return read_parts(r, prefix, at + RANDOM_CHARACTERS);
+    }
+    enum status status = write_part(&part, r->facts, 0, 0, &known);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    return known.size <= r->text.size - at &&
+                   bytes_equal(buf_bytes(&known), bytes_of(r->text.data + at, known.size))
+               ? read_parts(r, prefix, at + known.size)
+               : STATUS_NOT_FOUND;
+}
+/* NOLINTEND(misc-no-recursion) */
+
+enum status prefix_read_keys(const char *prefix, const struct prefix_facts *facts,
+                             struct bytes text, struct prefix_key *keys,
+                             enum status (*check)(void *context), void *context)
+{
+    struct key_reading reading = {
+        .facts = facts, .text = text, .keys = keys, .check = check, .context = context};
+    return read_parts(&reading, prefix, 0);
 }

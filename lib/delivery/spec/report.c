@@ -47,6 +47,8 @@ static const struct field later_redrive_fields[] = {
     {"failed", FIELD_NUMBER, offsetof(struct redrive_report, failed), 0, NULL},
     {"possibly_repeated", FIELD_NUMBER, offsetof(struct redrive_report, possibly_repeated), 0,
      NULL},
+    {"repeat_cause", FIELD_TEXT, offsetof(struct redrive_report, repeat_cause),
+     REPORT_TROUBLE_BYTES, NULL},
 };
 enum { LATER_REDRIVE_FIELDS = sizeof(later_redrive_fields) / sizeof(later_redrive_fields[0]) };
 

@@ -42,14 +42,14 @@ struct redrive_order {
 void redrive_order_write(const struct redrive_order *order, struct json *json);
 NODISCARD enum status redrive_order_parse(struct bytes body, struct redrive_order *out);
 
-#define REDRIVE_REPEATS_FORMAT \
-    "up to %llu redriven records are stored twice if a redrive by release 1.0 was interrupted"
+#define REDRIVE_REPEATS_FORMAT "up to %llu redriven records may be stored twice: %s"
 
 /* How that goes. */
 struct redrive_report {
     uint64_t objects, records;  /* that were processed again */
     uint64_t failed;            /* records that are errors once more */
-    uint64_t possibly_repeated; /* records of the objects that release 1.0 may have begun */
+    uint64_t possibly_repeated; /* records of the objects that another redrive may have begun */
+    char repeat_cause[REPORT_TROUBLE_BYTES];
     bool done;
     char trouble[REPORT_TROUBLE_BYTES];
 };

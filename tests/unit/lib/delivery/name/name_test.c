@@ -1,6 +1,7 @@
 #include "lib/delivery/name/name.h"
 
 #include "base/cleanup.h"
+#include "lib/delivery/name/prefix_search.h"
 #include "tests/support/test.h"
 
 enum { FIRST_S = 1769904000 }; /* 2026-02-01 00:00 */
@@ -161,4 +162,40 @@ TEST(a_name_is_only_that_of_its_own_delivery)
     assert_null(name_time("raw", "errors/raw-1-" TAIL ".redriven"));
     assert_null(name_time("raw", "raw-1-" TAIL "/raw"));
 #undef TAIL
+}
+
+/* Of four keys, the first two are written and the others are read. */
+static enum status compare_keys(void *context)
+{
+    const struct prefix_key *keys = context;
+    return bytes_equal(keys[0].value, keys[2].value) && bytes_equal(keys[1].value, keys[3].value)
+               ? STATUS_OK
+               : STATUS_NOT_FOUND;
+}
+
+TEST_IN(begin, end, keys_are_read_back_from_a_name)
+{
+    static const char *const prefixes[] = {
+        "x/!{partitionKeyFromLambda:a}/!{partitionKeyFromQuery:b}/!{timestamp:yyyy/MM}/",
+        "!{partitionKeyFromLambda:a}!{partitionKeyFromQuery:b}",
+        "!{firehose:random-string}/!{partitionKeyFromLambda:a}-!{partitionKeyFromQuery:b}/!{partitionKeyFromLambda:a}/"};
+    static const char *const values[] = {"", "a", "a-b", "..", "%2F", "/a//b", "a/b/", "\n%"};
+    const size_t count = sizeof(values) / sizeof(*values);
+    for (size_t p = 0; p < sizeof(prefixes) / sizeof(*prefixes); p++) {
+        for (size_t i = 0; i < 2 * count * count; i++) {
+            AUTO(buf_release) struct buf text = {0};
+            struct prefix_key keys[] = {{"a", bytes_of_string(values[i % count])},
+                                        {"b", bytes_of_string(values[i / count % count])},
+                                        {.name = "a"},
+                                        {.name = "b"}};
+            struct prefix_facts of = facts();
+            of.keys = keys;
+            of.key_count = 2;
+            of.keys_are_folders = i >= count * count;
+            assert_int_equal(prefix_write(prefixes[p], &of, &text), STATUS_OK);
+            assert_int_equal(
+                prefix_read_keys(prefixes[p], &of, buf_bytes(&text), keys + 2, compare_keys, keys),
+                STATUS_OK);
+        }
+    }
 }
