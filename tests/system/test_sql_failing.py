@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 
 from harness import wait_for, wait_until
-from harness.base import FAKETIME_THREADED
+from harness.base import FAKETIME
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -93,7 +93,7 @@ def test_an_update_waits_for_a_version_that_cannot_recover(own_cluster, monkeypa
         accept_repeats(c, sql)
     else:
         c.local("down")
-        for name, value in {"LD_PRELOAD": FAKETIME_THREADED, "FAKETIME": "+13h",
+        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+13h",
                             "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
             monkeypatch.setenv(name, value)
         c.local("up", "--bin", c.bin)

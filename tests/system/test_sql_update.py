@@ -11,7 +11,7 @@ import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
-from harness.base import FAKETIME_THREADED, wait_until
+from harness.base import FAKETIME, wait_until
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -66,7 +66,7 @@ class Apps:
         for name in [] if is_killed else self.cluster.workers("analyst"):
             self.cluster.local("term", name)
         self.cluster.local("down")
-        for name, value in {"LD_PRELOAD": FAKETIME_THREADED, "FAKETIME": "+90m",
+        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+90m",
                             "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
             monkeypatch.setenv(name, value)
         self.cluster.local("up", "--bin", self.cluster.bin)
