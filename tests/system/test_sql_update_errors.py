@@ -257,6 +257,38 @@ def test_each_error_counts_once(own_cluster, update, query):
     expect_no_report(c)
 
 
+HOURLY = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT %s AS n FROM %s GROUP BY %s, TUMBLE(ROWTIME, INTERVAL '1' HOUR);"
+ALWAYS_FAILING = HOURLY % ("1 / (COUNT(*) - COUNT(MESSAGE))", "error_stream", "ERROR_NAME")
+
+
+@pytest.mark.parametrize(("before", "after", "divisions"), [
+    (ALWAYS_FAILING, ALWAYS_FAILING, 0), ("", "CREATE STREAM p WITH ('stream' = 'p') AS SELECT 1 / k AS n FROM f;", 1),
+    (HOURLY % ("SUM(k)", "f", "k"), HOURLY % ("SUM(1 / k)", "f", "k"), 1),
+], ids=["errors", "added", "refilled"])
+def test_another_query_fails_while_event_time_moves(own_cluster, before, after, divisions):
+    c = own_cluster
+    wait_for("enough of this hour", 180, lambda: time.time() % 3600 < 3480)
+    start_with(c, RUNNING % "ts" + EACH_ERROR + before, LATE_ROWS, ["LATE_ROW"])
+    replace(c, RUNNING % "us" + EACH_ERROR + after)
+    assert final_errors(c) == Counter(LATE_ROW=2, COERCION=1, DIVIDE_BY_ZERO=divisions)
+
+
+@pytest.mark.parametrize("held", [[], [(0, 121, 0)] * 2], ids=["empty", "open"])
+def test_windows_that_failed_after_the_last_row_stay_closed(own_cluster, held):
+    c, rows = own_cluster, [(0, -9, 0), (0, -9, 0), (1, 1, 0), (1, 119, 0), *held, (0, 170, 0)]
+    start_with(c, FAILING % ("TUMBLE", 60) + EACH_ERROR, rows, ["DIVIDE_BY_ZERO"] * 2)
+    replace(c, FAILING % ("TUMBLE", 10) + EACH_ERROR)
+    assert final_errors(c) == {"DIVIDE_BY_ZERO": 2, "COERCION": 1}
+
+
+def test_errors_beyond_the_limit_of_a_second_are_counted(own_cluster):
+    c = own_cluster
+    start_with(c, FAILING % ("TUMBLE", 60) + EACH_ERROR, [*((k, 1, 0) for k in range(1500)), (0, 50, 0)], [])
+    time.sleep(1)
+    replace(c, FAILING % ("TUMBLE", 10) + EACH_ERROR)
+    assert final_errors(c) == {"DIVIDE_BY_ZERO": 1000 + 1, "COERCION": 1}
+
+
 @pytest.mark.parametrize("tasks", ["1", "1+1"])
 def test_a_shorter_window_without_snapshots_reports_its_error(own_cluster, tasks):
     def names():

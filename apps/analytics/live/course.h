@@ -47,9 +47,10 @@ struct closed_results {
         int64_t until_ms; /* its rows up to this time, unless they are flow.is_overdue */
         struct op *clock; /* is advanced to `clock_ms` at the update; NULL: none is */
         int64_t clock_ms;
-        bool regroups;    /* the old version has not computed the rows after `until_ms` */
-        bool is_drained;  /* all its rows before the update are left out */
-        bool keeps_marks; /* it is drained, and has the producer identity of `old_stream` */
+        bool regroups;         /* its windows change, and then: */
+        int64_t held_after_ms; /* only later rows have records that the old version still holds */
+        bool is_drained;       /* all its rows before the update are left out */
+        bool keeps_marks;      /* it is drained, and has the producer identity of `old_stream` */
         size_t old_stream;
     } outputs[PLAN_INPUTS_MAX];
 };

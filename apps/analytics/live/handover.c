@@ -563,15 +563,18 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
             p.b.opener->predecessor = p.a.opener;
             p.b.opener->predecessor_ms = update->now_ms;
             p.b.opener->skips_closed_rows = true;
-            out->outputs[out->count++] =
-                (struct closed_output){.stream = stream, .until_ms = INT64_MIN, .regroups = true};
+            out->outputs[out->count++] = (struct closed_output){.stream = stream,
+                                                                .until_ms = INT64_MIN,
+                                                                .regroups = true,
+                                                                .held_after_ms = INT64_MIN};
         } else if (p.timeline != TIMELINE_OTHER) {
             out->outputs[out->count++] = (struct closed_output){
                 .stream = stream,
                 .until_ms = closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms),
-                .regroups = p.a.holders != p.b.holders};
+                .regroups = p.a.holders != p.b.holders,
+                .held_after_ms = time_before(shape_open_since(&p.a), overlap_ms(&p))};
         } else if (is_unmarked) {
             out->outputs[out->count++] =
                 (struct closed_output){.stream = stream, .until_ms = TIME_NEVER};

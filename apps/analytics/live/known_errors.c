@@ -35,7 +35,9 @@ struct known_errors {
     uint64_t step_names;                /* of the new task's unmatched errors in this step */
     int64_t silent_surplus[NAME_SLOTS]; /* of the old task's delayed errors, before the rewind */
     struct unmatched before, after;
+    uint64_t new_names; /* whose latest error was new */
     bool is_in_doubt;
+    bool is_finishing; /* see known_errors_may_repeat() */
 };
 
 /* The new input that reads the same stream as this old one; input_count: none does. */
@@ -140,36 +142,67 @@ static bool take_old_error(struct known_errors *known, struct error_key key)
     return false;
 }
 
+/* Of several outputs, the greatest counts. */
 enum failed_row {
     FAILED_CLOSED,  /* no output would have got it */
     FAILED_RESULT,  /* a result that only the new version computes */
     FAILED_PENDING, /* the old version may have held it, or rejected it too */
 };
 
-static enum failed_row classify(const struct known_errors *known, const struct error_row *row)
+static const struct closed_output *find_closed(const struct closed_results *closed, size_t stream)
+{
+    for (size_t i = 0; i < closed->count; i++) {
+        if (closed->outputs[i].stream == stream) {
+            return &closed->outputs[i];
+        }
+    }
+    return NULL;
+}
+
+static bool is_of_result(const struct known_errors *known, const struct error_row *row)
+{
+    return row->is_result || (row->at && known->follows_window[row->at->number]);
+}
+
+static enum failed_row classify_for(const struct known_errors *known, const struct error_row *row,
+                                    size_t output)
 {
     const struct plan *plan = known->course->options.plan;
-    const struct closed_results *closed = &known->course->closed;
+    const size_t stream = plan->outputs[output].stream;
+    const struct closed_output *o = find_closed(&known->course->closed, stream);
+    const enum failed_row if_compared = known->options.task ? FAILED_PENDING : FAILED_CLOSED;
+    if (!o || o->is_drained) {
+        return o ? FAILED_CLOSED : if_compared;
+    }
+    bool is_open = o->regroups && row->data_time > o->until_ms && row->data_time > o->held_after_ms;
+    if (row->is_overdue || is_of_result(known, row)) {
+        return row->is_overdue || is_open ? FAILED_RESULT : FAILED_CLOSED;
+    }
+    if (known->follows_window[plan->streams[stream].op->number]) {
+        return if_compared; /* its window may be open */
+    }
+    return is_open && (known->options.unwindowed >> output & 1) ? FAILED_PENDING : FAILED_CLOSED;
+}
+
+static enum failed_row classify(const struct known_errors *known, const struct error_row *row,
+                                struct error_key key)
+{
     const uint32_t feeds = row->at ? known->feeds[row->at->number] : 0;
+    if (known->is_finishing && is_of_result(known, row)) {
+        return FAILED_CLOSED; /* its window was not complete */
+    }
     if ((feeds != 0 ? feeds : UINT32_MAX) & known->options.rejecting) {
         return FAILED_PENDING;
     }
-    for (size_t i = 0; row->at && i < plan->output_count; i++) {
-        for (size_t k = 0; (feeds >> i & 1) && k < closed->count; k++) {
-            const struct closed_output *o = &closed->outputs[k];
-            if (o->stream != plan->outputs[i].stream || o->is_drained ||
-                !(row->is_overdue || (o->regroups && row->data_time > o->until_ms))) {
-                continue;
-            }
-            if (row->is_overdue || row->is_result || known->follows_window[row->at->number]) {
-                return FAILED_RESULT;
-            }
-            if (known->options.unwindowed >> i & 1) {
-                return FAILED_PENDING;
-            }
-        }
+    if (!row->data.data) { /* the number of those that were left out */
+        return known->new_names >> key.name_slot & 1 ? FAILED_RESULT : FAILED_CLOSED;
     }
-    return FAILED_CLOSED;
+    enum failed_row failed = FAILED_CLOSED;
+    for (size_t i = 0; i < known->course->options.plan->output_count; i++) {
+        enum failed_row own = feeds >> i & 1 ? classify_for(known, row, i) : FAILED_CLOSED;
+        failed = own > failed ? own : failed;
+    }
+    return failed;
 }
 
 static enum error_way on_new_error(void *context, const struct error_row *row)
@@ -181,16 +214,20 @@ static enum error_way on_new_error(void *context, const struct error_row *row)
         return ERROR_USUAL;
     }
     const enum failed_row failed =
-        take_old_error(known, key) ? FAILED_CLOSED : classify(known, row);
-    if (failed == FAILED_CLOSED) {
-        return ERROR_USUAL;
-    }
+        take_old_error(known, key) ? FAILED_CLOSED : classify(known, row, key);
+    const uint64_t name = (uint64_t)1 << key.name_slot;
+    known->new_names = failed == FAILED_CLOSED ? known->new_names & ~name : known->new_names | name;
     if (failed == FAILED_PENDING) {
         note_unmatched(&known->after, key);
-        known->step_names |= (uint64_t)1 << key.name_slot;
+        known->step_names |= name;
         known->is_in_doubt |= !known->options.task || task_failure(known->options.task);
     }
-    return known->options.defers ? ERROR_DEFERRED : ERROR_OVERDUE;
+    if (known->is_finishing) {
+        return ERROR_DROPPED; /* a window over errors that fails would open the next one for ever */
+    }
+    return failed == FAILED_CLOSED ? ERROR_USUAL
+           : known->options.defers ? ERROR_DEFERRED
+                                   : ERROR_OVERDUE;
 }
 
 struct known_errors *known_errors_new(struct course *course,
@@ -268,6 +305,7 @@ void known_errors_settle(struct known_errors *known, int64_t now_ms)
 bool known_errors_may_repeat(struct known_errors *known)
 {
     end_step(known);
+    known->is_finishing = true;
     task_finish(known->course->task);
     for (unsigned i = 0; i < NAME_SLOTS; i++) {
         known->before.delayed |= (uint64_t)(known->silent_surplus[i] > 0) << i;

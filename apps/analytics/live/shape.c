@@ -254,6 +254,7 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
         sum = crc32c(sum, &first_end_ms, sizeof(first_end_ms));
         shape->first_end_ms += first_end_ms;
         shape->holders += sum;
+        shape->holder = op;
         shape->holder_order = lineage_mix(shape->holder_order, sum);
         shape->holder_states += side->lineages[op->number].state;
         if (flags & FEEDS_UNION) {
@@ -303,6 +304,13 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
     shape.delays_rows = walk.reached[true][plan->streams[output->stream].op->number];
     shape.overtakes |= shape.has_union;
     return shape;
+}
+
+int64_t shape_open_since(const struct shape *shape)
+{
+    struct op *op = shape->holder;
+    int64_t end = op && op->kind->next_time ? op->kind->next_time(op) : TIME_NEVER;
+    return end == TIME_NEVER ? end : time_before(end, operator_reach(op, time_before(end, 1)));
 }
 
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after)

@@ -19,6 +19,7 @@ struct shape {
     uint32_t sources;    /* of the inputs' streams and formats */
     uint64_t clock_rows; /* the lineage of the clocks */
     struct op *clock;    /* the last one; NULL: it is in arrival time */
+    struct op *holder;   /* the last of `holders`; NULL: it has none */
     struct op *opener;   /* the last stagger or MONOTONIC window; NULL: it has none */
     /* Sessions, stagger windows and joins: each key or row has a deadline of its own. */
     struct op *keyed[SHAPE_KEYED_MAX];
@@ -69,6 +70,9 @@ bool shape_is_join(const struct op *op); /* of two streams */
 bool shape_is_session(const struct op *op);
 /* Those, and any other window of a GROUP BY. */
 bool shape_is_window(const struct op *op);
+
+/* Of a restored plan: the start of the oldest window that `holder` has open; TIME_NEVER: it has none. */
+int64_t shape_open_since(const struct shape *shape);
 
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);

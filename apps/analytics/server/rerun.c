@@ -95,7 +95,7 @@ static bool prepare_comparison(struct run *run)
         return true; /* compute tasks get rows of the new plan, and no records */
     }
     struct task *task = load_old(run, &rerun->text, &error);
-    if (!task && run_is_transient(error.status)) {
+    if (!task && run_is_transient(error.status) && error.status != WEIR_CORRUPT) {
         run->error = error;
         return false;
     }
