@@ -111,6 +111,8 @@ class S3(http.server.BaseHTTPRequestHandler):
             return 403, "SignatureDoesNotMatch"
         if re.split("[/?]", key)[0] != "raw":
             return (301, "PermanentRedirect") if key.startswith("far/") else (404, "NoSuchBucket")
+        if reply := store.reply_to(self.command, key):
+            return reply
         if self.command == "GET" and store.read_error:
             return store.read_error
         if self.command == "GET" and "list-type=2" in key:
@@ -146,11 +148,11 @@ class S3(http.server.BaseHTTPRequestHandler):
 
 
 class Store:
-    """The target `name`, with the bucket `raw`. code_of(key) is the response to a PUT."""
+    """The target `name`, with the bucket `raw`. code_of(key) is the response to a PUT, and reply_to() can replace any."""
 
     def __init__(self, rig, name, port=0, **env):
         self.objects, self.headers, self.code_of = {}, {}, lambda _: 200
-        self.read_error = None
+        self.read_error, self.reply_to = None, lambda _method, _key: None
         server = Server(("127.0.0.1", port), S3)
         server.store = self
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -19,6 +19,8 @@ PARTITIONED = "--partition", "p=", "--prefix", "data/!{partitionKeyFromLambda:p}
 class Delivery:
     """Until repeat(), the store takes the objects below `stuck`, but reports an error. A record whose key is None fails."""
 
+    failure = "ProcessingFailed"
+
     def __init__(self, rig, subscribers):
         self.rig, self.name, self.keys, self.change, self.stuck = rig, unique("late"), {1: "a", 2: "b"}, lambda row: row, "raw/data/"
         rig.ctl("target", "create", f"{self.name}-f", "--function", subscribers(self.respond).url)
@@ -30,7 +32,7 @@ class Delivery:
         def result(record):
             row = json.loads(base64.b64decode(record["data"]))
             key, data = self.keys[row["id"]], base64.b64encode(json.dumps(self.change(row)).encode()).decode()
-            return record | {"result": "Ok" if key else "ProcessingFailed", "data": data, "metadata": {"partitionKeys": {"p": key or ""}}}
+            return record | {"result": "Ok" if key else self.failure, "data": data, "metadata": {"partitionKeys": {"p": key or ""}}}
         return 200, {"records": [result(record) for record in request.json()["records"]]}
 
     def start(self, *options, records=RECORDS):

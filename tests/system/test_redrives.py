@@ -9,9 +9,10 @@ from test_late_keys import PARTITIONED, RECORDS, Delivery
 
 from delivery_trouble import Rig
 from harness import wait_for
+from harness.base import expect_throughout
 from harness.postgres import Postgres
 
-pytestmark = pytest.mark.cluster(controllers=1, deliveries=2)
+pytestmark = pytest.mark.cluster(controllers=3, deliveries=2)
 
 PLAIN = "--prefix", "data/"
 QUIET, WARNED = (0, False), (2, True)
@@ -33,8 +34,10 @@ def delivery(rig, subscribers):
 @contextlib.contextmanager
 def release_1_0(cluster):
     cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    yield
-    cluster.local("restart", "delivery-1")
+    try:
+        yield
+    finally:
+        cluster.local("restart", "delivery-1")
 
 
 def reject(delivery, *options):
@@ -53,6 +56,26 @@ def data_keys(delivery):
     return [key for key in list(delivery.store.objects) if key.startswith("raw/data/")]
 
 
+def expect_report(delivery, keys):
+    """Nothing is deleted. The command names one of the objects, and the log all of them."""
+    result = wait_for("the redrive", 60, lambda: (done := delivery.rig.ctl("redrive", delivery.name, check=False)).returncode == 0 and done)
+    assert set(keys) <= set(delivery.store.objects)
+    assert any(key.removeprefix("raw/") in result.stderr for key in keys)
+    assert all(key.removeprefix("raw/") in delivery.rig.cluster.log("delivery-1") for key in keys)
+
+
+def test_the_only_copy_stays(delivery, rig):
+    """An error object is restored after its redrive, and a function has been added that drops its records."""
+    reject(delivery, *PLAIN)
+    errors, delivery.stuck = dict(delivery.store.objects), None
+    rig.ctl("update", delivery.name, "--through", "")
+    assert delivery.redrive() == QUIET
+    delivery.store.objects.update(errors)
+    delivery.failure = "Dropped"
+    rig.ctl("update", delivery.name, *delivery.options)
+    expect_report(delivery, data_keys(delivery))
+
+
 def test_errors_of_1_0_raise_no_alarm(delivery, cluster):
     with release_1_0(cluster):
         reject(delivery, *PLAIN)
@@ -61,25 +84,30 @@ def test_errors_of_1_0_raise_no_alarm(delivery, cluster):
 
 
 @pytest.mark.parametrize("options, stuck", [(PLAIN, "data"), (PARTITIONED, "data"), (PLAIN, "{}-errors")], ids=["plain", "partitioned", "errors"])
-def test_leftovers_of_1_0_are_replaced(delivery, cluster, options, stuck):
+def test_leftovers_of_1_0_are_reported(delivery, cluster, options, stuck):
     reject(delivery, *options)
-    delivery.stuck = "raw/" + stuck.format(delivery.name)
+    before, delivery.stuck = set(delivery.store.objects), "raw/" + stuck.format(delivery.name)
     with release_1_0(cluster):
         interrupt(delivery, {1: "c/%", 2: None})
-    assert (delivery.redrive(), delivery.redrive(), delivery.ids()) == (QUIET, QUIET, [1, 2])
+    leftovers = set(delivery.store.objects) - before
+    expect_report(delivery, leftovers)
+    for key in leftovers:
+        del delivery.store.objects[key]
+    assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
 
 
 def test_errors_from_before_the_function(delivery, rig, cluster):
-    """The third record's object has the same time and partition as the leftover, and must stay."""
+    """The third record's object has the same time and partition as the leftover, but is none."""
     with release_1_0(cluster):
         delivery.stuck = None
         rig.deliver(delivery.name, [*RECORDS, {"id": 3, "p": "c"}], "--target", delivery.name, "--bucket", "raw",
                     "--partition", "p=.p", "--prefix", "data/!{partitionKeyFromQuery:p}/")
         rig.wait(delivery.name, delivery.failed_ids, {1, 2})
         rig.ctl("update", delivery.name, *delivery.options, *PARTITIONED)
-        delivery.stuck = "raw/data/"
+        [sound], delivery.stuck = data_keys(delivery), "raw/data/"
         interrupt(delivery, {1: "c", 2: "c"})
-    assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2, 3])
+    expect_report(delivery, set(data_keys(delivery)) - {sound})
+    assert sound.removeprefix("raw/") not in cluster.log("delivery-1")
 
 
 def test_an_equal_object_of_1_0_is_kept(delivery, cluster):
@@ -90,28 +118,74 @@ def test_an_equal_object_of_1_0_is_kept(delivery, cluster):
     assert (delivery.redrive(), data_keys(delivery)) == (QUIET, before)
 
 
-def test_a_late_upload_of_1_0_is_deleted(delivery, cluster):
-    reject(delivery, *PLAIN)
+def test_a_late_upload_of_1_0_is_reported(delivery, cluster):
     with release_1_0(cluster):
+        reject(delivery, *PLAIN)
         interrupt(delivery, {1: "a", 2: None})
     late = {key: delivery.store.objects.pop(key) for key in data_keys(delivery)}
     assert delivery.redrive() == QUIET
     delivery.store.objects.update(late)
-    wait_for("the second search", 25, lambda: delivery.ids() == [1, 2])
+    delivery.health_says(min(late).removeprefix("raw/"))
 
 
-def test_names_that_hide_a_key_are_reported(delivery):
-    reject(delivery, "--partition", "p=,id=.id", *PARTITIONED[2:])
+def test_names_that_hide_a_key_are_reported(delivery, cluster):
+    with release_1_0(cluster):
+        reject(delivery, "--partition", "p=,id=.id", *PARTITIONED[2:])
     delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
     assert delivery.redrive() == WARNED
     delivery.health_says("cannot tell")
 
 
-def test_an_update_in_between_is_reported(delivery, rig):
+@pytest.mark.parametrize("is_old, error", [(True, (403, "AccessDenied")), (False, (403, "AccessDenied")), (True, (500, "InternalError"))])
+def test_a_listing_that_fails(delivery, cluster, is_old, error):
+    with release_1_0(cluster) if is_old else contextlib.nullcontext():
+        reject(delivery, *PLAIN)
+    delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
+    delivery.store.reply_to = lambda _, key: "prefix=data/" in key and error
+    assert (delivery.redrive(), delivery.ids()) == (WARNED if is_old else QUIET, [1, 2])
+
+
+def test_a_large_prefix_is_not_listed_to_its_end(delivery):
+    def page(_, key):
+        if "prefix=data/" not in key or len(pages) == 100:
+            return None
+        pages.append("".join(f"<Contents><Key>data/{len(pages):03}/{n:03}</Key></Contents>" for n in range(1000)))
+        more = f"<IsTruncated>true</IsTruncated><NextContinuationToken>{len(pages)}</NextContinuationToken>"
+        return 200, f"<ListBucketResult>{more}{pages[-1]}</ListBucketResult>".encode()
+
+    reject(delivery, *PARTITIONED)
+    pages, delivery.keys, delivery.stuck, delivery.store.reply_to = [], {1: "a", 2: "b"}, None, page
+    assert (delivery.redrive(), len(pages)) == (QUIET, 10)
+
+
+def test_a_denied_deletion_repeats_nothing(delivery, rig):
+    reject(delivery, *PARTITIONED)
+    delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
+    delivery.store.reply_to = lambda method, _: method == "DELETE" and (403, "AccessDenied")
+    assert "AccessDenied" in rig.ctl("redrive", delivery.name, check=False).stderr
+    delivery.keys, delivery.store.reply_to = {1: "c", 2: "c"}, lambda *_: None
+    assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
+
+
+@pytest.mark.parametrize("is_old", [False, True], ids=["new", "old"])
+@pytest.mark.parametrize("update", [("--prefix", "other/"), ("--through", "")], ids=["prefix", "function"])
+def test_an_update_in_between_is_reported(delivery, rig, cluster, update, is_old):
     reject(delivery, *PLAIN)
-    interrupt(delivery, {1: "a", 2: "b"})
-    rig.ctl("update", delivery.name, "--prefix", "other/")
+    with release_1_0(cluster) if is_old else contextlib.nullcontext():
+        interrupt(delivery, {1: "a", 2: "b"})
+    rig.ctl("update", delivery.name, *update)
     assert delivery.redrive() == WARNED
+    assert not [key for key in delivery.store.objects if key.endswith(".results")]
+
+
+def test_a_partition_that_1_0_could_not_convert(delivery, cluster):
+    with release_1_0(cluster):
+        reject(delivery, *PARTITIONED, "--columns", "id int")
+        delivery.stuck, delivery.change = "raw/", lambda row: {"id": "text"}
+        interrupt(delivery, {1: "c", 2: "c"})
+    delivery.keys["text"], delivery.change = "c", lambda row: row
+    assert delivery.redrive()[1]
+    delivery.health_says("format-conversion-failed")
 
 
 def test_a_directory(delivery, rig, cluster):
@@ -124,7 +198,7 @@ def test_a_directory(delivery, rig, cluster):
     with release_1_0(cluster):
         wait_for("a file", 60, lambda: rig.ctl("redrive", name, check=False).returncode and rig.lines("data"))
     delivery.keys = {1: "a", 2: "b"}
-    assert (delivery.redrive(), len(rig.lines("data"))) == (QUIET, 2)
+    assert (delivery.redrive(), len(rig.lines("data"))) == (WARNED, 3)
 
 
 def test_a_table_gets_no_row_of_1_0_again(delivery, rig, cluster):
@@ -167,4 +241,26 @@ def test_two_redrives_at_once(delivery, rig, cluster):
     finally:
         cluster.local("cont", "delivery-1")
         cluster.local("term", "delivery-2")
+    assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
+
+
+def test_a_controller_without_a_majority_confirms_no_order(delivery, rig, cluster):
+    def isolate(key):
+        if key.endswith(".results") and not is_alone.is_set():
+            for name in others:
+                cluster.local("stop", name)
+            is_alone.set()
+        return 200
+
+    reject(delivery, *PLAIN)
+    is_alone, others = threading.Event(), {f"controller-{n}" for n in (1, 2, 3)} - {cluster.active_controller()}
+    delivery.keys, delivery.store.code_of = {1: "a", 2: "b"}, isolate
+    with ThreadPoolExecutor() as pool:
+        pool.submit(rig.ctl, "redrive", delivery.name, check=False)
+        try:
+            assert is_alone.wait(60)
+            expect_throughout(2, lambda: not delivery.ids(), "the results are sent")
+        finally:
+            for name in others:
+                cluster.local("cont", name)
     assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])

@@ -143,6 +143,7 @@ static void note_leftover(struct transfer *t, struct bytes key, bool is_kept)
     (void)pthread_mutex_lock(&t->lock);
     struct leftover *leftover = leftovers_add(t->leftovers, t->parcel.origin.shard, key);
     CHECK(leftover != NULL); /* as in transfer_send() */
+    leftover->is_stored = true;
     leftover->is_settled = is_kept;
     (void)pthread_mutex_unlock(&t->lock);
 }
@@ -166,7 +167,7 @@ static enum status find_without_digest(const struct sending *s, const struct tar
     }
     bool is_redrive = s->transfer->lane == NULL;
     if (is_redrive && status == STATUS_OK &&
-        !objects_lacks(sink_objects(s->sink), target, &object)) {
+        objects_get(sink_objects(s->sink), target, &object, &stored, error) == STATUS_OK) {
         status = STATUS_EXISTS; /* an attempt in between may have used the new name */
     }
     if (is_redrive && (status == STATUS_OK || status == STATUS_EXISTS)) {
@@ -178,7 +179,7 @@ static enum status find_without_digest(const struct sending *s, const struct tar
     if (status == STATUS_NOT_FOUND && s->transfer->function == WINDOW_OLD_RESULTS) {
         return error_set(error, status, "a worker of release 1.0 left the batch unfinished");
     }
-    /* A redrive also lists the leftovers, and deletes those that it has not kept. */
+    /* A redrive also lists the leftovers, and reports them together. */
     bool is_handled = is_redrive && (status == STATUS_EXISTS || status == STATUS_DENIED);
     return status == STATUS_NOT_FOUND || is_handled ? STATUS_OK : status;
 }

@@ -1,7 +1,7 @@
-/* The objects that an interrupted redrive of release 1.0 has stored. A function may have given it other
- * results, but their names still follow from the error object, a record's second, and the partition keys
- * that the name itself shows. So one listing finds them for all error objects, each of which is known
- * here by its name_origin.shard (docs/decisions/0161-stored-results.md). One thread at a time. */
+/* The objects of an earlier redrive that stored no results: one of release 1.0, or without a function.
+ * Their names follow from the error object, a record's second, and the partition keys that the name
+ * itself shows. So a listing finds them for all error objects, each of which is known here by its
+ * name_origin.shard (docs/decisions/0161-stored-results.md). One thread at a time. */
 #pragma once
 
 #include "apps/delivery/server/worker.h"
@@ -14,14 +14,15 @@ enum { REDRIVE_PART = WINDOW_MOVES_MAX + 1 }; /* name_origin.part, which no wind
 struct leftover {
     const char *key;
     uint64_t origin;
-    bool is_settled;  /* deleted, reported, or kept since it has what this redrive would store */
-    bool is_redriven; /* errors that have been delivered since */
+    bool is_stored;  /* else only its name is known */
+    bool is_settled; /* reported, or it has what this redrive would store */
 };
 
-/* The owner sets the first two members, which are borrowed, and zeroes the rest. */
+/* The owner sets the first three members, and zeroes the rest. */
 struct leftovers {
     const char *delivery;
-    const struct plan *plan;
+    const atomic_bool *stop;
+    size_t keys_left[WINDOW_ERRORS + 1]; /* that the searches of each part may still list */
     struct leftover *found;
     size_t count, capacity;
     struct leftover_second *seconds;
@@ -30,14 +31,19 @@ struct leftovers {
 };
 void leftovers_release(struct leftovers *all);
 
-/* Adds an error object's records to the search. NO_MEMORY. */
-NODISCARD enum status leftovers_expect(struct leftovers *all, uint64_t origin,
+/* Adds an error object's records to the search, and borrows its key. NO_MEMORY. */
+NODISCARD enum status leftovers_expect(struct leftovers *all, const struct plan *plan,
+                                       const char *key, uint64_t origin,
                                        const struct group *records);
-/* Adds the leftovers among the objects of `part`, WINDOW_DATA or WINDOW_ERRORS. Blocks.
- * INVALID: their names do not identify them. Else as objects_each(). */
-NODISCARD enum status leftovers_search(struct leftovers *all, enum window_part part,
-                                       struct objects *objects, const struct target *target,
-                                       const char *bucket, struct error *error);
+struct leftover_scope {
+    const struct plan *plan; /* of the earlier redrive */
+    enum window_part part;   /* WINDOW_DATA, and then WINDOW_ERRORS */
+    const struct target *target;
+    const char *bucket;
+};
+/* Adds those that it finds. Blocks. After an error there may be more. */
+NODISCARD enum status leftovers_search(struct leftovers *all, const struct leftover_scope *scope,
+                                       struct objects *objects, struct error *error);
 /* Both are valid until the next one is added. NULL: there is none, or no memory. */
 struct leftover *leftovers_find(const struct leftovers *all, struct bytes key);
 struct leftover *leftovers_add(struct leftovers *all, uint64_t origin, struct bytes key);

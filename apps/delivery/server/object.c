@@ -93,12 +93,13 @@ enum status object_name(const char *delivery, const struct plan *plan,
     struct prefix_key keys[SPEC_KEYS_MAX];
     struct prefix_facts facts;
     const struct dress dress = dress_of(&plan->spec, group);
-    const struct name_options options = {.delivery = delivery,
-                                         .prefix = dress.prefix,
-                                         .extension = dress.extension,
-                                         .version = plan->version,
-                                         .is_key = plan->spec.names_are_keys &&
-                                                   group->error_type == NULL};
+    const struct name_options options = {
+        .delivery = delivery,
+        .prefix = dress.prefix,
+        .extension = dress.extension,
+        .version = plan->version,
+        .has_checksum = group->has_digest && group->error_type != NULL,
+        .is_key = plan->spec.names_are_keys && group->error_type == NULL};
     own.group = group->has_digest ? bytes_of(group->digest, sizeof(group->digest)) : group->id;
     name_facts(plan, group, keys, &facts);
     return name_write(&options, &own, &facts, out);

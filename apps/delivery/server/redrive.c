@@ -13,9 +13,10 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "base/clock.h"
-#include "base/trace.h"
+#include "base/minmax.h"
 #include "lib/delivery/name/name.h"
+
+#define UPDATED_TEXT "their redrive was interrupted before an update"
 
 enum {
     RESULTS_KEY_BYTES = NAME_BYTES_MAX + 1,
@@ -31,94 +32,9 @@ void redrive_say(struct redrive *r, const char *trouble, bool done)
     (void)pthread_mutex_unlock(&r->lock);
 }
 
-static void count_repeats(struct redrive *r, struct error_object *source, const char *cause)
-{
-    if (cause[0] == '\0') {
-        return;
-    }
-    (void)pthread_mutex_lock(&r->lock);
-    r->report.possibly_repeated += source->may_be_repeated ? 0 : source->records;
-    (void)snprintf(r->report.repeat_cause, sizeof(r->report.repeat_cause), "%s", cause);
-    (void)pthread_mutex_unlock(&r->lock);
-    source->may_be_repeated = true;
-}
-
 static struct object object_at(const struct redrive *r, const char *key)
 {
     return (struct object){.bucket = r->bucket, .kms_key = r->kms_key, .key = bytes_of_string(key)};
-}
-
-/* ---- leftovers of release 1.0 ---- */
-
-/* False: it may work later. */
-static bool search_leftovers(struct redrive *r)
-{
-    bool is_final = true;
-    r->doubt = (struct error){0};
-    for (int part = r->is_beside_data ? WINDOW_DATA : WINDOW_ERRORS; part <= WINDOW_ERRORS;
-         part++) {
-        struct error why = {0};
-        enum status status =
-            leftovers_search(&r->leftovers, (enum window_part)part, sink_objects(r->sink),
-                             &r->place->target, r->bucket, &why);
-        if (status != STATUS_OK) {
-            (void)error_set(&r->doubt, status,
-                            "cannot tell whether a redrive of release 1.0 was interrupted: %s",
-                            why.text);
-            is_final = is_final && !status_is_retryable(status);
-        }
-    }
-    if (!r->is_beside_data && r->plan->spec.table[0] != '\0' &&
-        has_function_partitions(&r->plan->spec)) {
-        (void)error_set(
-            &r->doubt, STATUS_INVALID,
-            "with partition keys, a table cannot recognize an interrupted redrive of release 1.0");
-    }
-    return is_final;
-}
-
-/* Only once all records of `source` are stored anew. A table may have skipped them instead, so its
- * errors must stay. */
-static void delete_leftovers(struct redrive *r, struct error_object *source)
-{
-    count_repeats(r, source, r->doubt.text);
-    for (size_t i = 0; i < r->leftovers.count; i++) {
-        struct leftover *leftover = &r->leftovers.found[i];
-        if (leftover->origin != source->origin || leftover->is_settled) {
-            continue;
-        }
-        const struct object object = object_at(r, leftover->key);
-        struct error why = {0}, cause = {0};
-        if (leftover->is_redriven || !r->is_beside_data) {
-            (void)error_set(&cause, STATUS_EXISTS, "an interrupted redrive copied some to %s",
-                            leftover->key);
-        } else if (objects_delete(sink_objects(r->sink), &r->place->target, &object, &why) !=
-                   STATUS_OK) {
-            (void)error_set(&cause, STATUS_EXISTS,
-                            "delete %s, which an interrupted redrive left: %s", leftover->key,
-                            why.text);
-        }
-        trace(TRACE_WARNING, "delivery", "%s: an interrupted redrive left %s, which %s", r->name,
-              leftover->key, cause.text[0] == '\0' ? "is now replaced" : "remains");
-        count_repeats(r, source, cause.text);
-        leftover->is_settled = true;
-    }
-}
-
-/* Nothing fences an upload of release 1.0, or shows that one is under way. */
-static void delete_late_leftovers(struct redrive *r, uint64_t after_ms)
-{
-    for (uint64_t past = 0; past < after_ms && !atomic_load(&r->stop); past += WORKER_POLL_MS) {
-        clock_sleep_ms(WORKER_POLL_MS);
-    }
-    if (!atomic_load(&r->stop)) {
-        (void)search_leftovers(r); /* r->doubt tells */
-    }
-    for (size_t i = 0; i < r->count && !atomic_load(&r->stop); i++) {
-        if (r->objects[i].is_done) {
-            delete_leftovers(r, &r->objects[i]);
-        }
-    }
 }
 
 /* ---- one object ---- */
@@ -175,15 +91,20 @@ static enum status read_errors(struct bytes text, struct errors *out)
     return status;
 }
 
-/* The version in the object's name says which steps its records have behind them. One that is not
- * kept any more, or cannot be run here, is taken to be like the newest. NULL: try again later. */
-static const struct plan *plan_of(struct redrive *r, const char *key)
+static uint32_t version_in_name(const struct redrive *r, const char *key)
 {
     const char *digits = error_object_time(r->name, r->plan->spec.error_prefix, key) - 1;
     while (digits[-1] != '-') {
         digits--;
     }
-    uint32_t version = (uint32_t)strtoul(digits, NULL, 10), run = 0;
+    return (uint32_t)strtoul(digits, NULL, 10);
+}
+
+/* The version in the object's name says which steps its records have behind them. One that is not
+ * kept any more, or cannot be run here, is taken to be like the newest. NULL: try again later. */
+static const struct plan *plan_of(struct redrive *r, const char *key)
+{
+    uint32_t version = version_in_name(r, key), run = 0;
     struct error error = {0};
     if (version != r->plan->version && (r->old_plan == NULL || r->old_plan->version != version)) {
         plan_drop(r->old_plan);
@@ -234,7 +155,15 @@ static const char *next_key(const struct buf *keys, const char *key)
 /* A delivery has one order at a time, so any later redrive lists what was stored before this call. */
 static enum status check_order(const struct redrive *r, struct error *error)
 {
-    struct weir_definitions *list = worker_list(r->worker->client, SPEC_REDRIVE_KIND, false);
+    /* A deposed controller may still list definitions, but it describes no stream. */
+    struct weir_stream *stream = NULL;
+    enum weir_status status =
+        weir_stream_describe(r->worker->client, r->plan->spec.source, false, WORKER_CALL_MS,
+                             &stream, &(struct weir_error){0});
+    weir_stream_free(stream);
+    struct weir_definitions *list = status_is_retryable((enum status)status)
+                                        ? NULL
+                                        : worker_list(r->worker->client, SPEC_REDRIVE_KIND, false);
     bool is_current = list != NULL && definitions_have(list, r->definition);
     weir_definitions_free(list);
     return is_current ? STATUS_OK
@@ -281,7 +210,7 @@ static bool reenter_once(struct redrive *r, const struct error_object *source, s
         }
     } else if (status == STATUS_OK) {
         if (newest[0] != '\0' && r->is_beside_data) {
-            transfer_warn_of_repeats(t, "their redrive was interrupted before an update");
+            transfer_warn_of_repeats(t, UPDATED_TEXT);
         }
         if (!transfer_reenter(t, from)) {
             return false;
@@ -341,13 +270,16 @@ static bool deliver(struct redrive *r, struct error_object *source, const struct
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct reentry from = {
         .spec = &old->spec, .bundle = &errors->bundle, .records = &errors->count, .count = 1};
+    if (!has_function && source->results.size > 0) {
+        transfer_warn_of_repeats(&t, UPDATED_TEXT);
+    }
     bool is_done =
         (has_function ? reenter_once(r, source, &t, &from) : transfer_reenter(&t, &from)) &&
         transfer_send(&t);
     if (!is_done) {
         redrive_say(r, t.trouble, false);
     }
-    count_repeats(r, source, t.repeat_cause);
+    redrive_count_repeats(r, source, t.repeat_cause);
     *out_failed = atomic_load(&t.errors);
     return is_done;
 }
@@ -386,26 +318,43 @@ static bool fetch_errors(struct redrive *r, struct error_object *source, struct 
     return true;
 }
 
-/* Results are deleted after their error object, so they are listed before it is read. False: told. */
+/* Results are deleted after their error object, so they are listed before it is read. `listed` has
+ * those below `prefix`. False: told. */
+static bool find_results(struct redrive *r, struct error_object *source, const char *prefix,
+                         const struct buf *listed)
+{
+    struct error error = {.text = "out of memory"};
+    char start[RESULTS_KEY_BYTES];
+    enum status status = STATUS_OK;
+    write_results_key(source->key, 0, start);
+    for (const char *key = NULL; status == STATUS_OK && (key = next_key(listed, key)) != NULL;) {
+        if (strncmp(key, start, strlen(start)) == 0) {
+            status = buf_append(&source->results, key, strlen(key) + 1);
+        }
+    }
+    if (strncmp(start, prefix, strlen(prefix)) != 0) {
+        status = objects_list(sink_objects(r->sink), &r->place->target, r->bucket, start,
+                              &source->results, &error);
+    }
+    if (status != STATUS_OK && r->plan->spec.function[0] != '\0') {
+        redrive_say(r, error.text, false);
+        return false;
+    }
+    return true;
+}
+
+/* Adds it to the search for leftovers. False: told. */
 static bool survey_object(struct redrive *r, struct error_object *source)
 {
     AUTO(buf_release) struct buf body = {0};
     AUTO(errors_release) struct errors errors = {0};
-    struct error error = {0};
-    char start[RESULTS_KEY_BYTES];
-    write_results_key(source->key, 0, start);
-    if (objects_list(sink_objects(r->sink), &r->place->target, r->bucket, start, &source->results,
-                     &error) != STATUS_OK) {
-        redrive_say(r, error.text, false);
-        return false;
-    }
     if (!fetch_errors(r, source, &body)) {
         return false;
     }
     enum status status = read_errors(buf_bytes(&body), &errors);
-    source->records = errors.count;
     if (status == STATUS_OK && errors.count > 0) {
-        status = leftovers_expect(&r->leftovers, source->origin, errors.bundle.groups);
+        status = leftovers_expect(&r->leftovers, r->plan, source->key, source->origin,
+                                  errors.bundle.groups);
     }
     if (status == STATUS_NO_MEMORY) {
         redrive_say(r, "out of memory", false);
@@ -413,7 +362,7 @@ static bool survey_object(struct redrive *r, struct error_object *source)
     return status != STATUS_NO_MEMORY;
 }
 
-/* Whether it only has copies from another error object, whose redrive replaces it. */
+/* Whether it only has copies from another error object, whose redrive reports it. */
 static bool skip_if_leftover(struct redrive *r, const struct error_object *source)
 {
     struct leftover *own = leftovers_find(&r->leftovers, bytes_of_string(source->key));
@@ -447,10 +396,11 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
         r->met_damage = true;
         return true;
     }
+    source->records = errors.count;
     if (!deliver(r, source, &errors, &failed)) {
         return false;
     }
-    delete_leftovers(r, source);
+    redrive_report_leftovers(r, source);
     if (mark(r->sink, &r->place->target, &object, &error) != STATUS_OK) {
         redrive_say(r, error.text, false);
         return false;
@@ -496,6 +446,15 @@ static bool list_errors(struct redrive *r)
         redrive_say(r, error.text, false);
         return false;
     }
+    AUTO(buf_release) struct buf results = {0};
+    for (const char *key = NULL; (key = next_key(&r->keys, key)) != NULL;) {
+        const char *dot = strrchr(key, '.');
+        if (dot != NULL && strcmp(dot, ".results") == 0 &&
+            buf_append(&results, key, strlen(key) + 1) != STATUS_OK) {
+            redrive_say(r, "out of memory", false);
+            return false;
+        }
+    }
     for (const char *key = NULL;
          !atomic_load(&r->stop) && (key = next_key(&r->keys, key)) != NULL;) {
         if (!is_wanted(r, key)) {
@@ -506,8 +465,12 @@ static bool list_errors(struct redrive *r)
             return false;
         }
         struct error_object *source = &r->objects[r->count++];
-        *source = (struct error_object){.key = key};
-        if (r->plan->spec.function[0] != '\0' && !survey_object(r, source)) {
+        *source = (struct error_object){.key = key, .may_be_old = !name_has_checksum(key)};
+        uint32_t version = version_in_name(r, key);
+        r->first_version = (uint32_t)min_u64(r->first_version, version);
+        bool may_differ = r->plan->spec.function[0] != '\0' || version != r->plan->version;
+        if (may_differ &&
+            !(find_results(r, source, prefix, &results) && survey_object(r, source))) {
             return false;
         }
     }
@@ -528,14 +491,12 @@ static bool redrive_some(struct redrive *r, bool were_begun)
 
 static bool redrive_all(struct redrive *r)
 {
-    r->leftovers = (struct leftovers){.delivery = r->name, .plan = r->plan};
+    r->leftovers = (struct leftovers){.delivery = r->name, .stop = &r->stop};
+    r->first_version = r->plan->version;
     if (!list_errors(r)) {
         return false;
     }
-    if (!search_leftovers(r)) {
-        redrive_say(r, r->doubt.text, false);
-        return false;
-    }
+    redrive_search_leftovers(r);
     /* One that was begun stores its new errors again, so those must not be redriven before it. */
     return redrive_some(r, true) && redrive_some(r, false);
 }
@@ -561,16 +522,15 @@ void redrive_work(struct redrive *r)
     } else {
         bool good = redrive_all(r) && !r->met_damage;
         (void)pthread_mutex_lock(&r->lock);
-        atomic_store(&r->is_watching,
-                     beside && r->report.objects > 0 && r->leftovers.second_count > 0);
+        atomic_store(&r->is_watching, beside && r->report.objects > 0 && r->may_follow_1_0);
         r->report.done = true;
         r->report.trouble[0] = good ? '\0' : r->report.trouble[0];
         (void)pthread_mutex_unlock(&r->lock);
     }
     evaluator_free(r->evaluator);
     if (atomic_load(&r->is_watching)) {
-        delete_late_leftovers(r, LATE_FIRST_MS);
-        delete_late_leftovers(r, LATE_LAST_MS);
+        redrive_report_late_leftovers(r, LATE_FIRST_MS);
+        redrive_report_late_leftovers(r, LATE_LAST_MS);
         atomic_store(&r->is_watching, false);
     }
     for (size_t i = 0; i < r->count; i++) {

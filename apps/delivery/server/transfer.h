@@ -4,7 +4,7 @@
  *     send.c      the parts in their order, and objects
  *     results.h   a function's results, for the next attempt at a window
  *     earlier.c   the objects of an attempt whose results are not stored
- *     leftovers.h those of an interrupted redrive of release 1.0
+ *     leftovers.h those of an earlier redrive
  *     requests.c  targets that take records
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects

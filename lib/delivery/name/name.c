@@ -4,9 +4,13 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/hex.h"
 #include "base/sha256.h"
 #include "lib/delivery/name/pattern.h"
+
+/* In a UUID, the bytes before its version, and where their checksum is. */
+enum { CHECKED_BYTES = 6, CHECKSUM_AT = UUID_BYTES - 4 };
 
 static void origin_noise(const struct name_origin *origin, uint8_t out[PREFIX_NOISE_BYTES])
 {
@@ -53,6 +57,9 @@ enum status name_write(const struct name_options *options, const struct name_ori
                                facts->first_ms, out);
     }
     if (status == STATUS_OK) {
+        if (options->has_checksum) {
+            put_u32(noise + CHECKSUM_AT, crc32c(0, noise, CHECKED_BYTES));
+        }
         uuid_write_random(noise, uuid);
         (void)snprintf(text, sizeof(text), "%s%s", uuid, options->extension);
         status = buf_append(out, text, strlen(text));
@@ -77,4 +84,12 @@ const char *name_time(const char *delivery, const char *name)
     bool is_ours = dash > version && *dash == '-' &&
                    strlen(dash + 1) == strlen("yyyy-MM-dd-HH-mm-ss-") + UUID_TEXT_BYTES - 1;
     return is_ours ? dash + 1 : NULL;
+}
+
+bool name_has_checksum(const char *name)
+{
+    uint8_t id[UUID_BYTES];
+    size_t size = strlen(name), tail = UUID_TEXT_BYTES - 1;
+    return size >= tail && uuid_read(name + size - tail, tail, id) &&
+           get_u32(id + CHECKSUM_AT) == crc32c(0, id, CHECKED_BYTES);
 }

@@ -27,8 +27,9 @@ struct name_origin {
 
 struct name_options {
     const char *delivery, *prefix, *extension;
-    uint32_t version; /* of the definition */
-    bool is_key;      /* the prefix has all of it but the UUID: PREFIX-UUID EXTENSION */
+    uint32_t version;  /* of the definition */
+    bool is_key;       /* the prefix has all of it but the UUID: PREFIX-UUID EXTENSION */
+    bool has_checksum; /* the UUID ends with a checksum of its start, as none of release 1.0 does */
 };
 
 /* `facts->noise` is filled in here. Appends the name. NOT_FOUND: a partition key is missing;
@@ -40,3 +41,5 @@ NODISCARD enum status name_write(const struct name_options *options,
 /* Where "yyyy-MM-dd-HH-mm-ss" stands in `name`, when that is one of this delivery's without an
  * extension, as its errors have them. NULL: it is another's. */
 const char *name_time(const char *delivery, const char *name);
+/* Of a name that name_time() accepts. */
+bool name_has_checksum(const char *name);

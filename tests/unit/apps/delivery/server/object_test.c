@@ -1,6 +1,7 @@
 /* Which objects a redrive takes for a delivery's errors. */
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/server/worker.h"
+#include "lib/delivery/name/name.h"
 #include "tests/support/test.h"
 
 #define TAIL "-1-2026-02-01-00-00-00-01234567-89ab-4def-8123-456789abcdef"
@@ -48,6 +49,9 @@ TEST(other_errors_of_a_function_do_not_replace_those_of_a_table)
     }
     assert_true(bytes_equal(buf_bytes(&names[0]), buf_bytes(&names[1])));
     assert_false(bytes_equal(buf_bytes(&names[0]), buf_bytes(&names[2])));
+    assert_int_equal(buf_append(&names[0], "", 1), STATUS_OK);
+    assert_true(name_has_checksum((const char *)names[0].data));
+    assert_false(name_has_checksum("e/raw" TAIL));
     for (size_t i = 0; i < 3; i++) {
         buf_release(&names[i]);
     }
