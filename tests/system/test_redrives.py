@@ -178,6 +178,18 @@ def test_an_update_in_between_is_reported(delivery, rig, cluster, update, is_old
     assert not [key for key in delivery.store.objects if key.endswith(".results")]
 
 
+@pytest.mark.parametrize("is_updated", [False, True])
+def test_a_redrive_without_a_function_is_noticed_without_a_search(delivery, rig, is_updated):
+    reject(delivery, *PLAIN)
+    rig.ctl("update", delivery.name, "--through", "")
+    interrupt(delivery, {})
+    if is_updated:
+        rig.ctl("update", delivery.name, "--prefix", "other/")
+    delivery.store.reply_to = lambda _, key: "prefix=data/" in key and (403, "AccessDenied")
+    assert delivery.redrive() == (WARNED if is_updated else QUIET)
+    assert not [key for key in delivery.store.objects if key.endswith(".results")]
+
+
 def test_a_partition_that_1_0_could_not_convert(delivery, cluster):
     with release_1_0(cluster):
         reject(delivery, *PARTITIONED, "--columns", "id int")

@@ -144,6 +144,18 @@ static void write_results_key(const char *key, uint64_t order, char out[RESULTS_
                    (unsigned long long)get_u64(digest), order == 0 ? "" : end);
 }
 
+/* What this redrive keeps beside an error object. Without a function that is an empty marker, whose
+ * name has the version and sorts before all results. */
+static void write_own_key(const struct redrive *r, const char *key, char out[RESULTS_KEY_BYTES])
+{
+    bool has_function = r->plan->spec.function[0] != '\0';
+    write_results_key(key, has_function ? r->definition : 0, out);
+    if (!has_function) {
+        size_t size = strlen(out);
+        (void)snprintf(out + size, RESULTS_KEY_BYTES - size, "-%u.results", r->plan->version);
+    }
+}
+
 /* Of objects_list(). NULL stands before the first and after the last. */
 static const char *next_key(const struct buf *keys, const char *key)
 {
@@ -221,7 +233,7 @@ static bool reenter_once(struct redrive *r, const struct error_object *source, s
         status = is_saved ? STATUS_OK : error_set(&error, STATUS_NO_MEMORY, "out of memory");
     }
     char name[RESULTS_KEY_BYTES];
-    write_results_key(source->key, r->definition, name);
+    write_own_key(r, source->key, name);
     object.key = bytes_of_string(name);
     object.body = buf_bytes(&body);
     status = status == STATUS_OK
@@ -232,6 +244,25 @@ static bool reenter_once(struct redrive *r, const struct error_object *source, s
         (void)snprintf(t->trouble, sizeof(t->trouble), "%s", error.text);
     }
     return status == STATUS_OK;
+}
+
+/* Without a function, only an attempt under another version writes other objects. */
+static void note_attempt(struct redrive *r, const struct error_object *source, struct transfer *t)
+{
+    char name[RESULTS_KEY_BYTES];
+    write_own_key(r, source->key, name);
+    for (const char *key = NULL; (key = next_key(&source->results, key)) != NULL;) {
+        if (strcmp(key, name) != 0) {
+            transfer_warn_of_repeats(t, UPDATED_TEXT);
+        }
+    }
+    if (r->is_beside_data) {
+        struct object marker = object_at(r, name);
+        marker.body = bytes_of_string("");
+        status_ignore(
+            objects_put(sink_objects(r->sink), &r->place->target, &marker, &(struct error){0}),
+            "a policy for release 1.0 may not allow the name; the search remains");
+    }
 }
 
 static void delete_results(struct redrive *r, const char *key)
@@ -270,8 +301,8 @@ static bool deliver(struct redrive *r, struct error_object *source, const struct
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct reentry from = {
         .spec = &old->spec, .bundle = &errors->bundle, .records = &errors->count, .count = 1};
-    if (!has_function && source->results.size > 0) {
-        transfer_warn_of_repeats(&t, UPDATED_TEXT);
+    if (!has_function) {
+        note_attempt(r, source, &t);
     }
     bool is_done =
         (has_function ? reenter_once(r, source, &t, &from) : transfer_reenter(&t, &from)) &&
@@ -405,9 +436,9 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
         redrive_say(r, error.text, false);
         return false;
     }
-    if (r->plan->spec.function[0] != '\0') {
+    if (r->plan->spec.function[0] != '\0' || r->is_beside_data) {
         char name[RESULTS_KEY_BYTES];
-        write_results_key(key, r->definition, name);
+        write_own_key(r, key, name);
         delete_results(r, name);
     }
     for (const char *earlier = NULL; (earlier = next_key(&source->results, earlier)) != NULL;) {
