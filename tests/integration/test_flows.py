@@ -176,6 +176,9 @@ def test_restarts_and_resting_flows_raise_no_alarm_but_missing_workers_do(rig):
         rig.admin.sns.publish(TopicArn=ordered, Message="hello", MessageGroupId="g", MessageDeduplicationId=name)
         stays_green(3)
     stays_green(45)
+    for _ in range(5):  # some shards have now been quiet for longer than the archive may lag
+        cluster.local("restart", "archivist-1")
+        stays_green(3)
     assert rig.states() == {} and "weir-sql" not in rig.lag()
     for name in workers:
         cluster.local("kill", name)
