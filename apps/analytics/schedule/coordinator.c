@@ -77,14 +77,18 @@ static void update(struct round *r, struct scheduled_app *app, uint32_t version,
     }
 }
 
-/* Whether the slowest writer has reread more than ever, so that a restart is no progress. Once unread
- * input could expire, it must also be faster than time passes. */
+/* Whether the slowest writer has reread more than ever, so that repeated restarts are no progress. Once
+ * unread input could expire, it must also be faster than time passes. */
 static bool note_rebuild(const struct round *r, struct scheduled_app *app)
 {
     int64_t end_ms = app_checkpoint(app).time_ms, time_ms = end_ms;
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         int64_t own_ms = app->tasks[i].status.time_ms;
         time_ms = own_ms < time_ms ? own_ms : time_ms;
+    }
+    if (time_ms > 0 && time_ms < app->rebuilt_ms && !app->has_reread) {
+        app->rebuilt_ms = time_ms;
+        app->has_reread = true;
     }
     int64_t step_ms = r->schedule->time_ms - end_ms < SAFE_LAG_MS ? 1 : MIGRATE_MS;
     bool advances = time_ms < end_ms && time_ms >= app->rebuilt_ms + step_ms;
@@ -103,6 +107,7 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
     if (version == app->layout.version || is_ready || app_has_fallback(app) ||
         app->next.version == version || (is_stuck && migrates)) {
         app->update_due_ms = app->rebuilt_ms = 0;
+        app->has_reread = false;
         return false;
     }
     bool advances = !is_stuck && note_rebuild(r, app);

@@ -205,6 +205,7 @@ struct scheduled_app {
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
     bool awaits_migration; /* that deadline is for the rebuild after a drain */
     int64_t rebuilt_ms;    /* how far that rebuild was when the deadline was set */
+    bool has_reread;       /* it has started over once, as after a check for repeated errors */
 };
 
 static inline bool app_has_fallback(const struct scheduled_app *app)

@@ -323,6 +323,21 @@ TEST(an_update_waits_for_as_long_as_the_rebuild_after_a_drain_advances)
     assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
+TEST(a_rebuild_after_a_drain_may_read_its_input_twice)
+{
+    begin(1, 2, DIVISION_NONE);
+    s.profile.text_sum = 3;
+    s.is_draining = true;
+    pass(5);
+    s.apps[0].version++;
+    for (int round = 1; round <= 3; round++) {
+        for (s.reread_ms = 1000; s.reread_ms < 5000; s.reread_ms += 1000) {
+            pass(200);
+        }
+        assert_int_equal(s.schedule.apps->layout.version, round < 3 ? 1 : 2);
+    }
+}
+
 TEST(an_error_that_may_pass_does_not_shorten_the_wait_after_a_drain)
 {
     begin(1, 2, DIVISION_NONE);
