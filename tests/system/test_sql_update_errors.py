@@ -273,6 +273,53 @@ def test_another_query_fails_while_event_time_moves(own_cluster, before, after, 
     assert final_errors(c) == Counter(LATE_ROW=2, COERCION=1, DIVIDE_BY_ZERO=divisions)
 
 
+INVERSES = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT 1 / (k - 2) AS n FROM f;"
+SHARED_INVERSES = """CREATE STREAM v (n INT); INSERT INTO v SELECT 1 / (k - 2) FROM f;
+    CREATE STREAM p WITH ('stream' = 'p') AS SELECT n FROM v; CREATE STREAM u WITH ('stream' = 'u') AS SELECT n FROM v;"""
+
+
+@pytest.mark.parametrize(("before", "after", "divisions"), [
+    ("", INVERSES, 3), (INVERSES, INVERSES.replace("p", "u"), 3), (INVERSES, SHARED_INVERSES, 3),
+    (INVERSES, INVERSES + INVERSES.replace("p", "u"), 4),
+], ids=["added", "renamed", "shared", "second"])
+def test_an_added_output_reports_its_errors_beside_a_shorter_window(own_cluster, before, after, divisions):
+    c = own_cluster
+    start_with(c, FAILING % ("TUMBLE", 60) + EACH_ERROR + before, SINGLE_ROWS, ["DIVIDE_BY_ZERO"] * (2 if before else 1))
+    replace(c, FAILING % ("TUMBLE", 10) + EACH_ERROR + after)
+    assert final_errors(c) == {"DIVIDE_BY_ZERO": divisions, "COERCION": 1}
+
+
+def test_an_added_input_reports_its_errors_beside_a_shorter_window(own_cluster):
+    c = own_cluster
+    start_with(c, FAILING % ("TUMBLE", 60) + EACH_ERROR, SINGLE_ROWS, ["DIVIDE_BY_ZERO"])
+    c.run("weir", "put", "g", stdin='{"k": \n{"k": 1}\n')
+    put_times(c, (0, 100, 0))
+    wait_for("a later checkpoint", 60, lambda: checkpointed(c) > len(SINGLE_ROWS))
+    replace(c, FAILING % ("TUMBLE", 10) + EACH_ERROR + REMOVED_INPUT)
+    assert final_errors(c) == {"DIVIDE_BY_ZERO": 2, "MALFORMED_RECORD": 1, "COERCION": 1}
+    assert rows_of(c, "u") == [(1,)]
+
+
+def test_a_drain_whose_errors_cannot_be_computed_waits(own_cluster, tmp_path):
+    c, path = own_cluster, tmp_path / "a.sql"
+    sql = DIVIDING + """CREATE TABLE t (k INT, name STRING) WITH ('path' = 't.csv', 'format' = 'csv');
+        CREATE STREAM p WITH ('stream' = 'p') AS SELECT t.name FROM e JOIN t ON e.k = t.k;"""
+    (tmp_path / "t.csv").write_text("".join(f"{k},{'x' * 1000}\n" for k in range(8000)))
+    c.configure("analyst-1", "total-memory = 28MiB")  # for the table of one version
+    for name in "ceopr":
+        c.create(name, 1)
+    put_keys(c, (1, 2), (0, 100))
+    path.write_text(sql.replace("SESSION", "TUMBLE"))
+    c.run("weirctl", "sql", "create", "a", str(path), "--from", "trim-horizon")
+    wait_for("a closed window", 60, lambda: rows_of(c, "c"))
+    path.write_text(sql)
+    c.run("weirctl", "sql", "update", "a", str(path))
+    wait_for_hold(c, "errors of the drain")
+    c.run("weirctl", "sql", "update", "a", str(path), "--accept-repeats")
+    put_keys(c, ("bad", 101))
+    wait_for("the last error", 90, lambda: ("COERCION", 1) in rows_of(c, "c") and "may lack" in describe(c)["trouble"])
+
+
 @pytest.mark.parametrize("held", [[], [(0, 121, 0)] * 2], ids=["empty", "open"])
 def test_windows_that_failed_after_the_last_row_stay_closed(own_cluster, held):
     c, rows = own_cluster, [(0, -9, 0), (0, -9, 0), (1, 1, 0), (1, 119, 0), *held, (0, 170, 0)]

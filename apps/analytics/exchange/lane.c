@@ -109,6 +109,9 @@ static enum status receive_moments(struct lane *lane, struct reader *in)
         if (!in->failed && moment.time_ms > lane->counted_ms) {
             lane->counted_ms = moment.time_ms;
             moments_add(lane->moments, moment);
+            if (moment.time_ms < lane->moments->update_ms) {
+                lane->moments->errors_before_update += moment.errors;
+            }
         }
     }
     return in->failed ? STATUS_CORRUPT : STATUS_OK;

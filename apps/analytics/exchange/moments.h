@@ -27,6 +27,9 @@ struct moments {
     bool failed;         /* out of memory */
     int64_t position_ms; /* of the last moments_limit() */
     uint64_t moved_ms;   /* when that changed */
+    /* lane_add() adds up the errors before this time, whether they are ignored or not. */
+    int64_t update_ms;
+    uint64_t errors_before_update;
 };
 
 void moments_add(struct moments *moments, struct moment_counts moment);

@@ -28,6 +28,7 @@ struct known_errors {
     size_t inputs[PLAN_INPUTS_MAX];     /* the new one for each old one */
     uint16_t feeds[PLAN_OPERATORS_MAX]; /* by op.number: bits of the new plan's outputs */
     bool follows_window[PLAN_OPERATORS_MAX];
+    bool is_added[PLAN_OPERATORS_MAX]; /* see mark_added() */
     /* A step is a record or a move of time. */
     struct error_key
         *keys; /* of the old task's errors in this step that the new one lacks so far */
@@ -40,16 +41,16 @@ struct known_errors {
     bool is_finishing; /* see known_errors_may_repeat() */
 };
 
-/* The new input that reads the same stream as this old one; input_count: none does. */
-static size_t find_input(const struct plan *old, size_t input, const struct plan *plan)
+/* The input of `other` that reads the same stream as this one; its input_count: none does. */
+static size_t find_input(const struct plan *own, size_t input, const struct plan *other)
 {
-    for (size_t i = 0; i < plan->input_count; i++) {
-        size_t at = (input + i) % plan->input_count; /* its own place first */
-        if (bytes_equal(plan->inputs[at].source, old->inputs[input].source)) {
+    for (size_t i = 0; i < other->input_count; i++) {
+        size_t at = (input + i) % other->input_count; /* its own place first */
+        if (bytes_equal(other->inputs[at].source, own->inputs[input].source)) {
             return at;
         }
     }
-    return plan->input_count;
+    return other->input_count;
 }
 
 static bool has_watermark(const struct plan *plan)
@@ -191,6 +192,10 @@ static enum failed_row classify(const struct known_errors *known, const struct e
     if (known->is_finishing && is_of_result(known, row)) {
         return FAILED_CLOSED; /* its window was not complete */
     }
+    const struct op *source = row->at ? row->at : row->input;
+    if (source && known->is_added[source->number]) {
+        return FAILED_RESULT;
+    }
     if ((feeds != 0 ? feeds : UINT32_MAX) & known->options.rejecting) {
         return FAILED_PENDING;
     }
@@ -230,6 +235,42 @@ static enum error_way on_new_error(void *context, const struct error_row *row)
                                    : ERROR_OVERDUE;
 }
 
+/* Bits of the outputs that have no old one's target, and get the rows of the rewind. */
+static uint32_t find_added_outputs(const struct known_errors *known, const struct plan *old)
+{
+    const struct plan *plan = known->course->options.plan;
+    uint32_t added = 0;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        bool is_added = !find_closed(&known->course->closed, plan->outputs[i].stream);
+        for (size_t k = 0; k < old->output_count; k++) {
+            is_added &= !bytes_equal(old->outputs[k].target, plan->outputs[i].target);
+        }
+        added |= (uint32_t)is_added << i;
+    }
+    return added;
+}
+
+/* The added pumps and inputs of such outputs. Their errors are new without any comparison. */
+static void mark_added(struct known_errors *known, const struct plan *old)
+{
+    const struct plan *plan = known->course->options.plan;
+    const uint32_t added = find_added_outputs(known, old);
+    bool may_rename = false;
+    for (size_t i = 0; i < old->operator_count; i++) {
+        may_rename |= old->operators[i]->pump && !has_pump(plan, old->operators[i]->pump);
+    }
+    for (size_t i = 0; !may_rename && i < plan->operator_count; i++) {
+        const char *pump = plan->operators[i]->pump;
+        known->is_added[i] =
+            known->feeds[i] != 0 && (known->feeds[i] & ~added) == 0 && pump && !has_pump(old, pump);
+    }
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const size_t at = plan->streams[plan->inputs[i].stream].op->number;
+        known->is_added[at] =
+            (known->feeds[at] & added) != 0 && find_input(plan, i, old) == old->input_count;
+    }
+}
+
 struct known_errors *known_errors_new(struct course *course,
                                       const struct known_errors_options *options)
 {
@@ -252,6 +293,9 @@ struct known_errors *known_errors_new(struct course *course,
         if (shape_is_window(plan->operators[i])) {
             operator_each_reader(plan->operators[i], drain_mark_downstream, known->follows_window);
         }
+    }
+    if (options->before) {
+        mark_added(known, options->before);
     }
     errors_set_judge(task_errors(course->task), on_new_error, known);
     course->known = known;

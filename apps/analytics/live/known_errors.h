@@ -9,6 +9,7 @@ struct known_errors_options {
      * known_errors_can_compare(). NULL: an error that needs it counts as new, and may repeat. */
     struct task *task;
     const struct plan *plan;        /* of `task` */
+    const struct plan *before;      /* the old plan, also without a task; NULL: it is unknown */
     uint32_t rejecting, unwindowed; /* as in struct transition, without the drained outputs */
     bool defers; /* new errors go into the snapshot, and not at once to the outputs */
 };

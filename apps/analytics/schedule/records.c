@@ -198,16 +198,17 @@ static void code_status(struct codec *c, struct task_status *status)
     CODE(c, status->spilled_bytes);
     /* Format 3. Release 1.0 reads only the lower half, and leaves the upper one 0. */
     uint64_t both = code_number(
-        c, (uint64_t)status->defers_errors << 63 | (uint64_t)status->ahead_version << 38 |
-               (uint64_t)status->interruptions << 35 | (uint64_t)status->lacks_correction << 34 |
-               (uint64_t)status->may_repeat << 33 | (uint64_t)status->is_advice << 32 |
-               status->millicores);
+        c, (uint64_t)status->defers_errors << 63 | (uint64_t)status->has_left_out << 62 |
+               (uint64_t)status->ahead_version << 38 | (uint64_t)status->interruptions << 35 |
+               (uint64_t)status->lacks_correction << 34 | (uint64_t)status->may_repeat << 33 |
+               (uint64_t)status->is_advice << 32 | status->millicores);
     status->millicores = (uint32_t)both;
     CODE(c, status->has_gap);
     CODE(c, status->is_stuck);
     code_trouble_and_counts(c, status);
     status->lacks_correction = both >> 34 & 1;
-    status->ahead_version = (uint32_t)(both << 1 >> 39);
+    status->ahead_version = (uint32_t)(both << 2 >> 40);
+    status->has_left_out = both >> 62 & 1;
     status->defers_errors = both >> 63;
     status->interruptions = both >> 35 & 7;
     status->may_repeat = both >> 33 & 1;

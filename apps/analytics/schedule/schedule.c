@@ -215,6 +215,7 @@ static bool switch_layout(struct scheduled_app *app)
     }
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         tasks[0].status.may_repeat |= app->tasks[i].status.may_repeat;
+        tasks[0].status.has_left_out |= app->tasks[i].status.has_left_out;
         tasks[i % app->next.writers].status.defers_errors |= app->tasks[i].status.defers_errors;
     }
     if (falls_back) {

@@ -141,6 +141,7 @@ struct task_status {
     /* An update may have repeated records or lost errors. It passes to later leases and layouts, until a
      * task has reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;
+    bool has_left_out;      /* likewise: an update has rebuilt state without rows that fail */
     bool defers_errors;     /* likewise: the last snapshot holds errors (docs/decisions/0169) */
     uint32_t interruptions; /* bits that pass on likewise, until the writer has judged them */
     /* Likewise the replaced version that may have put rows beyond the checkpoint; 0: none. Later versions

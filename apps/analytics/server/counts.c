@@ -1,5 +1,7 @@
 /* Counts a task's records and errors. Only writers keep a tally, which the schedule stores with their
  * checkpoints. A run counts from where that tally ends, whatever it reads again (docs/decisions/0132). */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/analytics/live/owners.h"
@@ -7,6 +9,7 @@
 #include "apps/worker/counts.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/trace.h"
 #include "lib/flow/totals.h"
 
 static void count_event(void *context, int64_t time_ms, const char *error)
@@ -152,6 +155,47 @@ static void add_drain_errors(struct run *run)
     }
 }
 
+void tally_begin_left_out(struct run *run)
+{
+    struct left_out *left = &run->left_out;
+    if (left->until_ms != 0 &&
+        left_out_start(left, run->text.plan, task_errors(run->course->task))) {
+        run->tally.moments.update_ms = left->until_ms; /* by key, such records end in the readers */
+    }
+}
+
+/* It names no value, since those who may see it need no permission to read the input. */
+static void report_left_out(struct run *run)
+{
+    struct runner *runner = run->runner;
+    struct left_out *left = &run->left_out;
+    uint64_t count = left->count + run->tally.moments.errors_before_update;
+    char cause[64] = "a record that does not fit an input";
+    left->until_ms = 0;
+    runner->news.status.has_left_out = count > 0;
+    if (count == 0) {
+        return;
+    }
+    if (left->line != 0) {
+        (void)snprintf(cause, sizeof(cause), "%s in line %u", left->name, left->line);
+    }
+    (void)snprintf(runner->left_out, sizeof(runner->left_out),
+                   "the update has rebuilt state without %" PRIu64
+                   " earlier %s in the new SQL (last error: %s)",
+                   count, count == 1 ? "row that fails" : "rows that fail", cause);
+    trace(TRACE_WARNING, "sql", "%s: %s", runner->label, runner->left_out);
+}
+
+const char *tally_left_out_warning(struct runner *runner)
+{
+    if (!run_warning_lasts(&runner->news.status.has_left_out, &runner->left_out_until_ms)) {
+        return "";
+    }
+    return runner->left_out[0] != '\0'
+               ? runner->left_out
+               : "the update has rebuilt state without earlier rows that fail in the new SQL; a worker's log has the cause";
+}
+
 void tally_tend(struct run *run)
 {
     const struct course *course = run->course;
@@ -175,6 +219,9 @@ void tally_store(struct run *run, int64_t position_ms)
         memcpy(tally->turns, run->tally.turns, sizeof(tally->turns));
     }
     add_drain_errors(run);
+    if (run->left_out.until_ms != 0 && position_ms >= run->left_out.until_ms) {
+        report_left_out(run);
+    }
     if (run->course->options.sender) {
         run->last_error = sender_take_error(run->course->options.sender);
     }

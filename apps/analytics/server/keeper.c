@@ -123,6 +123,7 @@ static void start_task(struct keeper *k, const struct scheduled_app *app, uint32
                                                  .time_ms = last->time_ms,
                                                  .millicores = last->millicores,
                                                  .may_repeat = last->may_repeat,
+                                                 .has_left_out = last->has_left_out,
                                                  .defers_errors = last->defers_errors,
                                                  .interruptions = last->interruptions,
                                                  .ahead_version = last->ahead_version,

@@ -288,6 +288,9 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));
+    if (m->diff.rebuilt > 0) {
+        left_out_plan(&run->left_out, &m->diff, &transition->drain, checkpoint->time_ms);
+    }
     return !rewinds || (drained != 0 && !planned.rewinds) || rerun_plan(run, &planned);
 }
 

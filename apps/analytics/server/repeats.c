@@ -88,14 +88,18 @@ bool repeats_are_accepted(struct run *run, const char *cause)
     return false;
 }
 
+bool run_warning_lasts(bool *flag, uint64_t *until_ms)
+{
+    if (*flag && *until_ms == 0) {
+        *until_ms = clock_steady_ms() + MS_HOUR;
+    }
+    *flag &= clock_steady_ms() < *until_ms;
+    return *flag;
+}
+
 const char *repeats_warning(struct runner *runner)
 {
-    struct task_status *status = &runner->news.status;
-    if (status->may_repeat && runner->warns_until_ms == 0) {
-        runner->warns_until_ms = clock_steady_ms() + MS_HOUR;
-    }
-    status->may_repeat &= clock_steady_ms() < runner->warns_until_ms;
-    return status->may_repeat
+    return run_warning_lasts(&runner->news.status.may_repeat, &runner->warns_until_ms)
                ? "an update could not continue exactly from the old version, so records may be in rows of both versions, or results of error_stream may lack its errors"
                : "";
 }

@@ -53,6 +53,12 @@ static struct task *load_old(struct run *run, struct app_text *text, struct weir
     return task;
 }
 
+/* Of load_old(). A damaged table stays so. */
+static bool may_load_later(const struct weir_error *error)
+{
+    return run_is_transient(error->status) && error->status != WEIR_CORRUPT;
+}
+
 static enum status restore_drained(struct run *run, struct snapshot_reader *reader)
 {
     AUTO(buf_release) struct buf marks = {0};
@@ -70,6 +76,13 @@ bool rerun_drain(struct run *run)
 {
     AUTO(text_release) struct app_text text = {0};
     struct task *task = run->migration.rerun.drained = load_old(run, &text, &run->error);
+    if (!task && !may_load_later(&run->error)) {
+        char cause[DEFINITION_TROUBLE_BYTES];
+        (void)snprintf(cause, sizeof(cause), "the errors of the drain would be lost: %.200s",
+                       run->error.text);
+        run->error = (struct weir_error){0};
+        return repeats_are_accepted(run, cause);
+    }
     bool is_good = task && run_read_snapshot(run, task, restore_drained);
     if (is_good) {
         task_refeed(task);
@@ -95,7 +108,7 @@ static bool prepare_comparison(struct run *run)
         return true; /* compute tasks get rows of the new plan, and no records */
     }
     struct task *task = load_old(run, &rerun->text, &error);
-    if (!task && run_is_transient(error.status) && error.status != WEIR_CORRUPT) {
+    if (!task && may_load_later(&error)) {
         run->error = error;
         return false;
     }
@@ -155,6 +168,7 @@ bool rerun_plan(struct run *run, const struct transition *planned)
         return true;
     }
     m->rerun.is_due = true;
+    options->before = m->old.plan;
     options->rejecting = planned->rejecting & ~drained;
     options->unwindowed = m->has_snapshot ? planned->unwindowed & ~drained : 0;
     /* Only for rows that may be rejected do these outputs get new marks, and so take an earlier time. */

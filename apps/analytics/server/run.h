@@ -13,6 +13,7 @@
 #pragma once
 
 #include "apps/analytics/live/known_errors.h"
+#include "apps/analytics/live/left_out.h"
 #include "apps/analytics/server/server.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "apps/analytics/tables/tables.h"
@@ -82,7 +83,9 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    uint32_t pruned; /* snapshots before this generation were deleted */
+    char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
+    uint64_t left_out_until_ms;              /* steady */
+    uint32_t pruned;                         /* snapshots before this generation were deleted */
 };
 
 struct tenancy {
@@ -130,6 +133,7 @@ struct run {
     struct app_text text;
     uint32_t version; /* of `text` */
     struct migration migration;
+    struct left_out left_out;
     bool is_held, has_quiet_outputs;        /* by repeats_allowed() */
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
@@ -155,6 +159,10 @@ void tally_begin_drain(struct run *run);
 void tally_tend(struct run *run);
 /* Adds the counts from before a position to the status, which stores them with its checkpoint. */
 void tally_store(struct run *run, int64_t position_ms);
+/* For the first run after an update, before any record. tally_store() reports the rows that it finds. */
+void tally_begin_left_out(struct run *run);
+/* As repeats_warning(), for task_status.has_left_out. */
+const char *tally_left_out_warning(struct runner *runner);
 void tally_end(struct run *run);
 
 void tenancy_begin(struct run *run);
@@ -230,7 +238,9 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
-/* The trouble to report for that flag; "": none. It ends an hour after this runner has first returned it. */
+/* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */
+bool run_warning_lasts(bool *flag, uint64_t *until_ms);
+/* The trouble to report for task_status.may_repeat; "": none. */
 const char *repeats_warning(struct runner *runner);
 /* When the new version starts to run. */
 void repeats_end_wait(struct runner *runner);
@@ -241,7 +251,7 @@ NODISCARD bool repeats_check_interruptions(struct run *run, struct common_output
  * `planned`: the transition before a drain was skipped. False: run.error, or as repeats_allowed(). */
 NODISCARD bool rerun_plan(struct run *run, const struct transition *planned);
 /* With drain.defers_errors: drains a copy of the old version, and defers its errors in the course's task.
- * False: run.error. */
+ * False: run.error, or as repeats_allowed(). */
 bool rerun_drain(struct run *run);
 /* After any handover_close(). False: run.error. */
 bool rerun_start(struct run *run);

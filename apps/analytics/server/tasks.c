@@ -234,6 +234,7 @@ static bool on_start(void *context, struct course *course)
     }
     if (!run->migration.is_recovery && !run->migration.is_replay && !run->migration.is_dry_run) {
         repeats_end_wait(run->runner);
+        tally_begin_left_out(run);
     }
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     if (checkpoint->time_ms == 0 && course->is_in_order && run->migration.time_ms == 0) {
@@ -293,6 +294,7 @@ static void report_stall(struct run *run)
     }
     if (!is_stalled || !run->is_stalled) {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
+        warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
         const char *advice = warning[0] != '\0' ? warning : run->refusal;
         if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
             advice = text;

@@ -39,6 +39,8 @@ struct errors {
     uint32_t place; /* as in error_row */
     error_judge *judge;
     void *context;
+    error_watcher *watcher;
+    void *watcher_context;
     struct deferred_errors deferred;
 };
 
@@ -176,12 +178,24 @@ static bool is_shown(struct errors *errors, const char *name, int64_t time)
     return ++kind->count <= ERRORS_A_SECOND;
 }
 
-void errors_add_record(struct errors *errors, const struct record_error *error, int64_t time,
-                       struct bytes record)
+static void tell_watcher(const struct errors *errors, struct error_event error)
 {
-    if (is_shown(errors, error->name, time)) {
-        push(errors, time, error->name, arena_copy(&errors->texts, bytes_of_string(error->text)),
-             hex(&errors->texts, record), "");
+    if (errors->watcher && (error.fault || error.input)) {
+        errors->watcher(errors->watcher_context, &error);
+    }
+}
+
+void errors_add_record(struct errors *errors, const struct op *input,
+                       const struct record_error *error, int64_t time, struct bytes record)
+{
+    tell_watcher(errors, (struct error_event){.time = time, .name = error->name, .input = input});
+    if (!is_shown(errors, error->name, time)) {
+        return;
+    }
+    push(errors, time, error->name, arena_copy(&errors->texts, bytes_of_string(error->text)),
+         hex(&errors->texts, record), "");
+    if (!errors->texts.failed) {
+        errors->first->row.input = input;
     }
 }
 
@@ -239,11 +253,13 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
     const char *name = fault_name(fault->fault);
     int64_t data_time = batch_time(fault->batch, fault->row);
     int64_t time = errors_fault_time(fault);
+    bool has_place = fault->where && fault->where->line > 0;
+    uint32_t line = has_place ? fault->where->line : fault->at->line;
+    tell_watcher(errors,
+                 (struct error_event){.time = time, .name = name, .fault = fault, .line = line});
     if (!is_shown(errors, name, time)) {
         return;
     }
-    bool has_place = fault->where && fault->where->line > 0;
-    uint32_t line = has_place ? fault->where->line : fault->at->line;
     uint32_t column = has_place ? fault->where->column : 1;
     char values[FAULT_TEXT_BYTES] = "";
     const struct faults *faults = &fault->at->faults; /* not those of aggregates' results */
@@ -375,6 +391,12 @@ void errors_set_judge(struct errors *errors, error_judge *judge, void *context)
 {
     errors->judge = judge;
     errors->context = context;
+}
+
+void errors_set_watcher(struct errors *errors, error_watcher *watcher, void *context)
+{
+    errors->watcher = watcher;
+    errors->watcher_context = context;
 }
 
 void errors_defer(struct errors *errors, const struct error_row *row)

@@ -21,6 +21,7 @@ struct error_row {
     const char *name, *pump;
     struct bytes message, data; /* data in hexadecimal */
     const struct op *at;        /* that has raised it; NULL: none has, or the error was deferred */
+    const struct op *input;     /* as for errors_add_record(), if that has added it */
     bool is_result, is_overdue; /* as in flow_fault and flow */
 };
 
@@ -29,8 +30,9 @@ struct errors;
 struct errors *errors_new(struct arena *arena, struct plan *plan);
 void errors_release(struct errors *errors);
 
-void errors_add_record(struct errors *errors, const struct record_error *error, int64_t time,
-                       struct bytes record);
+/* `input`: the operator of its stream; NULL: it is a row of a reference table. */
+void errors_add_record(struct errors *errors, const struct op *input,
+                       const struct record_error *error, int64_t time, struct bytes record);
 void errors_add_fault(struct errors *errors, const struct flow_fault *fault);
 /* The next errors are those of the record's next row. */
 void errors_next_row(struct errors *errors);
@@ -65,6 +67,20 @@ typedef enum error_way error_judge(void *context, const struct error_row *row);
 
 /* errors_flush() asks `judge` about each row, unless that is NULL. */
 void errors_set_judge(struct errors *errors, error_judge *judge, void *context);
+
+/* Either `fault` or `input` is set. */
+struct error_event {
+    int64_t time;
+    const char *name; /* static */
+    const struct flow_fault *fault;
+    uint32_t line; /* of `fault` in the SQL */
+    const struct op *input;
+};
+typedef void error_watcher(void *context, const struct error_event *error);
+
+/* Unless it is NULL, `watcher` is told of each error as it is added, also beyond ERRORS_A_SECOND. */
+void errors_set_watcher(struct errors *errors, error_watcher *watcher, void *context);
+
 /* As ERROR_DEFERRED, for a row of another task. */
 void errors_defer(struct errors *errors, const struct error_row *row);
 bool errors_have_deferred(const struct errors *errors);

@@ -255,7 +255,9 @@ static void on_error(void *context, const struct record_error *error)
     struct feed *feed = context;
     feed->task->counts.errors++;
     task_observer_tell_read(&feed->task->observer, &feed->record, error->name);
-    errors_add_record(feed->task->errors, error, feed->record.time_ms, feed->record.data);
+    const struct plan *plan = feed->task->plan;
+    errors_add_record(feed->task->errors, plan->streams[plan->inputs[feed->number].stream].op,
+                      error, feed->record.time_ms, feed->record.data);
 }
 
 static void put_foreign(struct task *task, const struct task_record *record)
@@ -551,7 +553,7 @@ static void on_table_error(void *context, const struct record_error *error)
 {
     struct filling *filling = context;
     filling->task->counts.errors++;
-    errors_add_record(filling->task->errors, error, 0, filling->record);
+    errors_add_record(filling->task->errors, NULL, error, 0, filling->record);
 }
 
 void task_put_table(struct task *task, size_t number, struct bytes record)
