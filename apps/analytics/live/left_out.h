@@ -3,7 +3,7 @@
 #pragma once
 
 #include "apps/analytics/live/drain.h"
-#include "lib/sql/task/errors.h"
+#include "lib/sql/task/task.h"
 
 /* Zeroed, it counts nothing. */
 struct left_out {
