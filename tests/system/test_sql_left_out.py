@@ -52,7 +52,7 @@ def test_the_report_survives_a_crash_and_ends_with_a_correction(own_cluster):
     replace(c, EVENT_TIME.replace("SUM(v)", "COUNT(*)"))
     c.run("weir", "put", "f", stdin=lines([{"k": 1, "ts": stamp(900)}]))
     wait_for("the window", 90, lambda: rows_of(c, "s") and checkpointed(c) == len(ROWS) + 2)
-    assert rows_of(c, "s") == [(1, len(ROWS))] and not describe(c)["trouble"]
+    assert rows_of(c, "s") == [(1, len(ROWS) + 1)] and not describe(c)["trouble"]
 
 
 @pytest.mark.parametrize("tasks", ["1", "1+2"])

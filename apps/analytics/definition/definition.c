@@ -32,6 +32,9 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_number(out, "holds_open", body->handover.holds_open);
         json_text(out, "generations", body->handover.generations);
     }
+    if (body->handover.mixed_ms != 0) {
+        json_signed(out, "mixed_ms", body->handover.mixed_ms);
+    }
     if (body->reads.size > 0 || body->writes.size > 0) {
         json_text(out, "reads", body->reads);
         json_text(out, "writes", body->writes);
@@ -180,6 +183,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
                                      {.name = "loss_version", .number = &loss_version},
                                      {.name = "repeats_version", .number = &repeats_version},
                                      {.name = "reread_ms", .number = &out->handover.reread_ms},
+                                     {.name = "mixed_ms", .number = &out->handover.mixed_ms},
                                      {.name = "rewind_ms", .number = &out->handover.rewind_ms},
                                      {.name = "held_ms", .number = &out->handover.held_ms},
                                      {.name = "holds_open", .number = &holds_open},

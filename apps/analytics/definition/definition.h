@@ -43,6 +43,7 @@ enum { FROM_MS_DRAINING = FROM_MS_DRAINED + 1 };
 struct handover {
     /* Cluster times of the last update after which: */
     int64_t reread_ms;        /* ... a position no longer says from when records are needed */
+    int64_t mixed_ms;         /* ... other records may be unreadable or late */
     int64_t rewind_ms;        /* ... the rows that the old text held must be given */
     int64_t held_ms;          /* for how long it held them, by arrival time */
     bool holds_open;          /* and from the position's from_ms on */

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/live/shape.h"
 #include "base/array.h"
@@ -483,7 +484,7 @@ static void pass_epoch(struct course *course)
 static void pass_update(struct course *course)
 {
     struct closed_results *closed = &course->closed;
-    if (closed->count == 0 || closed->is_passed || course->last < closed->time_ms) {
+    if (closed->time_ms == 0 || closed->is_passed || course->last < closed->time_ms) {
         return;
     }
     for (const struct closed_output *o = closed->outputs; o < closed->outputs + closed->count;
@@ -492,6 +493,7 @@ static void pass_update(struct course *course)
             o->clock->kind->advance(o->clock, o->clock_ms);
         }
     }
+    clocks_advance(course->options.plan);
     for (size_t i = 0; i < course->options.plan->operator_count; i++) {
         course->options.plan->operators[i]->predecessor = NULL;
     }

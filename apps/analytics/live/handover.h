@@ -56,6 +56,9 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
 /* Where to go on, for a position that was stored by this text or an earlier one. */
 struct position handover_position(const struct handover *handover, struct position stored);
 
+/* Records from before this time may have met a version for which others were unreadable or late; 0: none. */
+int64_t handover_mixed_until(const struct handover *handover);
+
 /* For `before` with its state at the position `now_ms`: gives operators of `after` their predecessors,
  * so `before` must last until a course with `out` has reached that position. `last_ms`: the time of the
  * last row of each old stream, or INT64_MIN. False: out of memory. */

@@ -20,6 +20,11 @@ struct position handover_position(const struct handover *handover, struct positi
     return position;
 }
 
+int64_t handover_mixed_until(const struct handover *handover)
+{
+    return handover->mixed_ms != 0 ? handover->mixed_ms + NOTICE_MS : 0;
+}
+
 uint32_t handover_generation(struct bytes generations, size_t output)
 {
     uint32_t number = 0;

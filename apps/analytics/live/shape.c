@@ -313,31 +313,6 @@ int64_t shape_open_since(const struct shape *shape)
     return end == TIME_NEVER ? end : time_before(end, operator_reach(op, time_before(end, 1)));
 }
 
-static uint32_t input_sum(const struct plan *plan, const struct plan_input *input)
-{
-    const struct plan_stream *stream = &plan->streams[input->stream];
-    uint32_t sum = crc32c(format_sum(&input->format), input->source.data, input->source.size);
-    for (const struct record_column *c = stream->columns; c < stream->columns + stream->count;
-         c++) {
-        const bool flags[] = {c->is_unused, c->is_key, c->takes_epoch, input->format.has_header};
-        sum = crc32c(columns_sum(sum, c, 1), flags, sizeof(flags));
-    }
-    return sum;
-}
-
-bool shape_has_input(const struct plan *before, const struct plan *after, size_t input)
-{
-    bool has = false;
-    for (size_t i = 0; i < before->input_count; i++) {
-        has |= input_sum(before, &before->inputs[i]) == input_sum(after, &after->inputs[input]);
-    }
-    const struct plan_stream *stream = &after->streams[after->inputs[input].stream];
-    for (size_t i = 0; i < stream->count; i++) { /* the sum lacks the types of members */
-        has &= stream->columns[i].is_unused || !type_is_nested(stream->columns[i].type);
-    }
-    return has && before->rules == after->rules;
-}
-
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
 {
     for (size_t i = 0; i < after->input_count; i++) {

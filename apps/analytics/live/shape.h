@@ -77,9 +77,6 @@ int64_t shape_open_since(const struct shape *shape);
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
 
-/* Whether `before` reads the stream of this input, and surely rejects the same records of it. */
-bool shape_has_input(const struct plan *before, const struct plan *after, size_t input);
-
 /* Whether records may move to a branch of a union that emits them earlier or later. */
 bool shape_changes_branches(const struct shape *before, const struct shape *after);
 /* The same, by filters behind the windows, which may therefore keep their state. */

@@ -158,32 +158,35 @@ static void add_drain_errors(struct run *run)
 void tally_begin_left_out(struct run *run)
 {
     struct left_out *left = &run->left_out;
-    if (left->until_ms != 0 &&
-        left_out_start(left, run->text.plan, task_errors(run->course->task))) {
-        run->tally.moments.update_ms = left->until_ms; /* by key, such records end in the readers */
+    if (left->until_ms != 0) { /* by key, records that do not fit end in the readers */
+        run->tally.moments.update_ms =
+            left_out_start(left, run->text.plan, task_errors(run->course->task));
     }
 }
 
 /* It names no value, since those who may see it need no permission to read the input. */
-static void report_left_out(struct run *run)
+void tally_report_left_out(struct runner *runner, const struct left_out *left)
 {
-    struct runner *runner = run->runner;
-    struct left_out *left = &run->left_out;
-    uint64_t count = left->count + run->tally.moments.errors_before_update;
     char cause[64] = "a record that does not fit an input";
-    left->until_ms = 0;
-    runner->news.status.has_left_out = count > 0;
-    if (count == 0) {
-        return;
-    }
+    runner->news.status.has_left_out = true;
     if (left->line != 0) {
         (void)snprintf(cause, sizeof(cause), "%s in line %u", left->name, left->line);
     }
     (void)snprintf(runner->left_out, sizeof(runner->left_out),
                    "the update has rebuilt state without %" PRIu64
                    " earlier %s in the new SQL (last error: %s)",
-                   count, count == 1 ? "row that fails" : "rows that fail", cause);
+                   left->count, left->count == 1 ? "row that fails" : "rows that fail", cause);
     trace(TRACE_WARNING, "sql", "%s: %s", runner->label, runner->left_out);
+}
+
+static void end_left_out(struct run *run)
+{
+    run->left_out.count += run->tally.moments.errors_before_update;
+    run->runner->news.status.has_left_out = false;
+    if (run->left_out.count > 0) {
+        tally_report_left_out(run->runner, &run->left_out);
+    }
+    run->left_out = (struct left_out){0};
 }
 
 const char *tally_left_out_warning(struct runner *runner)
@@ -220,7 +223,7 @@ void tally_store(struct run *run, int64_t position_ms)
     }
     add_drain_errors(run);
     if (run->left_out.until_ms != 0 && position_ms >= run->left_out.until_ms) {
-        report_left_out(run);
+        end_left_out(run);
     }
     if (run->course->options.sender) {
         run->last_error = sender_take_error(run->course->options.sender);

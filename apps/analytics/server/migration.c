@@ -3,6 +3,8 @@
  * that like any other. Until then the checkpoint stays the old version's, so a failure costs nothing. */
 #include <stdio.h>
 
+#include "apps/analytics/live/clocks.h"
+#include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
@@ -14,37 +16,6 @@
  * a drain follows: every worker must do that at the same position. Nor does it if each shard is read at
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
-
-/* A `sum` of 0 matches any text. */
-static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
-                                     struct weir_error *error)
-{
-    const struct runner *runner = run->runner;
-    struct app_text *old = &run->migration.old;
-    for (uint32_t version = newest; version > 0; version--) {
-        text_release(old);
-        *old = (struct app_text){0};
-        run->migration.old_version = version;
-        enum weir_status status =
-            text_fetch(old, runner->client, runner->task->name, runner->task->app, version, error);
-        if (status == WEIR_OK ? sum == 0 || old->sum == sum
-                              : status != WEIR_INVALID && !old->plan) {
-            return status;
-        }
-    }
-    return WEIR_NOT_FOUND;
-}
-
-/* The version that has stored the checkpoint, or else a later one with its text. NOT_FOUND: the controllers
- * have neither. */
-static enum weir_status fetch_old_text(struct run *run, uint32_t sum, struct weir_error *error)
-{
-    const struct runner *runner = run->runner;
-    enum weir_status status = search_texts(run, runner->news.status.ahead_version, sum, error);
-    return status == WEIR_NOT_FOUND
-               ? search_texts(run, runner->view.app.layout.version - 1, sum, error)
-               : status;
-}
 
 /* Whether an output has got new marks after that version. */
 static bool renews_after(const struct app_text *text, uint32_t version)
@@ -73,7 +44,7 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
 {
     struct migration *m = &run->migration;
     struct weir_error error = {0};
-    enum weir_status status = fetch_old_text(run, checkpoint->text_sum, &error);
+    enum weir_status status = text_fetch_old(run, checkpoint->text_sum, &error);
     if (status == WEIR_OK) {
         m->diff.before = definition_diff_side(&m->old.body, m->old.plan);
         m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
@@ -159,7 +130,11 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         layout_tasks(&app->layout) == 1) {
         return app->crashed_ms;
     }
-    if ((run->migration.diff.dropped == 0 && !has_closed_results && !needs_snapshot) ||
+    /* Else the new version would replay the records since the snapshot, and could fail on other ones. */
+    const struct plan_diff *diff = &run->migration.diff;
+    bool replays =
+        diff->kept > 0 && (diff->rebuilt > 0 || inputs_differ(old->plan, run->text.plan));
+    if ((diff->dropped == 0 && !has_closed_results && !needs_snapshot && !replays) ||
         runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {
         return 0;
     }
@@ -175,8 +150,9 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     needs_snapshot |=
         has_closed_results && ((rewinds && runner->transition.errors.all != 0) ||
                                task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
-    return needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms ? checkpoint->time_ms
-                                                                           : 0;
+    return (needs_snapshot || replays) && checkpoint->snapshot_ms < checkpoint->time_ms
+               ? checkpoint->time_ms
+               : 0;
 }
 
 /* One of several writers has never had a snapshot if it has had no records. */
@@ -229,7 +205,7 @@ static bool check_repeats(struct run *run)
     return true;
 }
 
-/* After fetch_old_text(). A later version with other marks cannot stand in for the one that is ahead.
+/* After text_fetch_old(). A later version with other marks cannot stand in for the one that is ahead.
  * False: as repeats_allowed(). */
 static bool check_ahead_version(struct run *run)
 {
@@ -289,7 +265,8 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));
     if (m->diff.rebuilt > 0) {
-        left_out_plan(&run->left_out, &m->diff, &transition->drain, checkpoint->time_ms);
+        left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
+                      checkpoint->time_ms);
     }
     return !rewinds || (drained != 0 && !planned.rewinds) || rerun_plan(run, &planned);
 }
@@ -322,6 +299,10 @@ bool migration_plan(struct run *run, struct position *position)
     }
     if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
         *position = handover_position(&run->text.body.handover, *position);
+    }
+    if (m->diff.rebuilt > 0 && run->runner->news.status.has_left_out &&
+        position->from_ms != FROM_MS_DRAINED) {
+        position->from_ms = 0; /* those rows may be older than all that the old version holds */
     }
     bool has_closed_results =
         transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
@@ -373,7 +354,7 @@ bool migration_plan_same_text(struct run *run)
                     layout_tasks(&runner->view.app.layout) == 1 && must_catch_up(runner);
     if (is_ahead || runner->news.status.interruptions != 0) {
         struct weir_error error = {0};
-        enum weir_status status = fetch_old_text(run, run->text.sum, &error);
+        enum weir_status status = text_fetch_old(run, run->text.sum, &error);
         if (status == WEIR_OK) {
             common = common_outputs_of(run);
         } else if (status != WEIR_NOT_FOUND) {
@@ -419,7 +400,11 @@ static bool find_closed_results(struct run *run)
     const struct handover_update update = update_of(run, m->time_ms);
     int64_t last_ms[PLAN_STREAMS_MAX];
     course_last_times(buf_bytes(&m->marks), m->old.plan->stream_count, last_ms);
-    return handover_close(&update, &run->runner->transition.drain, last_ms, &run->course->closed);
+    if (!handover_close(&update, &run->runner->transition.drain, last_ms, &run->course->closed)) {
+        return false;
+    }
+    clocks_link(&m->diff, &run->runner->transition.drain, update.follows_drain);
+    return true;
 }
 
 bool migration_must_replan(struct runner *runner, const struct plan *old)
@@ -472,6 +457,10 @@ static void migration_finish(struct run *run)
     }
     const struct drain *drain = &run->runner->transition.drain;
     const struct past_drains history = replay_history(run);
+    if (run->runner->news.status.has_left_out && drain->outputs == 0 &&
+        checkpoint->from_ms != FROM_MS_DRAINED) {
+        clocks_prefer_rebuilt(&m->diff);
+    }
     if (!migration_save(run, drain->outputs != 0 ? drain : NULL)) {
         return;
     }

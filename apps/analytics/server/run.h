@@ -161,9 +161,15 @@ void tally_tend(struct run *run);
 void tally_store(struct run *run, int64_t position_ms);
 /* For the first run after an update, before any record. tally_store() reports the rows that it finds. */
 void tally_begin_left_out(struct run *run);
+/* Logs them, and sets task_status.has_left_out. `left` has counted some. */
+void tally_report_left_out(struct runner *runner, const struct left_out *left);
 /* As repeats_warning(), for task_status.has_left_out. */
 const char *tally_left_out_warning(struct runner *runner);
 void tally_end(struct run *run);
+
+/* Fetches migration.old: the version that has stored the checkpoint, or else a later one with its text. A
+ * `sum` of 0 matches any text. NOT_FOUND: the controllers have neither. */
+enum weir_status text_fetch_old(struct run *run, uint32_t sum, struct weir_error *error);
 
 void tenancy_begin(struct run *run);
 bool tenancy_may_take(void *context, size_t bytes, struct error *error); /* of a run's plan_given */

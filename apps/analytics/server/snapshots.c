@@ -71,8 +71,17 @@ bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *res
 
 static enum status restore_course(struct run *run, struct snapshot_reader *reader)
 {
-    return course_restore(run->course, run->runner->news.status.checkpoint.snapshot_ms,
-                          snapshot_read, reader);
+    struct errors *errors = task_errors(run->course->task);
+    struct left_out left; /* the snapshot of an update may refill some state from kept rows */
+    left_out_plan_refeed(&left, run->text.plan);
+    (void)left_out_start(&left, run->text.plan, errors);
+    enum status status = course_restore(
+        run->course, run->runner->news.status.checkpoint.snapshot_ms, snapshot_read, reader);
+    errors_set_watcher(errors, NULL, NULL);
+    if (status == STATUS_OK && left.count > 0) {
+        tally_report_left_out(run->runner, &left);
+    }
+    return status;
 }
 
 static bool has_own_snapshot(const struct run *run)

@@ -107,3 +107,31 @@ void text_release(struct app_text *text)
     text_release_tables(text);
     arena_release(&text->arena);
 }
+
+static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
+                                     struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    struct app_text *old = &run->migration.old;
+    for (uint32_t version = newest; version > 0; version--) {
+        text_release(old);
+        *old = (struct app_text){0};
+        run->migration.old_version = version;
+        enum weir_status status =
+            text_fetch(old, runner->client, runner->task->name, runner->task->app, version, error);
+        if (status == WEIR_OK ? sum == 0 || old->sum == sum
+                              : status != WEIR_INVALID && !old->plan) {
+            return status;
+        }
+    }
+    return WEIR_NOT_FOUND;
+}
+
+enum weir_status text_fetch_old(struct run *run, uint32_t sum, struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    enum weir_status status = search_texts(run, runner->news.status.ahead_version, sum, error);
+    return status == WEIR_NOT_FOUND
+               ? search_texts(run, runner->view.app.layout.version - 1, sum, error)
+               : status;
+}

@@ -222,6 +222,8 @@ struct op {
      * the time that this had reached. Results that it had closed are not opened again. NULL: none. */
     struct op *predecessor;
     int64_t predecessor_ms;
+    /* Whichever rows it gets, a clock ends at predecessor_ms, and open sessions stay open. */
+    bool meets_predecessor;
     bool skips_closed_rows; /* those of the windows that the predecessor has closed */
     /* It ignores the rows that the watermark has held since before this time, because an update has
      * drained them for its outputs. 0: none. */

@@ -168,6 +168,7 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
     }
     /* Rows from before an update wait as long as they did then, so that none of them becomes late. */
     int64_t within_ms = op->predecessor ? operator_reach(op->predecessor, 0) : w->within_ms;
+    int64_t limit = op->predecessor && op->meets_predecessor ? op->predecessor_ms : TIME_NEVER;
     struct straggler outer = clock_enter(op);
     EACH_ROW(rows, r)
     {
@@ -182,7 +183,7 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
         row_encode(reorder_begin(&w->reorder, time), w->outlet.types, rows->batch, r);
         sort_terms_encode(&w->reorder.rows.key, w->terms + 1, w->count - 1, terms + 1, r);
         reorder_add(&w->reorder, time, batch_time(rows->batch, r), w->count > 1);
-        raise_watermark(w, w->reorder.latest - within_ms);
+        raise_watermark(w, time_earlier(w->reorder.latest - within_ms, limit));
     }
     op->flow->straggler = outer;
 }
@@ -190,7 +191,8 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
 static void within_advance(struct op *op, int64_t time)
 {
     struct within *w = CONTAINER_OF(op, struct within, op);
-    int64_t due = op->predecessor ? time_before(w->reorder.latest, w->within_ms) : time;
+    bool is_shorter = op->predecessor && w->within_ms < operator_reach(op->predecessor, 0);
+    int64_t due = is_shorter ? time_before(w->reorder.latest, w->within_ms) : time;
     raise_watermark(w, due > time ? due : time);
 }
 

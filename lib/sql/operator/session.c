@@ -149,6 +149,11 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     if (s->op.predecessor && s->is_extended && held.is_known) {
         end = now < open_from ? time_earlier(end, open_from - 1) : end;
     }
+    if (s->op.predecessor && s->op.meets_predecessor && s->is_extended && held.is_known &&
+        time >= held.time) {
+        const struct sessions *old = CONTAINER_OF(s->op.predecessor, struct sessions, op);
+        end = old->aggregation.group.mark > end ? old->aggregation.group.mark : end; /* of `held` */
+    }
     bool is_open = group_load(g, &s->groups, row);
     const struct window_start start = is_open ? decode_start(s) : (struct window_start){now, true};
     if (s->op.gets_stragglers && end < start.time && time < held.time) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/handover.h"
 #include "tests/support/test.h"
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
@@ -267,6 +268,7 @@ static void migrate(struct world *w, const struct version *v, const struct hando
     assert_int_equal(task_restore(old, &marks, read_state, &in), STATUS_OK);
     course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
     assert_true(!reads_input || handover_close(change, drain, last_ms, &w->course.closed));
+    clocks_link(diff, drain, v->follows_drain);
     assert_true(!v->follows_drain || drain_inherit_skips(change->before, change->after));
     plan_diff_inherit(diff);
     if (reads_input) {

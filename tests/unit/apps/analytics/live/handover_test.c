@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/known_errors.h"
 #include "tests/support/test.h"
 #include "tests/unit/apps/analytics/live/handover_texts.h"
@@ -243,6 +244,7 @@ static void migrate(struct world *w, const struct handover_update *change,
     course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
     begin_course(w, &course, change->after);
     assert_true(handover_close(change, drain, last_ms, &course.closed));
+    clocks_link(&diff, drain, change->follows_drain);
     const struct known_errors_options options = {.rejecting =
                                                      transition->rejecting & ~drain->outputs};
     assert_non_null(known_errors_new(&course, &options));

@@ -1,0 +1,17 @@
+/* Makes the watermark and the sorts of a rebuild end where those of the old version stopped. They would not
+ * by themselves if the versions reject different records, and the rows between the two times would then be
+ * both in a buffer and in the state behind it, or in neither (docs/decisions/0170). Pure. */
+#pragma once
+
+#include "apps/analytics/live/drain.h"
+
+/* After handover_close(): gives a predecessor to each unchanged clock that has none. `follows_drain`: as in
+ * handover_update. */
+void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool follows_drain);
+
+/* At the update: releases the rows that those predecessors had released. */
+void clocks_advance(const struct plan *plan);
+
+/* After that, if the old clocks may lack rows that an earlier rebuild could not read: the rebuilt ones
+ * replace them, unless rows would be lost. Not after a drain, whose rows they would hold again. */
+void clocks_prefer_rebuilt(const struct plan_diff *diff);
