@@ -59,7 +59,7 @@ static void look_at_certificate(struct judge *judge, const char *path)
 
 static bool is_absent(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
 {
-    return judge_is_away(cluster, broker) || broker->awaited;
+    return judge_is_away(cluster, broker) || weir_cluster_awaits_broker(cluster, broker->id);
 }
 
 static bool is_one_away(const struct processes *processes)

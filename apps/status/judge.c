@@ -25,7 +25,8 @@ static void add_name(char names[NAMES_BYTES], const char *name)
 bool judge_is_away(const struct weir_cluster *cluster, const struct weir_broker_status *broker)
 {
     /* Only the active controller has sessions with brokers. */
-    bool is_known = cluster->active_controller != 0 && !broker->awaited;
+    bool is_known =
+        cluster->active_controller != 0 && !weir_cluster_awaits_broker(cluster, broker->id);
     return !broker->alive || (is_known && (!broker->session || broker->held));
 }
 
@@ -135,7 +136,7 @@ static void judge_awaited(struct judge *judge, const struct weir_cluster *cluste
     char names[NAMES_BYTES] = "";
     size_t absent = who_is_away(cluster).count;
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        if (cluster->brokers[i].awaited) {
+        if (weir_cluster_awaits_broker(cluster, cluster->brokers[i].id)) {
             add_name(names, cluster->brokers[i].name);
             absent += !has_no_replicas(cluster, i);
             judge->has_unjudged_shards |= !has_no_replicas(cluster, i);

@@ -37,7 +37,7 @@ static void judge_store(struct judge *judge, const struct weir_archive *archive,
     if (longest == NULL) {
         return;
     }
-    if (archive->is_withheld) {
+    if (weir_archive_is_withheld(archive)) {
         judge_add(judge, ABOUT("archive_behind", "cluster", "", STATUS_COMMAND), PROBLEM,
                   longest->error, "plaintext is held back from the archive: %s", stakes);
         return;

@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "client/admin/empty_shard.h"
+#include "client/admin/whole.h"
 #include "client/handle/result.h"
 #include "proto/schema/archive.pb-c.h"
 #include "proto/schema/archive_rules.h"
@@ -185,6 +186,11 @@ void weir_archive_free(struct weir_archive *archive)
     result_free(archive);
 }
 
+bool weir_archive_is_withheld(const struct weir_archive *archive)
+{
+    return ((const struct whole_archive *)archive)->is_withheld;
+}
+
 static void fill_settings(const Weir__ArchiveSettings *from, struct weir_archive *out)
 {
     out->is_set = true;
@@ -259,13 +265,13 @@ static void fill_lists(const Weir__ArchiveStatus *from, struct weir_archive *out
         failing += one->error[0] != '\0';
         withheld += one->is_withheld != 0;
     }
-    out->is_withheld = withheld > 0 && withheld == failing;
+    ((struct whole_archive *)out)->is_withheld = withheld > 0 && withheld == failing;
 }
 
 enum weir_status weir_archive_status(struct weir_client *client, uint32_t timeout_ms,
                                      struct weir_archive **out, struct weir_error *error)
 {
-    struct weir_archive *archive = result_new(sizeof(*archive));
+    struct weir_archive *archive = result_new(sizeof(struct whole_archive));
     if (archive == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }

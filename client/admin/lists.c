@@ -7,6 +7,7 @@
 
 #include "client/admin/admin.h"
 #include "client/admin/stream_details.h"
+#include "client/admin/whole.h"
 
 /* ---- streams ---- */
 
@@ -196,6 +197,16 @@ void weir_cluster_free(struct weir_cluster *cluster)
     }
 }
 
+bool weir_cluster_awaits_broker(const struct weir_cluster *cluster, uint32_t broker)
+{
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (cluster->brokers[i].id == broker) {
+            return cluster_awaited_flags(cluster)[i];
+        }
+    }
+    return false;
+}
+
 static void fill_controller(const Weir__ControllerStatus *from, struct weir_controller_status *out)
 {
     out->id = from->id;
@@ -244,7 +255,6 @@ static void fill_broker(const Weir__BrokerStatus *from, struct weir_broker_statu
     out->reclaimed = from->reclaimed;
     out->holes = from->holes;
     out->held = from->held;
-    out->awaited = from->awaited;
     out->isolated_ms = from->isolated_ms;
     out->waits_ms = from->waits_ms;
     (void)snprintf(out->unfit, sizeof(out->unfit), "%s", from->unfit);
@@ -301,7 +311,7 @@ static void fill_disk(const Weir__DiskStatus *from, uint32_t broker, struct weir
 NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struct weir_cluster *out)
 {
     out->controllers = calloc(from->n_controllers + 1, sizeof(*out->controllers));
-    out->brokers = calloc(from->n_brokers + 1, sizeof(*out->brokers));
+    out->brokers = calloc(from->n_brokers + 1, sizeof(*out->brokers) + sizeof(bool));
     size_t disks = 0;
     for (size_t i = 0; i < from->n_brokers; i++) {
         disks += from->brokers[i]->n_disks;
@@ -327,6 +337,7 @@ NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struc
     }
     for (size_t i = 0; i < from->n_brokers; i++) {
         fill_broker(from->brokers[i], &out->brokers[i]);
+        cluster_awaited_flags(out)[i] = from->brokers[i]->awaited;
         for (size_t d = 0; d < from->brokers[i]->n_disks; d++) {
             fill_disk(from->brokers[i]->disks[d], out->brokers[i].id,
                       &out->disks[out->disk_count++]);

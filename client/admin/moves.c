@@ -11,6 +11,11 @@
 
 enum { ZONE_TEXT_BYTES = 128 };
 
+struct whole_moves {
+    struct weir_moves moves;
+    bool rebalance_stopped;
+};
+
 const char *weir_broker_mode_name(enum weir_broker_mode mode)
 {
     switch (mode) {
@@ -33,6 +38,11 @@ void weir_moves_free(struct weir_moves *moves)
         free(moves->moves);
         free(moves);
     }
+}
+
+bool weir_moves_rebalance_was_stopped(const struct weir_moves *moves)
+{
+    return ((const struct whole_moves *)moves)->rebalance_stopped;
 }
 
 static void fill(struct weir_moves *out, const Weir__MovesStatus *from)
@@ -60,7 +70,6 @@ static void fill(struct weir_moves *out, const Weir__MovesStatus *from)
     out->broker_count = from->n_brokers;
     out->move_count = from->n_moves;
     out->rebalancing = from->rebalancing;
-    out->rebalance_stopped = from->rebalance_stopped;
     out->under_replicated = from->under_replicated;
     (void)snprintf(out->waits_for, sizeof(out->waits_for), "%s", from->waits_for);
 }
@@ -68,8 +77,10 @@ static void fill(struct weir_moves *out, const Weir__MovesStatus *from)
 static void *take(struct bytes body)
 {
     Weir__MovesStatus *from = weir__moves_status__unpack(NULL, body.size, body.data);
-    struct weir_moves *out = from != NULL ? calloc(1, sizeof(*out)) : NULL;
+    struct whole_moves *whole = from != NULL ? calloc(1, sizeof(*whole)) : NULL;
+    struct weir_moves *out = whole != NULL ? &whole->moves : NULL;
     if (out != NULL) {
+        whole->rebalance_stopped = from->rebalance_stopped;
         out->brokers = calloc(from->n_brokers + 1, sizeof(*out->brokers));
         out->moves = calloc(from->n_moves + 1, sizeof(*out->moves));
         if (out->brokers == NULL || out->moves == NULL) {

@@ -93,9 +93,26 @@ enum weir_status weir_traffic_get(struct weir_client *client, const char *stream
 
 /* ---- sizes and lag ---- */
 
+struct whole_sizes {
+    struct weir_sizes sizes;
+    const Weir__Sizes *reply;
+};
+
 void weir_sizes_free(struct weir_sizes *sizes)
 {
     result_free(sizes);
+}
+
+bool weir_sizes_stream_is_upper_bound(const struct weir_sizes *sizes, size_t index)
+{
+    const Weir__Sizes *reply = ((const struct whole_sizes *)sizes)->reply;
+    return index < reply->n_streams && reply->streams[index]->is_upper_bound;
+}
+
+bool weir_sizes_lag_is_upper_bound(const struct weir_sizes *sizes, size_t index)
+{
+    const Weir__Sizes *reply = ((const struct whole_sizes *)sizes)->reply;
+    return index < reply->n_lags && reply->lags[index]->is_upper_bound;
 }
 
 static void take_sizes(const Weir__Sizes *reply, struct arena *arena, struct weir_sizes *out)
@@ -104,13 +121,13 @@ static void take_sizes(const Weir__Sizes *reply, struct arena *arena, struct wei
     struct weir_lag *lags = in_arena_take(arena, reply->n_lags * sizeof(*lags));
     for (size_t i = 0; streams != NULL && i < reply->n_streams; i++) {
         const Weir__Sizes__Stream *s = reply->streams[i];
-        streams[i] = (struct weir_stream_size){s->stream, s->known,   s->is_upper_bound,
-                                               s->bytes,  s->records, s->written_ms};
+        streams[i] =
+            (struct weir_stream_size){s->stream, s->known, s->bytes, s->records, s->written_ms};
     }
     for (size_t i = 0; lags != NULL && i < reply->n_lags; i++) {
         const Weir__Sizes__Lag *l = reply->lags[i];
-        lags[i] = (struct weir_lag){l->application,    l->is_kcl,  l->stream, l->known,
-                                    l->is_upper_bound, l->records, l->ms};
+        lags[i] =
+            (struct weir_lag){l->application, l->is_kcl, l->stream, l->known, l->records, l->ms};
     }
     *out = (struct weir_sizes){reply->n_streams, reply->n_lags, streams, lags};
 }
@@ -118,7 +135,7 @@ static void take_sizes(const Weir__Sizes *reply, struct arena *arena, struct wei
 enum weir_status weir_sizes_get(struct weir_client *client, uint32_t timeout_ms,
                                 struct weir_sizes **out, struct weir_error *error)
 {
-    struct weir_sizes *result = result_new(sizeof(*result));
+    struct weir_sizes *result = result_new(sizeof(struct whole_sizes));
     if (result == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
@@ -127,6 +144,7 @@ enum weir_status weir_sizes_get(struct weir_client *client, uint32_t timeout_ms,
                               NULL};
     enum weir_status status = admin_read(client, &read, timeout_ms, error);
     if (status == WEIR_OK) {
+        ((struct whole_sizes *)result)->reply = read.reply;
         take_sizes(read.reply, read.arena, result);
     }
     return result_give(result, status, out, error);

@@ -154,7 +154,7 @@ void lease_open(struct weir_lease *lease)
 static void note_lag(struct weir_lease *lease, const struct weir_records *records)
 {
     lease->tip_records = records->records_behind;
-    lease->tip_is_upper_bound = records->behind_is_upper_bound;
+    lease->tip_is_upper_bound = weir_records_behind_is_upper_bound(records);
     lease->tip_bytes = records->bytes_behind;
     lease->tip_ms = records->millis_behind;
     if (records->count > 0) {
@@ -194,7 +194,7 @@ static void keep(struct weir_lease *lease, struct weir_records *records)
 static void note_health(struct weir_lease *lease, const struct weir_records *records)
 {
     struct weir_error error;
-    if (records->unreachable && lease->reader != NULL &&
+    if (weir_records_are_unreachable(records) && lease->reader != NULL &&
         !MUTANT_IS(CONSUMER_MUTANT_SILENT_WITHOUT_BROKERS)) {
         reader_why_failing(lease->reader, &error);
         /* Each replica has its own words for one outage. */

@@ -10,6 +10,16 @@ struct reply_memory {
     void *batches;
 };
 
+bool weir_records_are_unreachable(const struct weir_records *records)
+{
+    return ((const struct records_block *)records)->is_unreachable;
+}
+
+bool weir_records_behind_is_upper_bound(const struct weir_records *records)
+{
+    return ((const struct records_block *)records)->lacks_gaps;
+}
+
 void weir_records_free(struct weir_records *records)
 {
     while (records != NULL) {

@@ -19,6 +19,7 @@ struct records_block {
     bool lacks_gaps;
     bool ended;
 
+    bool is_unreachable;
     uint64_t misrouted; /* records_misrouted() */
     struct weir_child *children;
     char text[]; /* records.archive_error */

@@ -443,7 +443,6 @@ static void take_read(struct weir_reader *reader, struct records_block *block)
         reader->caught_up = false;
         reader->ready->millis_behind = behind_ms;
         reader->ready->records_behind = reader->records_behind;
-        reader->ready->behind_is_upper_bound = lacks_gaps;
         reader->ready->bytes_behind = reader->bytes_behind;
         reader->ready->next_offset = next;
         reader->ready->over = reader->until.reached;

@@ -120,12 +120,12 @@ void reader_answer(struct weir_reader *reader, bool at_tip, uint64_t behind_ms)
         records->at_tip = at_tip;
         records->over = reader->until.reached;
         records->damaged = reader->corrupt > 0;
-        records->unreachable = reader_is_unreachable(reader);
+        block->is_unreachable = reader_is_unreachable(reader);
         records->working = !at_tip && (reader->asked == ASK_VERIFY ||
                                        (reader->asked == ASK_READ && !reader->is_long_poll));
         records->millis_behind = behind_ms;
         records->records_behind = reader->records_behind;
-        records->behind_is_upper_bound = reader->behind_is_upper_bound;
+        block->lacks_gaps = reader->behind_is_upper_bound;
         records->bytes_behind = reader->bytes_behind;
         records->next_offset = reader->offset;
         records->promised_ms = reader->promised_ms;

@@ -31,14 +31,19 @@ def interface(tree):
     return re.sub(r"/\*.*?\*/|^#.*?$", "", text, flags=re.S | re.M)
 
 
+def structs_of(text):
+    for name, body in re.findall(r"^(struct \w+) {(.*?)^};", text, re.S | re.M):
+        body = re.sub(r"\(\*(\w+)\)[^;]*", r" \1", re.sub(r"\[.*?\]|{.*?}", "", body, flags=re.S))
+        yield name, re.findall(r"(\w+)\s*[,;]", body)
+
+
 def layout_of(text):
     """Expressions for the value of every enumerator, and the size and place of every struct and member."""
     for body in re.findall(r"\benum\s*\w*\s*{(.*?)}", text, re.S):
         yield from re.findall(r"\bWEIR_\w+", body)
-    for name, body in re.findall(r"^(struct \w+) {(.*?)^};", text, re.S | re.M):
+    for name, members in structs_of(text):
         yield f"sizeof({name})"
-        body = re.sub(r"\(\*(\w+)\)[^;]*", r" \1", re.sub(r"\[.*?\]|{.*?}", "", body, flags=re.S))
-        for member in re.findall(r"(\w+)\s*[,;]", body):
+        for member in members:
             yield from (f"offsetof({name}, {member})", f"sizeof((({name} *)0)->{member})")
 
 
@@ -55,6 +60,12 @@ def test_layouts_and_signatures_are_unchanged(released, bin_dir, tmp_path):
         printed.append(output(tmp_path / "facts").splitlines())
     assert printed[0] == printed[1]
     assert {name for _, name in functions} <= set(output("nm", "--dynamic", "--defined-only", f"{bin_dir}/../lib/libweir.so.0").split())
+
+
+def test_new_members_follow_the_released_ones(released):
+    """One in the padding between them keeps the layout, but shifts positional initializers."""
+    today = dict(structs_of(interface(pathlib.Path(TREE))))
+    assert not [name for name, members in structs_of(interface(released)) if today[name][:len(members)] != members]
 
 
 def test_the_tests_of_the_release_pass(released, cluster, admin, bin_dir, tmp_path):

@@ -59,6 +59,15 @@ CASE(a_broker_is_labelled_and_asked_for_its_metrics)
     weir_process_answers_release(&response, 1);
 }
 
+CASE(sizes_have_no_marks_beyond_their_rows)
+{
+    struct weir_sizes *sizes;
+    OK(weir_sizes_get(client, 0, &sizes, &why));
+    assert_false(weir_sizes_stream_is_upper_bound(sizes, sizes->stream_count));
+    assert_false(weir_sizes_lag_is_upper_bound(sizes, sizes->lag_count));
+    weir_sizes_free(sizes);
+}
+
 CASE(balancing_is_switched_on_and_off)
 {
     struct weir_balance *balance;
@@ -90,6 +99,7 @@ CASE(a_leader_moves_and_the_replicas_stay)
     assert_int_equal(brokers, 3);
     OK(weir_moves_status(client, 0, &moves, &why));
     assert_int_equal(moves->move_count, 0);
+    assert_false(weir_moves_rebalance_was_stopped(moves));
     assert_string_equal(weir_broker_mode_name(moves->brokers[0].mode), "");
     assert_string_equal(weir_broker_mode_name(WEIR_BROKER_DRAINING), "draining");
     weir_moves_free(moves);
@@ -106,6 +116,7 @@ CASE(what_would_endanger_data_is_rejected)
     create_filled("sound");
     OK(weir_cluster_status(client, 0, &cluster, &why));
     uint32_t last_disk = cluster->brokers[0].disk_gen;
+    assert_false(weir_cluster_awaits_broker(cluster, 1) || weir_cluster_awaits_broker(cluster, 99));
     weir_cluster_free(cluster);
     RETURNS(WEIR_PLACEMENT, weir_disk_drain(client, 1, last_disk, true, 0, NULL, &why));
     RETURNS(WEIR_PLACEMENT,

@@ -202,6 +202,8 @@ CASE(latest_begins_at_the_open_and_a_future_time_later)
     poll_until(&given, "d");
     OK(weir_reader_get(reader, 60000, &records, &why));
     assert_true(records->at_tip && records->count == 0);
+    assert_false(weir_records_are_unreachable(records));
+    assert_false(weir_records_behind_is_upper_bound(records));
     weir_records_free(records);
     weir_reader_close(reader);
     weir_consumer_close(consumer);

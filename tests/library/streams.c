@@ -90,6 +90,7 @@ CASE(a_description_shows_shards_key_and_archive)
     OK(weir_archive_status(client, 0, &archive, &why));
     assert_string_equal(archive->target, "store");
     assert_int_equal(archive->stream_count, 1);
+    assert_false(weir_archive_is_withheld(archive));
     weir_archive_free(archive);
     const struct weir_archive_skip_options damaged = {.stream = "described"};
     uint64_t records = 1;

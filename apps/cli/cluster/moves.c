@@ -175,7 +175,7 @@ static int follow(struct program *program, uint32_t broker, struct weir_moves *m
             show(program, moves, broker);
             shown = state;
         }
-        if (broker == 0 && moves->rebalance_stopped) {
+        if (broker == 0 && weir_moves_rebalance_was_stopped(moves)) {
             weir_moves_free(moves);
             return program_fail(
                 program, WEIR_IN_USE,

@@ -29,7 +29,8 @@ static void reported_fields(struct json *json, const struct weir_broker_status *
     }
 }
 
-static void broker_fields(struct json *json, const struct weir_broker_status *broker,
+static void broker_fields(struct json *json, const struct weir_cluster *cluster,
+                          const struct weir_broker_status *broker,
                           const struct weir_broker_details *details)
 {
     json_object_begin(json, NULL);
@@ -40,7 +41,7 @@ static void broker_fields(struct json *json, const struct weir_broker_status *br
     json_number(json, "port", broker->port);
     json_bool(json, "alive", broker->alive);
     json_bool(json, "session", broker->session);
-    json_bool(json, "awaited", broker->awaited);
+    json_bool(json, "awaited", weir_cluster_awaits_broker(cluster, broker->id));
     json_number(json, "beat_age_ms", broker->beat_age_ms);
     json_number(json, "boot", broker->boot);
     json_number(json, "disk_gen", broker->disk_gen);
@@ -93,7 +94,7 @@ static void brokers_array(struct json *json, const struct weir_cluster *cluster)
 {
     json_array_begin(json, "brokers");
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        broker_fields(json, &cluster->brokers[i],
+        broker_fields(json, cluster, &cluster->brokers[i],
                       cluster->broker_details == NULL ? NULL : &cluster->broker_details[i]);
     }
     json_array_end(json);
@@ -223,9 +224,9 @@ static int print_brokers(const struct program *program, const struct weir_cluste
             table_add(&table, TABLE_FAINT, "?");
         } else {
             table_add(&table, TABLE_BAD, "%s",
-                      broker->awaited ? "awaited"
-                      : broker->alive ? "silent"
-                                      : "down");
+                      weir_cluster_awaits_broker(cluster, broker->id) ? "awaited"
+                      : broker->alive                                 ? "silent"
+                                                                      : "down");
         }
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->replicas);
         table_add(&table, TABLE_PLAIN, reports ? "%u" : "?", broker->leaders);

@@ -177,13 +177,13 @@ static int print_records(struct get *get, struct shard_get *shard)
             "%s: no broker has responded for %g s: weirctl shard list shows where its replicas are",
             shard->id, (double)get->program->timeout_ms / 1000);
     }
-    if (records->unreachable && !shard->is_unreachable) {
+    if (weir_records_are_unreachable(records) && !shard->is_unreachable) {
         (void)program_fail(get->program, WEIR_UNAVAILABLE, "%s: %s (retrying)", shard->id,
                            records->archive_error != NULL
                                ? records->archive_error
                                : "no broker serves it: see weirctl health");
     }
-    shard->is_unreachable = records->unreachable;
+    shard->is_unreachable = weir_records_are_unreachable(records);
     if (records_misrouted(records) > 0 && !shard->has_misrouted) {
         shard->has_misrouted = true;
         (void)program_fail(get->program, WEIR_UNCERTAIN, "%s: " MISROUTED_TEXT, shard->id);

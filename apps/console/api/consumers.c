@@ -77,9 +77,7 @@ static struct list_row row_of(const struct view *view, const char *name,
         figures[UNOWNED] = app->app.unowned;
         figures[LAG_MS] = series_get(&app->lag_ms, step);
         figures[LAG_RECORDS] = app->records;
-        for (size_t i = 0; i < app->lag_count; i++) {
-            figures[UPPER_BOUND] = fmax(figures[UPPER_BOUND], app->lags[i].is_upper_bound);
-        }
+        figures[UPPER_BOUND] = app->lag_is_upper_bound;
         figures[TREND] = slope(&app->lag_records, step);
         if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && app->app.workers > 0) {
             figures[CAUGHT_UP] = round(figures[LAG_RECORDS] / -figures[TREND] * 1000);

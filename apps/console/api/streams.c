@@ -55,7 +55,7 @@ static void write_members(struct call *call, const struct list_row *row)
     row_write(row, columns, &call->json);
     json_string(&call->json, "state", weir_stream_state_name(seen->stream->state));
     json_bool(&call->json, "records_is_upper_bound",
-              seen->tracked != NULL && seen->tracked->size.is_upper_bound);
+              seen->tracked != NULL && seen->tracked->size_is_upper_bound);
     json_nonempty(&call->json, "lag_app", seen->lag_app);
     spark_write(seen->tracked == NULL ? NULL : &seen->tracked->rates[RATE_IN_BYTES],
                 call->collector->step, &call->json);

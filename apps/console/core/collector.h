@@ -42,6 +42,7 @@ struct tracked_stream {
     uint32_t open_shards, unavailable_shards;
     struct weir_stream_settings *settings; /* or NULL */
     struct weir_stream_size size;
+    bool size_is_upper_bound;
     struct series rates[RATES], iterator_age_ms;
     const struct weir_fan_out_lag *fan_out; /* in collector.fan_out */
     size_t fan_out_count;
@@ -53,6 +54,7 @@ struct tracked_app {
     struct weir_app app;
     bool is_kcl;
     const struct weir_lag *lags; /* in collector.sizes */
+    bool lag_is_upper_bound;
     size_t lag_count;
     double records; /* their exact sum, or NAN */
     struct series lag_ms, lag_records;

@@ -278,12 +278,16 @@ static void take_apps(struct collector *c, const struct weir_apps *apps)
             app->app = apps->apps[i];
             app->is_kcl = is_kcl;
             app->lag_count = 0;
+            app->lag_is_upper_bound = false;
         }
     }
     forget_unseen(&c->apps, c->step, free);
     for (size_t i = 0; i < c->sizes->lag_count; i++) {
         const struct weir_lag *lag = &c->sizes->lags[i];
         struct tracked_app *app = tracked_find(&c->apps, app_key(lag->application, lag->is_kcl));
+        if (app != NULL) {
+            app->lag_is_upper_bound |= weir_sizes_lag_is_upper_bound(c->sizes, i);
+        }
         if (app != NULL && app->lag_count++ == 0) {
             app->lags = lag;
             generation ^= app->entry.node.key;
@@ -374,6 +378,7 @@ void figures_collect_lags(struct collector *c)
             struct tracked_stream *stream = tracked_find(&c->streams, sizes->streams[i].stream);
             if (stream != NULL && stream->unavailable_shards == 0) {
                 stream->size = sizes->streams[i];
+                stream->size_is_upper_bound = weir_sizes_stream_is_upper_bound(sizes, i);
             }
         }
     }

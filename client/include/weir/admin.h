@@ -205,7 +205,8 @@ WEIR_NODISCARD enum weir_status weir_stream_describe_async(struct weir_client *c
  * pointer that weir_stream_describe() gave. 0 unless the shard's status_known is true. */
 uint64_t weir_stream_records_from(const struct weir_stream *stream, uint32_t shard,
                                   uint64_t offset);
-/* Whether that number may be too high, because some of those records are only in the archive. */
+/* Whether that number may be too high: some of those records are only in the archive, or the
+ * leader has changed more often since `offset` than its status can list. */
 bool weir_stream_records_is_upper_bound(const struct weir_stream *stream, uint32_t shard,
                                         uint64_t offset);
 
@@ -273,7 +274,6 @@ struct weir_broker_status {
     bool held;      /* silent, but so are too many: see WEIR_CONSENT_FAILOVER */
     char unfit[16]; /* why its leaderships move away: "slow disk", "slow", "clock off", "disk full",
                      * "cert expired"; "": it may lead */
-    bool awaited;   /* a controller has just become active, and it still has time to register */
     int64_t clock_offset_ms;    /* of its clock to cluster time, the middle of the controllers' */
     uint32_t sync_us, stall_us; /* lately 99 of 100 of its journal writes took no longer; and the
                                  * latest that it was with what it does */
@@ -325,6 +325,9 @@ struct weir_cluster {
     struct weir_disk *disks;
 };
 void weir_cluster_free(struct weir_cluster *cluster);
+/* Whether a controller has just become active, and the broker with this id still has time to
+ * register. `cluster` must come from the library. */
+bool weir_cluster_awaits_broker(const struct weir_cluster *cluster, uint32_t broker);
 WEIR_NODISCARD enum weir_status weir_cluster_status(struct weir_client *client, uint32_t timeout_ms,
                                                     struct weir_cluster **out,
                                                     struct weir_error *error);

@@ -140,7 +140,6 @@ struct weir_archive {
     uint64_t line;
     uint64_t restored_ms; /* Unix time of the last restore; 0: there was none */
     bool needs_adoption;  /* it was restored, and deletes nothing that was written before */
-    bool is_withheld;     /* the workers' errors are all denials by brokers, as of plaintext */
 
     uint64_t lag_ms; /* the age of the oldest thing that a restore would lose, at most */
     uint64_t state_lag_ms, state_bytes; /* of the controllers' state; no bytes: none is known */
@@ -164,6 +163,10 @@ struct weir_archive {
     size_t restored_count;
     uint64_t living_line; /* of another cluster that writes to the store; 0: none was seen */
 };
+
+/* Whether the workers' errors are all denials by brokers, as of plaintext. `archive` must be the
+ * pointer that the library gave. */
+bool weir_archive_is_withheld(const struct weir_archive *archive);
 
 /* *out is the caller's, to free. */
 WEIR_NODISCARD enum weir_status weir_archive_status(struct weir_client *client, uint32_t timeout_ms,

@@ -58,10 +58,9 @@ WEIR_NODISCARD enum weir_status weir_traffic_get(struct weir_client *client, con
 /* ---- sizes and lag ---- */
 
 struct weir_stream_size {
-    uint32_t stream;     /* its id */
-    bool known;          /* every shard's leader has reported */
-    bool is_upper_bound; /* `records` may be too high: some are only in the archive */
-    uint64_t bytes;      /* of one replica */
+    uint32_t stream; /* its id */
+    bool known;      /* every shard's leader has reported */
+    uint64_t bytes;  /* of one replica */
     uint64_t records;
     uint64_t written_ms; /* of the newest record; 0: there is none */
 };
@@ -72,9 +71,8 @@ struct weir_lag {
     bool is_kcl;
     uint32_t stream; /* its id */
     bool known;
-    bool is_upper_bound; /* of `records`: some are only in the archive, or it begins at a time */
-    uint64_t records;    /* that are not checkpointed */
-    uint64_t ms;         /* the oldest of them has waited at least so long */
+    uint64_t records; /* that are not checkpointed */
+    uint64_t ms;      /* the oldest of them has waited at least so long */
 };
 
 struct weir_sizes {
@@ -83,6 +81,10 @@ struct weir_sizes {
     const struct weir_lag *lags;            /* the rows of an application are adjacent */
 };
 void weir_sizes_free(struct weir_sizes *sizes);
+/* Whether `records` of streams[index] or lags[index] may be too high, for example because some are
+ * only in the archive. `sizes` must be the pointer that the library gave. */
+bool weir_sizes_stream_is_upper_bound(const struct weir_sizes *sizes, size_t index);
+bool weir_sizes_lag_is_upper_bound(const struct weir_sizes *sizes, size_t index);
 
 /* From the active controller, to which leaders report every few seconds. */
 WEIR_NODISCARD enum weir_status weir_sizes_get(struct weir_client *client, uint32_t timeout_ms,

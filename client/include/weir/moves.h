@@ -58,11 +58,13 @@ struct weir_moves {
     struct weir_broker_plan *brokers; /* by id */
     struct weir_move *moves;          /* by shard */
     bool rebalancing;
-    bool rebalance_stopped;    /* the last one was stopped before it was done */
     uint32_t under_replicated; /* shards with a replica whose broker or disk is not there */
     char waits_for[160];       /* why something does not begin; "": nothing waits */
 };
 void weir_moves_free(struct weir_moves *moves); /* NULL is fine */
+/* Whether the last rebalance was stopped before it was done. `moves` must be the pointer that the
+ * library gave. */
+bool weir_moves_rebalance_was_stopped(const struct weir_moves *moves);
 
 /* What moves now. */
 WEIR_NODISCARD enum weir_status weir_moves_status(struct weir_client *client, uint32_t timeout_ms,

@@ -246,8 +246,8 @@ struct weir_queue_view {
     size_t cursor_size; /* not 0: there is another page, even if this one is empty */
 };
 void weir_queue_view_free(struct weir_queue_view *view);
-/* Whether `visible` may be too high, in the total and in any part. That happens over a stream, until
- * its archive has been examined. */
+/* Whether `visible` may be too high, in the total and in any part. That happens over a stream, for
+ * example until its archive has been examined. */
 bool weir_queue_view_is_upper_bound(const struct weir_queue_view *view);
 /* Whether the counts other than `in_flight` may be too high or too low, because storage is damaged
  * or slow, or a shard has no leader. An estimate is no upper bound. */

@@ -94,9 +94,6 @@ struct weir_records {
     bool damaged;    /* count is 0: the next records are damaged on every replica that answers */
     bool working;    /* count is 0: a broker is reachable and has not answered yet. It may be
                       * repairing the next records, which takes up to 5 s */
-    bool
-        unreachable; /* count is 0: all reads have failed for 5 s or more. The reader keeps trying */
-    bool behind_is_upper_bound; /* records_behind may be too high: some are only in the archive */
     /* The number of the newest data key with which any of them is encrypted at rest; 0: none is.
      * A stream gets a higher one when its KMS key is changed or rotated. */
     uint32_t data_key;
@@ -105,6 +102,11 @@ struct weir_records {
     const char *archive_error;
 };
 void weir_records_free(struct weir_records *records);
+/* Whether count is 0 because all reads have failed for 5 s or more. The reader keeps trying. Here
+ * and below, `records` must be the pointer that the library gave. */
+bool weir_records_are_unreachable(const struct weir_records *records);
+/* Whether records_behind may be too high, because some of them are only in the archive. */
+bool weir_records_behind_is_upper_bound(const struct weir_records *records);
 
 /* Opens a reader of the shard once its starting point is known, waiting up to `timeout_ms` (0:
  * 30 s). The stream must be known to the cluster.
@@ -137,7 +139,7 @@ WEIR_NODISCARD enum weir_status weir_reader_open_async(struct weir_client *clien
  * CORRUPT    the brokers' bytes fail their check again and again
  * DENIED     our certificate's role may not read
  * UNAVAILABLE  `wait_ms` is 0, and reads have failed for 5 s; the reader keeps trying
- * With a wait, lost brokers are no error: the answer is empty, and may say `unreachable`. */
+ * With a wait, lost brokers are no error: the answer is empty. See weir_records_are_unreachable(). */
 WEIR_NODISCARD enum weir_status weir_reader_get(struct weir_reader *reader, uint32_t wait_ms,
                                                 struct weir_records **out,
                                                 struct weir_error *error);

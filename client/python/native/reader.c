@@ -101,7 +101,8 @@ static PyObject *obstacle_new(const struct weir_records *read)
     if (read->archive_error != NULL) {
         return error_new(WEIR_UNAVAILABLE, read->archive_error);
     }
-    return error_new(read->unreachable ? WEIR_UNAVAILABLE : WEIR_OK, "no broker responds");
+    return error_new(weir_records_are_unreachable(read) ? WEIR_UNAVAILABLE : WEIR_OK,
+                     "no broker responds");
 }
 
 static PyObject *unpack(PyObject *Py_UNUSED(module), PyObject *capsule)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apps/status/judge.h"
+#include "client/admin/whole.h"
 #include "tests/support/test.h"
 
 #define MINUTE_MS UINT64_C(60000)
@@ -35,7 +36,8 @@ static void begin(void)
 static size_t count_findings(void)
 {
     judge = (struct judge){0};
-    judge_archive(&judge, &archive);
+    const struct whole_archive whole = {.archive = archive};
+    judge_archive(&judge, &whole.archive);
     judge_archive_problems(&judge, &archive);
     return judge.count;
 }

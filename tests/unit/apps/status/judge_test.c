@@ -3,12 +3,13 @@
 #include <string.h>
 
 #include "apps/status/judge.h"
+#include "client/admin/whole.h"
 #include "tests/support/test.h"
 
 #define NOW_MS  UINT64_C(1700000000000)
 #define HOUR_MS UINT64_C(3600000)
 
-static struct weir_broker_status brokers[4];
+static struct weir_broker_status brokers[4 + 1]; /* with room for cluster_awaited_flags() */
 static struct weir_broker_details details[4];
 static struct weir_controller_status controllers[3];
 static struct weir_cluster cluster;
@@ -141,7 +142,7 @@ TEST(brokers_that_a_new_controller_awaits_are_neither_down_nor_well)
     details[3].assigned_replicas = 0;
     for (size_t awaited = 1; awaited <= 4; awaited++) {
         brokers[4 - awaited].session = false;
-        brokers[4 - awaited].awaited = true;
+        cluster_awaited_flags(&cluster)[4 - awaited] = true;
         expect(false, "has just become active, and waits for broker-");
         assert_int_equal(judge.count, 1);
         assert_int_equal(judge.finding[0].is_problem, awaited > 2);
@@ -282,6 +283,7 @@ TEST(one_broker_that_is_left_takes_no_records)
 {
     begin();
     cluster.broker_count = 3;
+    memset(cluster_awaited_flags(&cluster), 0, 3 * sizeof(bool));
     cluster.shards_without_leader = 8;
     brokers[0].alive = false;
     brokers[1].held = true;
