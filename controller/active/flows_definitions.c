@@ -158,6 +158,7 @@ static void add_delivery(struct flows *all, const Weir__Definition *row,
         if (settings->from_queue) {
             whole.position += report.records;
             whole.waiting = max_u64(whole.waiting, report.behind_records);
+            whole.is_estimate |= report.behind_is_estimate != 0;
         }
     }
     if (flow != NULL) {

@@ -43,6 +43,7 @@ static void add_report(const struct weir_report *from, struct view *to)
     }
     to->sum.behind_records += one.behind_records;
     to->sum.behind_bytes += one.behind_bytes;
+    to->sum.behind_is_estimate |= one.behind_is_estimate;
     to->sum.behind_ms = one.behind_ms > to->sum.behind_ms ? one.behind_ms : to->sum.behind_ms;
     if (one.trouble[0] != '\0') {
         memcpy(to->sum.trouble, one.trouble, sizeof(to->sum.trouble));
@@ -129,6 +130,13 @@ static void view_of(const struct program *program, const struct weir_definitions
                                                : "idle";
 }
 
+/* The counts can be a few seconds older than the reports. */
+static void add_counts(struct view *view, struct flow_counts counts)
+{
+    view->counts = counts;
+    view->counts.is_pending_inexact |= view->sum.behind_is_estimate != 0;
+}
+
 static void write_view(const struct weir_definition *row, const struct view *view,
                        struct json *json)
 {
@@ -172,7 +180,7 @@ static int print_list(const struct program *program, const struct weir_definitio
     json_array_begin(&json, "deliveries");
     for (size_t i = 0; i < list->count; i++) {
         view_of(program, list, &list->definitions[i], outage, &view);
-        view.counts = counts_at(&counts, i);
+        add_counts(&view, counts_at(&counts, i));
         bool good = strcmp(view.state, "delivering") == 0 || strcmp(view.state, "idle") == 0;
         write_view(&list->definitions[i], &view, &json);
         table_add(&table, TABLE_PLAIN, "%s", list->definitions[i].name);
@@ -342,7 +350,7 @@ int run_delivery_describe(struct program *program, const char *const *words)
     counts_of_definitions(
         &(struct probe){.client = program->client, .timeout_ms = program->timeout_ms},
         FLOW_KIND(DELIVERY), list, &counts);
-    view.counts = counts_at(&counts, 0);
+    add_counts(&view, counts_at(&counts, 0));
     weir_cluster_free(outage);
     if (program->json) {
         struct json json = {0};

@@ -415,6 +415,7 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     (void)pthread_mutex_lock(&delivery->lock);
     sum.behind_records = delivery->behind_records;
     sum.behind_bytes = delivery->behind_bytes;
+    sum.behind_is_estimate = delivery->behind_is_estimate;
     sum.snapshots = delivery->committer.snapshots;
     sum.manifests = delivery->committer.manifests;
     (void)snprintf(sum.trouble, sizeof(sum.trouble), "%.*s", REPORT_TROUBLE_BYTES - 1,

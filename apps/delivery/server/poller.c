@@ -328,12 +328,16 @@ static void read_backlog(struct poller *poller)
     struct weir_queue_view *view = NULL;
     if (weir_queue_inspect(delivery->worker->client, poller->queue, &query, TICK_MS, &view, NULL) !=
         WEIR_OK) {
+        (void)pthread_mutex_lock(&delivery->lock);
+        delivery->behind_is_estimate = true;
+        (void)pthread_mutex_unlock(&delivery->lock);
         return; /* receives report why */
     }
     uint64_t waiting = view->counts.visible + view->counts.in_flight;
     (void)pthread_mutex_lock(&delivery->lock);
     delivery->behind_records = waiting;
     delivery->behind_bytes = view->counts.bytes;
+    delivery->behind_is_estimate = weir_queue_view_is_estimate(view);
     (void)pthread_mutex_unlock(&delivery->lock);
     if (view->counts.visible > view->counts.held && poller->busy + 1 >= poller->scale) {
         poller->scale += SCALE_MIN * TICK_MS / 1000;

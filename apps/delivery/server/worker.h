@@ -163,8 +163,9 @@ struct delivery {
     char bad_record[REPORT_RECORD_BYTES];  /* release_order.record */
     uint64_t blocked_ms;                   /* steady: since when; 0: nothing does */
     uint64_t behind_records, behind_bytes; /* of a queue */
-    char warning[TROUBLE_BYTES];           /* see delivery_warn() */
-    uint64_t warning_until_ms;             /* steady */
+    bool behind_is_estimate;
+    char warning[TROUBLE_BYTES]; /* see delivery_warn() */
+    uint64_t warning_until_ms;   /* steady */
 };
 
 static inline bool delivery_is_open(const struct delivery *delivery)

@@ -25,8 +25,9 @@ static const struct field fields[] = {
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
 static const struct field later_fields[] = {
-    NUMBER(gaps),    NUMBER(gap_ms),     NUMBER(rounded),   NUMBER(last_result),
-    NUMBER(skipped), NUMBER(skipped_ms), NUMBER(snapshots), NUMBER(manifests)};
+    NUMBER(gaps),        NUMBER(gap_ms),    NUMBER(rounded),
+    NUMBER(last_result), NUMBER(skipped),   NUMBER(skipped_ms),
+    NUMBER(snapshots),   NUMBER(manifests), NUMBER(behind_is_estimate)};
 enum { LATER_FIELDS = sizeof(later_fields) / sizeof(later_fields[0]) };
 
 static const struct field order_fields[] = {

@@ -16,7 +16,8 @@ struct report {
     uint64_t objects, object_bytes;        /* written */
     uint64_t last_result;                  /* enum report_result, of invoking its function */
     uint64_t behind_records, behind_bytes; /* not delivered yet */
-    uint64_t behind_ms;                    /* age of the oldest of them, about */
+    uint64_t behind_is_estimate; /* 1: so is the count of its queue, or that is outdated */
+    uint64_t behind_ms;          /* age of the oldest of them, about */
     uint64_t gaps;       /* places where records had expired or were lost before they were read */
     uint64_t gap_ms;     /* since the last of them, at least 1; 0: unknown */
     uint64_t rounded;    /* values that a table stored with fewer digits */
