@@ -1,5 +1,7 @@
 #include "base/gaps.h"
 
+#include "base/minmax.h"
+
 uint64_t gaps_count_records(const uint64_t *gaps, size_t values, uint64_t from, uint64_t to)
 {
     uint64_t records = to > from ? to - from : 0;
@@ -11,4 +13,20 @@ uint64_t gaps_count_records(const uint64_t *gaps, size_t values, uint64_t from, 
         }
     }
     return records;
+}
+
+bool gaps_count_is_upper_bound(const uint64_t *gaps, size_t values, uint64_t from,
+                               uint64_t listed_from)
+{
+    if (values >= 2 && gaps[values - 1] < gaps[values - 2] && from < gaps[values - 2]) {
+        return from > gaps[values - 1] || from < listed_from;
+    }
+    return gaps_count_records(gaps, values, from, listed_from) > 0;
+}
+
+uint64_t gaps_listed_from(const uint64_t *gaps, size_t values, bool marks_merged,
+                          uint64_t local_start)
+{
+    return marks_merged || values < GAPS_VALUES_MIN ? local_start
+                                                    : max_u64(local_start, gaps[values - 4]);
 }

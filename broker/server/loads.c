@@ -266,6 +266,7 @@ static void add_sizes(struct loads *l, struct traffic *t)
         struct log_records records = shard_log_records(shard->log, shard->commit, shard->seal_end);
         out->start = shard_first(shard);
         out->local_start = shard->log_start;
+        out->knows_local_start = true;
         out->end = records.end;
         out->records = shard_count_records(shard, out->start, shard->commit);
         out->gaps = t->gaps + t->gap_values;

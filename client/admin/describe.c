@@ -39,7 +39,7 @@ struct describe {
 struct shard_gaps {
     uint64_t *values;
     size_t count;
-    uint64_t local_start; /* some below it are missing */
+    uint64_t listed_from; /* some below it are missing */
 };
 
 /* What a weir_stream of this file is part of. */
@@ -111,9 +111,13 @@ uint64_t weir_stream_records_from(const struct weir_stream *stream, uint32_t sha
 bool weir_stream_records_is_upper_bound(const struct weir_stream *stream, uint32_t shard,
                                         uint64_t offset)
 {
-    uint64_t records = weir_stream_records_from(stream, shard, offset);
-    return records > 0 &&
-           records > weir_stream_records_from(stream, shard, gaps_of(stream)[shard].local_start);
+    if (weir_stream_records_from(stream, shard, offset) == 0) {
+        return false;
+    }
+    const struct shard_gaps *gaps = &gaps_of(stream)[shard];
+    uint64_t start = stream->shards[shard].log_start;
+    return gaps_count_is_upper_bound(gaps->values, gaps->count, offset > start ? offset : start,
+                                     gaps->listed_from);
 }
 
 const char *weir_stream_state_name(enum weir_stream_state state)
@@ -313,9 +317,10 @@ static void take_status(struct weir_stream *stream, Weir__ShardStatus *status)
     struct weir_shard *shard = &stream->shards[number];
     struct shard_gaps *gaps = &gaps_of(stream)[number];
     free(gaps->values);
-    *gaps = (struct shard_gaps){.values = status->gaps,
-                                .count = status->n_gaps,
-                                .local_start = status->local_start}; /* moved */
+    uint64_t listed_from = gaps_listed_from(status->gaps, status->n_gaps, status->marks_merged_gaps,
+                                            status->local_start);
+    *gaps = (struct shard_gaps){
+        .values = status->gaps, .count = status->n_gaps, .listed_from = listed_from}; /* moved */
     status->gaps = NULL;
     status->n_gaps = 0;
     shard->status_known = true;

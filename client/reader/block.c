@@ -4,6 +4,7 @@
 
 #include "proto/net/keep.h"
 #include "proto/schema/data.pb-c.h"
+#include "proto/wire/batch.h"
 
 struct reply_memory {
     _Atomic uint32_t blocks;
@@ -50,7 +51,9 @@ enum status records_block_new(struct session *session, const struct session_repl
                                         .behind_ms = body->behind_ms,
                                         .behind_bytes = body->behind_bytes,
                                         .behind_gaps = body->behind_gaps,
-                                        .lacks_gaps = body->lacks_gaps,
+                                        .lacks_gaps =
+                                            !body->has_all_gaps &&
+                                            body->next_offset + body->behind_gaps < body->commit,
                                         .ended = body->ended};
     }
     weir__read_reply__free_unpacked(body, NULL);
@@ -68,6 +71,18 @@ enum status records_block_new(struct session *session, const struct session_repl
     return STATUS_OK;
 }
 
+/* The offsets that control batches take. Decoding reports any damage later. */
+static uint64_t count_gaps(struct bytes batches)
+{
+    uint64_t gaps = 0;
+    struct batch_header h;
+    while (batch_header_decode(batches, &h) == STATUS_OK && batch_bytes(&h) <= batches.size) {
+        gaps += (h.flags & BATCH_CONTROL) != 0 ? h.count : 0;
+        batches = bytes_of(batches.data + batch_bytes(&h), batches.size - batch_bytes(&h));
+    }
+    return gaps;
+}
+
 NODISCARD static enum status split(struct records_block *block, size_t rest_size)
 {
     struct records_block *rest = malloc(sizeof(*rest));
@@ -82,6 +97,7 @@ NODISCARD static enum status split(struct records_block *block, size_t rest_size
     block->rest = rest;
     block->size = 0;
     block->behind_bytes += rest_size;
+    block->behind_gaps += count_gaps(rest->batches);
     block->behind_ms += block->behind_ms == 0;
     block->ended = false;
     return STATUS_OK;

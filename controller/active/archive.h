@@ -3,8 +3,10 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/gaps.h"
 #include "controller/active/duty.h"
 #include "proto/schema/archive_rules.h"
+#include "proto/schema/balance.pb-c.h"
 
 enum { ARCHIVE_WORKER_BYTES = 257 }; /* of a name, with its zero */
 
@@ -64,6 +66,15 @@ static inline uint32_t archive_local_s(const struct controller *c, const struct 
                : watch_attributes(c->watch, stream->id)->archive_local_s;
 }
 
+/* gaps_listed_from(). A broker of 1.0 does not tell which records are only in the archive. */
+static inline uint64_t archive_listed_from(const struct controller *c, const Weir__ShardSize *size)
+{
+    const Weir__StreamAttributes *a = watch_attributes(c->watch, (uint32_t)(size->shard >> 32));
+    bool is_unknown = !size->knows_local_start && a != NULL && a->archive_local_s != 0;
+    return gaps_listed_from(size->gaps, size->n_gaps, size->knows_local_start,
+                            is_unknown ? size->end : size->local_start);
+}
+
 /* For how many hours the stream's records must not be deleted. */
 static inline uint32_t archive_hours(const struct controller *c, const struct db_stream *stream,
                                      uint64_t now_ms)
@@ -71,6 +82,27 @@ static inline uint32_t archive_hours(const struct controller *c, const struct db
     return archive_kept_hours(archive_settings(c), watch_attributes(c->watch, stream->id),
                               stream->retention_hours, now_ms);
 }
+
+/* ---- archive_safe.c ---- */
+
+/* The safe times that all workers together have reported. Times are cluster time. */
+struct archive_confirmed {
+    struct archive_report *streams; /* by stream */
+    size_t count;
+    uint64_t place_hash;   /* of the line and the location of the store */
+    uint64_t void_ms;      /* safe times up to it no longer hold */
+    uint64_t round_ms;     /* the next ones need reports on later rows from all workers */
+    uint64_t workers_hash; /* of those that have been here since then */
+};
+struct archive_confirmed *archive_confirmed(const struct controller *c); /* archive.c owns it */
+
+/* After the settings or a definition have changed. */
+void archive_follow_place(const struct controller *c);
+/* After each call of a worker. */
+void archive_confirm(const struct controller *c, const Weir__ArchiveSync *in);
+/* All records from before are in the store. Adds the bytes that are in no piece to *out_pending. */
+uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *stream,
+                         uint64_t *out_pending);
 
 /* ---- archive_recovery.c ---- */
 

@@ -44,7 +44,7 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .written_ms = from->written_ms,
                                         .gaps = from->gaps,
                                         .gap_values = from->n_gaps,
-                                        .local_start = from->local_start,
+                                        .local_start = archive_listed_from(c, from),
                                         .reported_ms = controller_now(c)};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");

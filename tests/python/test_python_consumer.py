@@ -154,8 +154,10 @@ def test_a_worker_whose_name_is_taken_ends(client, stream):
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="the modules of tests/integration need Python 3.11")
-def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
+@pytest.mark.parametrize("release", [None, "2ec14c71"])
+def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch, release):
     from archived import archived
+    from old_programs import programs_of
 
     def handle(batch):
         lags.append((batch.records_behind, batch.behind_is_upper_bound))
@@ -163,7 +165,7 @@ def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
             consumer.close()
 
     lags = []
-    with archived(bin_dir) as archive:
+    with archived(programs_of(release) if release else bin_dir) as archive:
         records = archive.create("orders")
         for _ in range(3):  # roll batches lie between them
             records.put(10)
@@ -175,3 +177,19 @@ def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
             run(consumer, handle)
     assert all(lag == 29 - at or (is_bound and lag > 29 - at) for at, (lag, is_bound) in enumerate(lags)), lags
     assert lags[-1] == (0, False)
+
+
+def test_the_lag_is_exact_within_a_read_that_is_decoded_in_parts(cluster, client, stream):
+    def handle(batch):
+        lags.append((batch.records_behind, batch.behind_is_upper_bound))
+        if len(lags) == 12:
+            consumer.close()
+
+    lags = []
+    for i in range(12):
+        cluster.run("weirctl", "leader", "move", stream, "0", f"broker-{1 + i % 2}")
+        with client.producer(stream, compression="zstd") as producer:
+            producer.put(bytes(900_000))
+    consumer = client.consumer(stream, application=stream, max_records=1, prefetch_bytes=2**20)
+    run(consumer, handle)
+    assert lags == [(11 - i, False) for i in range(12)]

@@ -1,5 +1,6 @@
 """Every interface marks a count that is only an upper bound or an estimate (docs/reference/counts.md)."""
 import json
+import os
 import re
 import time
 import urllib.request
@@ -9,9 +10,11 @@ import pytest
 from archive_restore import Delivery
 from archived import archived
 from console_client import Browser
+from delivery_invoke import Function
 from harness.bridged import setting
 from harness.clients import Administrator
 from harness.queue_load import metric
+from old_programs import programs_of
 from queue_storage import BROKERS, Queues, batches, flip
 
 from harness import wait_for
@@ -89,6 +92,79 @@ def test_records_that_are_pending_in_the_archive(archive):
     archive.wait("all are delivered", lambda: counts().items() >= {"read": 30, "pending_is_inexact": False}.items())
 
 
+def function_mark(cluster):
+    """Of the records that it is behind; None while there are none."""
+    found = re.search(r"behind +(~?)[1-9]", cluster.run("weirctl", "delivery", "describe", "calls").stdout)
+    return found and found[1]
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1)
+def test_a_function_over_a_queue_that_cannot_be_counted(own_cluster):
+    c = own_cluster
+    c.run("weir", "queue", "create", "jobs")
+    c.run("weir", "queue", "send", "jobs", stdin="one\n")
+    Function(c, "calls", lambda records: 500, "--queue", "jobs")
+    wait_for("an exact count", 30, lambda: function_mark(c) == "")
+    for name in BROKERS:
+        c.local("kill", name)
+    wait_for("a mark", 30, lambda: function_mark(c) == "~")
+    for name in BROKERS:
+        c.local("start", name)
+    wait_for("an exact count", 60, lambda: function_mark(c) == "")
+
+
+def change_leaders(c, stream):
+    c.create(stream, 1)
+    for i in range(530):
+        c.run("weirctl", "leader", "move", stream, "0", BROKERS[i % 2])
+        c.run("weir", "put", stream, stdin="one\n")
+
+
+@pytest.mark.cluster(controllers=1)
+def test_more_leader_changes_than_a_status_lists(own_cluster):
+    def figures():
+        [app] = c.json("weirctl", "app", "list")["applications"]
+        [lease] = c.json("weirctl", "app", "describe", "billing")["leases"]
+        queue = c.json("weir", "queue", "describe", "orders/tasks")
+        return [(app["records_behind"], app["behind_is_upper_bound"]), (lease["lag_records"], lease["lag_is_upper_bound"]),
+                (queue["visible"], queue["visible_is_upper_bound"])]
+
+    def take(count):
+        c.run("weir", "consume", "billing", "orders", "--count", str(count))
+        c.run("weir", "queue", "receive", "orders/tasks", "--count", str(count))
+
+    c = own_cluster
+    change_leaders(c, "orders")
+    c.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
+    wait_for("an exact size", 30, lambda: [(row["records"], row["records_is_upper_bound"]) for row in c.json("weirctl", "stream", "list")["streams"]] == [(530, False)])
+    take(10)
+    assert all(count == 520 or (count > 520 and is_bound) for count, is_bound in figures()), figures()
+    take(20)
+    assert figures() == [(500, False)] * 3
+
+
+def test_counts_from_brokers_of_1_0(bin_dir):
+    def figures(name):
+        [app] = [app for app in c.json("weirctl", "app", "list")["applications"] if app["name"] == name]
+        [lease] = c.json("weirctl", "app", "describe", name)["leases"]
+        return [(app["records_behind"], app["behind_is_upper_bound"]), (lease["lag_records"], lease["lag_is_upper_bound"])]
+
+    with archived(programs_of("2ec14c71"), keep="24h") as archive:
+        c = archive.cluster
+        archive_thirty(archive)
+        change_leaders(c, "moved")
+        c.run("weir", "consume", "archived", "orders", "--count", "1")
+        c.run("weir", "consume", "merged", "moved", "--count", "10")
+        c.bin = os.path.abspath(bin_dir)
+        c.env["PATH"] = f"{c.bin}:{c.env['PATH']}"
+        for name in c.names():
+            if name.startswith("controller"):
+                c.local("restart", name, "--bin", c.bin)
+        for name, exact in ("archived", 29), ("merged", 520):
+            archive.wait("the lag is known", lambda name=name: all(count for count, _ in figures(name)))
+            assert all(count >= exact and is_bound for count, is_bound in figures(name)), figures(name)
+
+
 @pytest.mark.cluster(controllers=1)
 def test_a_queue_over_a_shard_without_a_leader(own_cluster):
     def gauges():
@@ -150,7 +226,7 @@ def test_a_damaged_page_that_has_partly_expired(bin_dir):
         return admin.sqs.get_queue_attributes(QueueUrl="long", AttributeNames=["All"])
 
     c = Queues(bin_dir)
-    c.console = True
+    c.console, c.deliveries = True, 1
     with c:
         admin = Administrator(c)
         c.queue("long")
@@ -177,3 +253,5 @@ def test_a_damaged_page_that_has_partly_expired(bin_dir):
         console_of(admin).until(lambda reply: reply["queues"][0]["counts_are_estimates"], "GET /queues")
         wait_for("health marks it", 20, lambda: any(
             flow["waiting_is_estimate"] for flow in json.loads(c.run("weirctl", "health", "--json", check=False).stdout)["flows"]))
+        Function(c, "calls", lambda records: 500, "--queue", "long")
+        wait_for("a function's backlog is marked", 20, lambda: function_mark(c) == "~")

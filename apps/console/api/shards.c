@@ -287,8 +287,8 @@ static bool add_shard(struct call *call, const struct weir_stream *stream, uint3
         uint64_t later = weir_stream_records_from(stream, shard, offsets[i + 1]);
         timeline->counts[i] +=
             max_u64(weir_stream_records_from(stream, shard, offsets[i]), later) - later;
+        timeline->is_inexact |= weir_stream_records_is_upper_bound(stream, shard, offsets[i]);
     }
-    timeline->is_inexact |= weir_stream_records_is_upper_bound(stream, shard, offsets[0]);
     return true;
 }
 

@@ -107,7 +107,10 @@ static bool may_count_too_many(const struct source *source, uint64_t offset)
     bool is_floor_current = net_clock_us() < source->floor_until_us;
     uint64_t examined =
         is_floor_current && offset >= listed.begin ? max_u64(offset, listed.end) : offset;
-    return gaps_count_records(source->gaps, source->gap_values, examined, source->local_start) > 0;
+    return gaps_count_is_upper_bound(source->gaps, source->gap_values, examined,
+                                     source->local_start) ||
+           gaps_count_is_upper_bound(source->gaps, source->gap_values, offset,
+                                     source->unmerged_from);
 }
 
 struct ledger_backlog streams_backlog(void *context, const struct ledger_position *position)

@@ -79,7 +79,7 @@ static void measure_rest(const struct shard *shard, const struct read_result *re
     uint64_t archived = from - result->next_offset;
     archived = min_u64(archived - min_u64(result->archived.gaps, archived),
                        shard_count_records(shard, result->next_offset, from));
-    out->lacks_gaps = archived > 0;
+    out->has_all_gaps = archived == 0;
     out->behind_gaps = shard->commit - result->next_offset - archived -
                        shard_count_records(shard, from, shard->commit);
 }

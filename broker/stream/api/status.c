@@ -6,7 +6,7 @@
 #include "broker/stream/api/internal.h"
 #include "broker/stream/shard/archive.h"
 
-enum { GAP_VALUES_IN_REPLY = 8 * API_STATUS_SHARDS_MAX };
+enum { GAP_VALUES_IN_REPLY = GAPS_VALUES_MIN * API_STATUS_SHARDS_MAX };
 
 /* One shard's answer with all that it points to. */
 struct status_row {
@@ -140,6 +140,7 @@ static void add_gaps(struct api *api, struct status_row *rows, size_t count, uin
         size_t part = room_values / (count - i);
         if (message->n_members > 0) {
             message->gaps = room;
+            message->marks_merged_gaps = true;
             message->n_gaps =
                 shard_list_gaps(shards_find(api->options.shards, message->shard), room,
                                 part < GAPS_VALUES_MAX ? part : GAPS_VALUES_MAX);

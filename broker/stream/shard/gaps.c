@@ -82,17 +82,24 @@ uint64_t gap_source_records(const struct gap_source *log, uint64_t from, uint64_
 
 size_t gap_source_list(const struct gap_source *log, uint64_t *out, size_t capacity)
 {
-    CHECK(capacity >= 2);
+    CHECK(capacity >= 4);
     struct cursor at = cursor_of(log);
-    uint64_t gap[2];
+    uint64_t gap[2], merged_end = 0;
     size_t count = 0;
     while (next_gap(log, &at, gap)) {
-        if (count > 0 && (out[count - 2] == gap[1] || count + 2 > capacity)) {
+        bool is_adjacent = count > 0 && out[count - 2] == gap[1];
+        if (is_adjacent || count + 4 > capacity) {
             count -= 2;
+            merged_end = is_adjacent ? merged_end : max_u64(merged_end, out[count + 1]);
             gap[1] += out[count + 1] - out[count];
         }
         out[count++] = gap[0];
         out[count++] = gap[1];
+    }
+    if (merged_end != 0) {
+        out[count] = merged_end;
+        out[count + 1] = out[count - 2];
+        count += 2;
     }
     return count;
 }

@@ -20,7 +20,7 @@ struct gap_source {
 /* The number of records at offsets [from, to). Takes time only for the epochs after `from`. */
 uint64_t gap_source_records(const struct gap_source *log, uint64_t from, uint64_t to);
 
-/* Writes the gaps to `out` and returns the number of elements; `capacity` is at least 2. If they
+/* Writes the gaps to `out` and returns the number of elements; `capacity` is at least 4. If they
  * do not fit, the oldest ones become one gap of the same total length: counts from the start of
- * the log and from recent offsets stay exact, and those in between are slightly too high. */
+ * the log and from recent offsets stay exact, and those in between are upper bounds. */
 size_t gap_source_list(const struct gap_source *log, uint64_t *out, size_t capacity);

@@ -381,7 +381,7 @@ bool shard_token_file_has_failed(const struct shard *shard);
 
 /* The number of records at offsets [from, to) of its log and its archive, without control batches. */
 uint64_t shard_count_records(const struct shard *shard, uint64_t from, uint64_t to);
-/* Its gaps (base/gaps.h): returns the number of elements. `capacity` is at least 2. */
+/* Its gaps (base/gaps.h): returns the number of elements. `capacity` is at least 4. */
 size_t shard_list_gaps(const struct shard *shard, uint64_t *out, size_t capacity);
 
 /* ---- puts ---- */

@@ -105,7 +105,7 @@ void weir_records_free(struct weir_records *records);
 /* Whether count is 0 because all reads have failed for 5 s or more. The reader keeps trying. Here
  * and below, `records` must be the pointer that the library gave. */
 bool weir_records_are_unreachable(const struct weir_records *records);
-/* Whether records_behind may be too high, because some of them are only in the archive. */
+/* Whether records_behind may be too high: some are only in the archive, or the broker runs 1.0. */
 bool weir_records_behind_is_upper_bound(const struct weir_records *records);
 
 /* Opens a reader of the shard once its starting point is known, waiting up to `timeout_ms` (0:

@@ -129,8 +129,10 @@ uint64_t lag_behind_records(const struct lag_shard *shard, uint64_t offset)
 
 bool lag_is_upper_bound(const struct lag_shard *shard, uint64_t offset, bool is_by_time)
 {
-    uint64_t certain = is_by_time ? 0 : lag_behind_records(shard, shard->local_start);
-    return lag_behind_records(shard, offset) > certain;
+    return lag_behind_records(shard, offset) > 0 &&
+           (is_by_time || gaps_count_is_upper_bound(shard->gaps, shard->gap_values,
+                                                    offset > shard->start ? offset : shard->start,
+                                                    shard->local_start));
 }
 
 uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms)

@@ -81,7 +81,13 @@ TEST(too_many_gaps_keep_the_total_and_the_newest_exact)
     uint64_t gaps[8];
     assert_int_equal(gap_source_list(&log, gaps, 8), 8);
     assert_int_equal(gaps_count_records(gaps, 8, 0, 1000), 900);
-    assert_int_equal(gaps_count_records(gaps, 8, 970, 1000), 27);
+    for (uint64_t from = 0; from <= 1000; from++) {
+        uint64_t exact = gap_source_records(&log, from, 1000);
+        bool is_bound = gaps_count_is_upper_bound(gaps, 8, from, 0);
+        assert_int_equal(is_bound, from > 0 && from <= 970);
+        assert_in_range(gaps_count_records(gaps, 8, from, 1000), exact, is_bound ? 900 : exact);
+    }
+    assert_true(gaps_count_is_upper_bound(gaps, 8, 0, 5)); /* the merged gap hides the archive */
 }
 
 TEST(malformed_gaps_never_give_more_records_than_offsets)
