@@ -37,6 +37,7 @@ struct archive {
     Weir__ArchivedState state; /* line 0: none was reported */
     uint64_t saved_ms;         /* no unsaved change is known to be older */
     char restore_error[ERROR_TEXT_BYTES];
+    struct archive_confirmed confirmed;
 };
 
 static struct archive *own(const struct controller *c)
@@ -53,6 +54,11 @@ const struct archive_worker *archive_workers(const struct controller *c, size_t 
 {
     *out_count = own(c)->count;
     return own(c)->workers;
+}
+
+struct archive_confirmed *archive_confirmed(const struct controller *c)
+{
+    return &own(c)->confirmed;
 }
 
 const char *archive_restore_error(const struct controller *c)
@@ -199,6 +205,9 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
                                                                   seen->is_old, seen->writes};
     if (in->has_reports) {
         take_reports(c, worker, in);
+    }
+    if (controller_now(c) >= own(c)->gathered_ms) {
+        archive_confirm(c, in);
     }
     take_state(own(c), in->state);
     if (own(c)->state.line != 0) {
@@ -437,6 +446,7 @@ static void follow_line(struct controller *c)
         a->saved_ms = controller_clock_ms(c);
         weir__archived_state__init(&a->state);
     }
+    archive_follow_place(c);
     if (lacks_line(c)) {
         duty_by(c, DUTY_ARCHIVE, controller_now(c));
     }
@@ -481,6 +491,9 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
     if (of_streams || changes->settings) {
         a->streams_version = 0;
     }
+    if (changes->for_archive) { /* such as a new chain or a recovery */
+        a->confirmed.void_ms = controller_clock_ms(c);
+    }
     if (changes->settings) {
         follow_line(c);
     }
@@ -493,6 +506,7 @@ static void clear(struct controller *c)
         free(own(c)->workers[i].ends);
     }
     free(own(c)->workers);
+    free(own(c)->confirmed.streams);
     *own(c) = (struct archive){0};
 }
 

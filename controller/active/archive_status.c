@@ -2,7 +2,6 @@
  * operator. */
 #include <stdlib.h>
 
-#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
@@ -26,23 +25,6 @@ static void view_release(struct view *v)
 
 /* ---- streams ---- */
 
-/* The least safe_ms of its reports; 0: it is not known. */
-static uint64_t sum_reports(const struct controller *c, uint32_t stream, uint64_t *out_pending)
-{
-    size_t count = 0;
-    const struct archive_worker *workers = archive_workers(c, &count);
-    uint64_t safe_ms = UINT64_MAX;
-    for (size_t i = 0; i < count; i++) {
-        const struct archive_report *reports = workers[i].reports;
-        ARRAY_SEARCH(size_t, at, workers[i].report_count, reports[at].stream < stream);
-        if (at < workers[i].report_count && reports[at].stream == stream) {
-            safe_ms = min_u64(safe_ms, reports[at].safe_ms);
-            *out_pending += reports[at].pending_bytes;
-        }
-    }
-    return safe_ms == UINT64_MAX ? 0 : safe_ms;
-}
-
 static void describe_stream(const struct controller *c, const struct db_stream *stream,
                             Weir__ArchiveStatus__Stream *out)
 {
@@ -60,10 +42,7 @@ static void describe_stream(const struct controller *c, const struct db_stream *
     out->restored_least_ms = min_u64(a->restored_least_ms, a->restored_most_ms);
     out->restored_most_ms = a->restored_most_ms;
     uint64_t now_ms = controller_clock_ms(c);
-    uint64_t safe_ms = sum_reports(c, stream->id, &out->pending_bytes);
-    if (safe_ms == 0) {
-        safe_ms = max_u64(sums.oldest_ms, stream->created_ms);
-    }
+    uint64_t safe_ms = archive_safe_ms(c, stream, &out->pending_bytes);
     out->lag_ms = now_ms - min_u64(now_ms, safe_ms);
 }
 
@@ -212,10 +191,7 @@ static uint64_t add_stream_flow(struct flows *all, const struct db_stream *strea
 {
     const struct controller *c = all->c;
     struct flow_lane lane = {0};
-    lane.position = sum_reports(c, stream->id, &lane.waiting);
-    if (lane.position == 0) {
-        lane.position = max_u64(db_archive_sums(c->db, stream->id).oldest_ms, stream->created_ms);
-    }
+    lane.position = archive_safe_ms(c, stream, &lane.waiting);
     lane.oldest_ms = all->clock_ms - min_u64(all->clock_ms, lane.position);
     /* A time in the future, from a clock that was set back, says nothing of what is safe. */
     lane.has_work = lane.oldest_ms > archive_settings(c)->lag_ms || lane.position > all->clock_ms;
@@ -255,16 +231,9 @@ void flows_sample_archive(struct flows *all)
             }
         }
     }
-    /* A new controller, or a worker that has just taken a quiet shard, counts the lag from the last
-     * piece. A true lag grows only as time passes, so this wait does not delay its report. */
-    const uint64_t late_ms = flow_archive_late_ms(archive_settings(c)->lag_ms);
-    if (whole.oldest_ms + FLOW_ABSENT_MS <= late_ms) {
-        all->archive_timely_ms = controller_now(c);
-    }
-    if (controller_now(c) >
-            max_u64(all->active_since_ms, all->archive_timely_ms) + FLOW_ABSENT_MS &&
-        !whole.is_unattended) {
-        flow->facts.late_ms = late_ms;
+    /* Until workers have reported, the lag is counted from the last piece. */
+    if (controller_now(c) > all->active_since_ms + FLOW_ABSENT_MS && !whole.is_unattended) {
+        flow->facts.late_ms = flow_archive_late_ms(archive_settings(c)->lag_ms);
     }
     flow_track_lane(&all->tracker, flow, &whole);
 }

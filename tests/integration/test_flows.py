@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import threading
+import time
 
 import pytest
 from console_client import Browser
@@ -143,6 +144,23 @@ def test_stuck_flows_are_named_to_those_who_may_see_them(rig, subscribers):
     rig.wait_states({"subscription/typo": "dropping"})
     rig.ctl("acknowledge subscription/typo")
     rig.wait_states({})
+
+
+@pytest.mark.cluster(controllers=1, archivists=2)
+def test_the_lag_of_a_resting_archive_does_not_jump_at_a_handover(rig):
+    def safe_time():
+        [stream] = rig.cluster.json("weirctl", "archive", "status")["streams"]
+        return time.time() - stream["lag_ms"] / 1000
+
+    archive_orders(rig)
+    rig.put("orders")
+    quiet = time.time() + 5
+    wait_for("a quiet stream", 60, lambda: safe_time() > quiet + 3)
+    for action, number in ("term", 1), ("start", 1), ("kill", 2), ("restart", 1):
+        rig.cluster.local(action, f"archivist-{number}")
+        until = time.time() + 4
+        while time.time() < until:
+            assert safe_time() > quiet, action
 
 
 @pytest.mark.cluster(deliveries=1, analysts=1, archivists=1)

@@ -35,6 +35,7 @@ struct round {
 void rounds_forget_packs(struct worker *worker)
 {
     worker->packs_forgotten++;
+    worker->loss_ms = worker->view.now_ms;
     IDMAP_FOR_EACH (node, &worker->slots) {
         struct slot *slot = CONTAINER_OF(node, struct slot, by_shard);
         slot->cursor = (struct archive_pack_cursor){0};

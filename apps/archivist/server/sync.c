@@ -414,6 +414,7 @@ static void sync_once(struct syncing *s)
     Weir__ArchiveNeighbors neighbors = worker->neighbors;
     request.neighbors = worker->surveyed_line != 0 ? &neighbors : NULL;
     request.flush_ms = worker->flush_ms;
+    request.loss_ms = max_u64(worker->loss_ms, 1);
     store_report(worker, &request);
     if ((now_ms >= s->reported_ms + REPORT_MS || worker->view.flush_ms != 0) &&
         worker->view.line != 0) {

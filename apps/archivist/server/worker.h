@@ -110,6 +110,7 @@ struct worker {
     uint64_t location_version; /* 0: it is not known */
     bool has_objects;          /* the store must have some */
     struct presence presence;
+    uint64_t loss_ms;                /* view.now_ms at the last rounds_forget_packs() */
     uint64_t packs_forgotten;        /* counts rounds_forget_packs(), and the next */
     struct archive_turns turns;      /* of long repairs */
     uint64_t slots_forgotten;        /* how often all slots were removed */

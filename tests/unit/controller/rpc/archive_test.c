@@ -6,9 +6,11 @@
 #include "base/cleanup.h"
 #include "controller/state/db/db.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/balance.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/life.pb-c.h"
+#include "proto/schema/monitor.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/rpc/rig.h"
 
@@ -72,7 +74,8 @@ static void *reply_as(const struct rig *rig, const ProtobufCMessageDescriptor *t
     return reply;
 }
 
-static void add_target(struct rig *rig, const char *name, const char *body)
+static void define_target(struct rig *rig, Weir__DefinitionControl__Action action, const char *name,
+                          const char *body)
 {
     Weir__Definition definition = WEIR__DEFINITION__INIT;
     Weir__DefinitionControl control = WEIR__DEFINITION_CONTROL__INIT;
@@ -80,7 +83,7 @@ static void add_target(struct rig *rig, const char *name, const char *body)
     definition.name = (char *)(uintptr_t)name;
     definition.body =
         (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)body, .len = strlen(body)};
-    control.action = WEIR__DEFINITION_CONTROL__ACTION__CREATE;
+    control.action = action;
     control.definition = &definition;
     assert_int_equal(rig_call(rig, RPC_DEFINITION_CONTROL, &control.base), STATUS_OK);
 }
@@ -133,6 +136,7 @@ static Weir__ArchiveSync sync_of(const char *name)
 {
     Weir__ArchiveSync sync = WEIR__ARCHIVE_SYNC__INIT;
     sync.worker = (char *)(uintptr_t)name;
+    sync.loss_ms = 1;
     return sync;
 }
 
@@ -184,7 +188,8 @@ static int set_up(void **state)
     rig_restart(rig); /* no broker dies while the test is busy */
     worker_tls = certs_tls(&rig->certs, CLUSTER_ONE, "worker", "archivist");
     connect_worker(rig);
-    add_target(rig, "cold", "{\"type\":\"folder\",\"path\":\"/cold\"}");
+    define_target(rig, WEIR__DEFINITION_CONTROL__ACTION__CREATE, "cold",
+                  "{\"type\":\"folder\",\"path\":\"/cold\"}");
     return 0;
 }
 
@@ -200,7 +205,8 @@ static int tear_down(void **state)
 TEST_IN(set_up, tear_down, an_archive_needs_an_object_store_and_brokers_that_know_it)
 {
     struct rig *rig = *state;
-    add_target(rig, "web", "{\"type\":\"http\",\"url\":\"https://example.org/in\"}");
+    define_target(rig, WEIR__DEFINITION_CONTROL__ACTION__CREATE, "web",
+                  "{\"type\":\"http\",\"url\":\"https://example.org/in\"}");
     assert_int_equal(set(rig, "web"), STATUS_INVALID);
     assert_non_null(strstr(rig->reply.text, "cannot hold an archive"));
     rig->broker[1].lacks_archive = true;
@@ -292,6 +298,148 @@ TEST_IN(set_up, tear_down, the_lag_is_that_of_the_slowest_worker_also_after_it_h
     status = status_of(rig);
     assert_true(status->streams[0]->lag_ms < 3600000 && status->state_lag_ms >= 3600000);
     assert_int_equal(status->lag_ms, status->state_lag_ms);
+}
+
+enum { HOUR_MS = 3600000 };
+
+/* Reports on the rows and workers of its last reply. Returns whether the stream is then behind. */
+static bool report_lag(struct rig *rig, Weir__ArchiveSync *sync, uint64_t lag_ms)
+{
+    Weir__ArchiveStreamReport report = WEIR__ARCHIVE_STREAM_REPORT__INIT, *reports[] = {&report};
+    Weir__ArchiveSync request = *sync;
+    Weir__MetadataUpdate *update = rig_metadata(rig, false);
+    report.stream = update->streams[0]->id;
+    weir__metadata_update__free_unpacked(update, NULL);
+    report.safe_ms = sync->reports_ms - lag_ms;
+    request.reports = reports;
+    request.n_reports = 1;
+    request.has_reports = sync->reports_ms != 0;
+    rig_run_ms(rig, 5);
+    sync->reports_ms = exchange(rig, &request)->time_ms;
+    return status_of(rig)->streams[0]->lag_ms >= HOUR_MS;
+}
+
+static bool keep_reporting(struct rig *rig, Weir__ArchiveSync *sync, uint64_t lag_ms)
+{
+    for (int i = 0; i < 5; i++) {
+        (void)report_lag(rig, sync, lag_ms);
+    }
+    return report_lag(rig, sync, lag_ms);
+}
+
+TEST_IN(set_up, tear_down, a_worker_that_has_not_looked_yet_does_not_set_the_safe_time_back)
+{
+    struct rig *rig = *state;
+    Weir__ArchiveSync a = sync_of("a"), b = sync_of("b");
+    archive_stream(rig, 2);
+    assert_false(keep_reporting(rig, &a, 0));
+    a = sync_of("a"); /* it restarts */
+    assert_false(keep_reporting(rig, &a, HOUR_MS));
+    a.is_leaving = true;
+    assert_false(report_lag(rig, &a, HOUR_MS));
+    rig_run_ms(rig, 200);
+    assert_false(keep_reporting(rig, &b, HOUR_MS));
+    assert_true(status_of(rig)->streams[0]->lag_ms >= 200);
+}
+
+TEST_IN(set_up, tear_down, a_stuck_shard_does_not_become_safe_between_two_workers)
+{
+    struct rig *rig = *state;
+    Weir__ArchiveSync a = sync_of("a"), b = sync_of("b");
+    archive_stream(rig, 2);
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+    (void)report_lag(rig, &b, HOUR_MS); /* it joins, and gets that shard */
+    (void)keep_reporting(rig, &a, 0);
+    assert_true(report_lag(rig, &b, HOUR_MS));
+    b.is_leaving = true;
+    (void)report_lag(rig, &b, HOUR_MS);
+    (void)report_lag(rig, &a, 0); /* it does not know yet */
+    a.reports_ms = 0;
+    (void)report_lag(rig, &a, 0); /* a call without reports */
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+}
+
+static void control(struct rig *rig, Weir__ArchiveControl__Action action)
+{
+    Weir__ArchiveControl in = WEIR__ARCHIVE_CONTROL__INIT;
+    in.action = action;
+    in.stream = clicks;
+    in.allow_clear = in.accept_loss = true;
+    assert_int_equal(rig_call(rig, RPC_ARCHIVE_CONTROL, &in.base), STATUS_OK);
+}
+
+TEST_IN(set_up, tear_down, the_safe_time_goes_back_when_the_store_may_lack_records)
+{
+    struct rig *rig = *state;
+    Weir__ArchiveSync a = sync_of("a");
+    archive_stream(rig, 1);
+    assert_false(keep_reporting(rig, &a, 0));
+    a.loss_ms = a.reports_ms;
+    assert_true(report_lag(rig, &a, HOUR_MS));
+    a = sync_of("a");
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+
+    assert_false(keep_reporting(rig, &a, 0));
+    control(rig, WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF);
+    control(rig, WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON);
+    (void)report_lag(rig, &a, 0); /* it does not know yet */
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+
+    assert_false(keep_reporting(rig, &a, 0));
+    control(rig, WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE);
+    rig_until(rig, has_line);
+    (void)report_lag(rig, &a, 0);
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+
+    assert_false(keep_reporting(rig, &a, 0));
+    define_target(rig, WEIR__DEFINITION_CONTROL__ACTION__UPDATE, "cold",
+                  "{\"type\":\"folder\",\"path\":\"/copy\"}");
+    a = sync_of("a"); /* it has never seen the old one */
+    assert_true(keep_reporting(rig, &a, HOUR_MS));
+
+    assert_false(keep_reporting(rig, &a, 0));
+    a.error = (char[]){"the store was emptied"};
+    assert_true(report_lag(rig, &a, HOUR_MS));
+    a = sync_of("a");
+
+    a.loss_ms = 0; /* release 1.0 reports no losses */
+    assert_false(keep_reporting(rig, &a, 0));
+    assert_true(report_lag(rig, &a, HOUR_MS));
+}
+
+static bool is_size_marked(struct rig *rig, Weir__ShardSize *size)
+{
+    Weir__BrokerLoad load = WEIR__BROKER_LOAD__INIT;
+    Weir__Traffic traffic = WEIR__TRAFFIC__INIT;
+    load.traffic = &traffic;
+    load.sizes = &size;
+    load.n_sizes = 1;
+    for (uint32_t id = 1; id <= 3; id++) { /* one of them leads it */
+        load.boot = rig->broker[id].boot;
+        assert_int_equal(rig_call_on(rig, rig->broker[id].session, RPC_BROKER_LOAD, &load.base),
+                         STATUS_OK);
+    }
+    assert_int_equal(rig_call(rig, RPC_SIZES, NULL), STATUS_OK);
+    const Weir__Sizes *sizes = reply_as(rig, &weir__sizes__descriptor);
+    assert_int_equal(sizes->streams[0]->records, size->records);
+    return sizes->streams[0]->is_upper_bound;
+}
+
+TEST_IN(set_up, tear_down, an_archived_shards_count_from_a_broker_of_1_0_is_an_upper_bound)
+{
+    struct rig *rig = *state;
+    Weir__ArchiveSync sync = sync_of("a");
+    Weir__ShardSize size = WEIR__SHARD_SIZE__INIT;
+    archive_stream(rig, 1);
+    rig_until(rig, is_active);
+    size.shard = exchange(rig, &sync)->rows[0]->shard;
+    size.end = size.records = 30;
+    size.knows_local_start = true;
+    assert_false(is_size_marked(rig, &size));
+    size.knows_local_start = false;
+    assert_true(is_size_marked(rig, &size));
+    control(rig, WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF);
+    assert_false(is_size_marked(rig, &size));
 }
 
 TEST_IN(set_up, tear_down, a_workers_backup_does_not_replace_an_administrators)
