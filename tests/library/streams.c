@@ -70,8 +70,10 @@ CASE(a_description_shows_shards_key_and_archive)
     const struct weir_change encrypt = {.type = WEIR_CHANGE_ENCRYPT, .text = "alias/aws/kinesis"};
     const struct weir_reshard two = {.type = WEIR_SHARD_COUNT, .shards = 2};
     const struct weir_archive_change set = {.action = WEIR_ARCHIVE_SET, .target = "store"};
-    const struct weir_archive_change on = {
-        .action = WEIR_ARCHIVE_STREAM_ON, .stream = "described", .local_s = 7200};
+    const struct weir_archive_change on = {.action = WEIR_ARCHIVE_STREAM_ON,
+                                           .stream = "described",
+                                           .local_s = 7200,
+                                           .allow_clear = true};
     struct weir_stream *stream;
     struct weir_archive *archive;
     create_filled("described");
