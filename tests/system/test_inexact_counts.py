@@ -113,9 +113,9 @@ def test_a_function_over_a_queue_that_cannot_be_counted(own_cluster):
     wait_for("an exact count", 60, lambda: function_mark(c) == "")
 
 
-def change_leaders(c, stream):
+def change_leaders(c, stream, times):
     c.create(stream, 1)
-    for i in range(530):
+    for i in range(times):
         c.run("weirctl", "leader", "move", stream, "0", BROKERS[i % 2])
         c.run("weir", "put", stream, stdin="one\n")
 
@@ -134,9 +134,10 @@ def test_more_leader_changes_than_a_status_lists(own_cluster):
         c.run("weir", "queue", "receive", "orders/tasks", "--count", str(count))
 
     c = own_cluster
-    change_leaders(c, "orders")
+    change_leaders(c, "orders", 530)
     c.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
-    wait_for("an exact size", 30, lambda: [(row["records"], row["records_is_upper_bound"]) for row in c.json("weirctl", "stream", "list")["streams"]] == [(530, False)])
+    wait_for("an exact size", 30, lambda: [(row["records"], row["records_is_upper_bound"])
+                                           for row in c.json("weirctl", "stream", "list")["streams"]] == [(530, False)])
     take(10)
     assert all(count == 520 or (count > 520 and is_bound) for count, is_bound in figures()), figures()
     take(20)
@@ -145,24 +146,26 @@ def test_more_leader_changes_than_a_status_lists(own_cluster):
 
 def test_counts_from_brokers_of_1_0(bin_dir):
     def figures(name):
-        [app] = [app for app in c.json("weirctl", "app", "list")["applications"] if app["name"] == name]
+        [app] = [app for app in c.json("weirctl", "app", "list")["applications"] if app["application"] == name]
         [lease] = c.json("weirctl", "app", "describe", name)["leases"]
         return [(app["records_behind"], app["behind_is_upper_bound"]), (lease["lag_records"], lease["lag_is_upper_bound"])]
 
     with archived(programs_of("2ec14c71"), keep="24h") as archive:
         c = archive.cluster
         archive_thirty(archive)
-        change_leaders(c, "moved")
+        change_leaders(c, "moved", 6)  # more than a status is sure to have room for
         c.run("weir", "consume", "archived", "orders", "--count", "1")
-        c.run("weir", "consume", "merged", "moved", "--count", "10")
+        c.run("weir", "consume", "recent", "moved", "--count", "4")
         c.bin = os.path.abspath(bin_dir)
         c.env["PATH"] = f"{c.bin}:{c.env['PATH']}"
         for name in c.names():
             if name.startswith("controller"):
                 c.local("restart", name, "--bin", c.bin)
-        for name, exact in ("archived", 29), ("merged", 520):
+        for name in "archived", "recent":
             archive.wait("the lag is known", lambda name=name: all(count for count, _ in figures(name)))
-            assert all(count >= exact and is_bound for count, is_bound in figures(name)), figures(name)
+        assert all(count >= 29 and is_bound for count, is_bound in figures("archived")), figures("archived")
+        assert figures("recent") == [(2, False)] * 2
+        assert all(row["records_is_upper_bound"] for row in c.json("weirctl", "stream", "list")["streams"])
 
 
 @pytest.mark.cluster(controllers=1)
