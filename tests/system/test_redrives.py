@@ -15,6 +15,8 @@ from harness.postgres import Postgres
 pytestmark = pytest.mark.cluster(controllers=3, deliveries=2)
 
 PLAIN = "--prefix", "data/"
+MOVED = "--prefix", "data/moved/"
+BROKEN, DENIED = (500, "InternalError"), (403, "AccessDenied")
 QUIET, WARNED = (0, False), (2, True)
 
 
@@ -46,9 +48,41 @@ def reject(delivery, *options):
     delivery.rig.wait(delivery.name, delivery.failed_ids, {1, 2})
 
 
+def reject_for(delivery, has_function):
+    """A redrive then accepts both records."""
+    reject(delivery, *PLAIN)
+    delivery.keys = {1: "a", 2: "b"}
+    if not has_function:
+        delivery.rig.ctl("update", delivery.name, "--through", "")
+
+
+@contextlib.contextmanager
+def reject_rows(delivery, rig):
+    name, delivery.keys = delivery.name, {1: None, 2: None}
+    with contextlib.closing(Postgres()) as database:
+        database.run("CREATE TABLE t (id int)")
+        rig.ctl("target", "create", f"{name}-db", "--postgres", database.url)
+        rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", "t", "--columns", "id int", "--through", f"{name}-f",
+                    "--backup", name, "--backup-bucket", "raw")
+        delivery.counted("rejected")
+        yield database
+
+
+def fail(delivery, text):
+    def attempt():
+        result = delivery.rig.ctl("redrive", delivery.name, check=False)
+        assert result.returncode != 0, delivery.ids()
+        return text in result.stderr
+    wait_for(text, 60, attempt)
+
+
+def markers(delivery):
+    return [key for key in list(delivery.store.objects) if key.endswith(".results")]
+
+
 def interrupt(delivery, keys):
     delivery.keys = keys
-    wait_for("an upload", 60, lambda: "InternalError" in delivery.rig.ctl("redrive", delivery.name, check=False).stderr)
+    fail(delivery, "InternalError")
     delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
 
 
@@ -156,6 +190,7 @@ def test_a_large_prefix_is_not_listed_to_its_end(delivery):
     reject(delivery, *PARTITIONED)
     pages, delivery.keys, delivery.stuck, delivery.store.reply_to = [], {1: "a", 2: "b"}, None, page
     assert (delivery.redrive(), len(pages)) == (QUIET, 10)
+    assert f"{delivery.name}: the search for a redrive without a marker" in delivery.rig.cluster.log("delivery-1")
 
 
 def test_a_denied_deletion_repeats_nothing(delivery, rig):
@@ -167,27 +202,152 @@ def test_a_denied_deletion_repeats_nothing(delivery, rig):
     assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
 
 
-@pytest.mark.parametrize("is_old", [False, True], ids=["new", "old"])
 @pytest.mark.parametrize("update", [("--prefix", "other/"), ("--through", "")], ids=["prefix", "function"])
-def test_an_update_in_between_is_reported(delivery, rig, cluster, update, is_old):
+def test_an_update_after_1_0_is_reported(delivery, rig, cluster, update):
     reject(delivery, *PLAIN)
-    with release_1_0(cluster) if is_old else contextlib.nullcontext():
+    with release_1_0(cluster):
         interrupt(delivery, {1: "a", 2: "b"})
     rig.ctl("update", delivery.name, *update)
-    assert delivery.redrive() == WARNED
-    assert not [key for key in delivery.store.objects if key.endswith(".results")]
+    assert (delivery.redrive(), markers(delivery)) == (WARNED, [])
 
 
-@pytest.mark.parametrize("is_updated", [False, True])
-def test_a_redrive_without_a_function_is_noticed_without_a_search(delivery, rig, is_updated):
+@pytest.mark.parametrize("had_function", [False, True])
+@pytest.mark.parametrize("has_function", [False, True])
+def test_an_update_in_between_repeats_nothing(delivery, rig, had_function, has_function):
+    """Nor does an outage after the update make it give up the earlier version."""
+    reject_for(delivery, had_function)
+    interrupt(delivery, {1: "a", 2: "b"})
+    rig.ctl("update", delivery.name, *MOVED, "--through", f"{delivery.name}-f" if has_function else "")
+    delivery.stuck = "raw/data/2"
+    fail(delivery, "InternalError")
+    delivery.stuck = None
+    assert (delivery.redrive(), delivery.ids(), markers(delivery)) == (QUIET, [1, 2], [])
+
+
+@pytest.mark.parametrize("has_function", [False, True])
+def test_new_errors_of_the_earlier_version_are_delivered_once(delivery, rig, has_function):
+    reject_for(delivery, has_function)
+    rig.ctl("update", delivery.name, "--partition", "p=.id | select(. == 1)", "--prefix", "data/!{partitionKeyFromQuery:p}/")
+    delivery.store.reply_to = lambda method, key: method == "PUT" and key.endswith(".redriven") and BROKEN
+    delivery.stuck = None
+    fail(delivery, "InternalError")
+    assert delivery.ids() == [1]
+    delivery.store.reply_to = lambda *_: None
+    rig.ctl("update", delivery.name, "--partition", "", *MOVED)
+    assert (delivery.redrive(), delivery.redrive(), delivery.ids()) == (QUIET, QUIET, [1, 2])
+
+
+@pytest.mark.parametrize("has_function", [False, True])
+def test_a_redrive_that_stored_nothing_follows_the_update(delivery, rig, has_function):
+    reject_for(delivery, has_function)
+    delivery.store.code_of = lambda key: 403 if key.startswith("raw/data/") else 200
+    fail(delivery, "AccessDenied")
+    rig.ctl("update", delivery.name, *MOVED)
+    delivery.store.code_of = lambda _: 200
+    assert (delivery.redrive(), delivery.ids(), len(delivery.store.lines("raw/data/moved/"))) == (QUIET, [1, 2], 2)
+
+
+@pytest.mark.parametrize("has_function", [False, True])
+def test_a_version_that_cannot_finish_is_reported(delivery, rig, has_function):
+    """Also by the redrive after the one that gave it up."""
+    reject_for(delivery, has_function)
+    interrupt(delivery, {1: "a", 2: "b"})
+    rig.ctl("update", delivery.name, *MOVED)
+    delivery.store.reply_to, delivery.stuck = lambda _, key: "data/2" in key and DENIED, "raw/data/moved/"
+    interrupt(delivery, {1: "a", 2: "b"})
+    assert (delivery.redrive(), delivery.ids(), markers(delivery)) == (WARNED, [1, 1, 2, 2], [])
+
+
+def test_a_begun_object_is_finished_even_before_from(delivery, rig):
+    """Or its new errors could be redriven first, and would then be stored again."""
     reject(delivery, *PLAIN)
+    interrupt(delivery, {1: "a", 2: "b"})
+    rig.ctl("redrive", delivery.name, "--from", "2100-01-01T00:00:00Z")
+    assert (delivery.ids(), markers(delivery)) == ([1, 2], [])
+
+
+def test_a_replaced_target_that_is_down_blocks_nothing(delivery, rig):
+    name = delivery.name
+    with reject_rows(delivery, rig):
+        delivery.store.reply_to = lambda _, key: key.endswith(".redriven") and BROKEN
+        interrupt(delivery, {1: "a", 2: "b"})
+    delivery.store.reply_to = lambda *_: None
+    rig.ctl("update", name, *delivery.options, *PLAIN, "--table", "", "--columns", "")
+    assert (delivery.redrive(), len(data_keys(delivery)), markers(delivery)) == (WARNED, 1, [])
+
+
+def test_a_table_is_finished_under_the_earlier_version(delivery, rig):
+    """The first redrive finds no table. The second commits, and the third would use another mark."""
+    name = delivery.name
+    with reject_rows(delivery, rig) as database:
+        rig.ctl("update", name, "--through", "", "--table", "missing")
+        fail(delivery, "missing")
+        rig.ctl("update", name, "--table", "t")
+        delivery.store.reply_to = lambda _, key: key.endswith(".redriven") and BROKEN
+        interrupt(delivery, {})
+        delivery.store.reply_to = lambda *_: None
+        rig.ctl("update", name, "--through", f"{name}-f")
+        assert (delivery.redrive(), delivery.redrive(), database.rows("TABLE t")) == (QUIET, QUIET, RECORDS)
+
+
+@pytest.mark.parametrize("request_part", [".results", "prefix=_"], ids=["write", "listing"])
+@pytest.mark.parametrize("error", [BROKEN, DENIED], ids=["broken", "denied"])
+def test_only_a_denial_excuses_the_marker(delivery, rig, request_part, error):
+    """The error prefix has no slash, so markers need a listing of their own."""
+    delivery.keys, delivery.stuck = {1: None, 2: None}, None
+    rig.cluster.create(delivery.name, shards=1)
+    rig.put(delivery.name, RECORDS)
+    rig.ctl("create", delivery.name, "--stream", delivery.name, "--interval", "500ms", *delivery.options, *PLAIN,
+            "--error-prefix", "e-!{firehose:error-output-type}-!{timestamp:yyyy}-")
+    delivery.counted("rejected")
     rig.ctl("update", delivery.name, "--through", "")
+    delivery.store.reply_to = lambda _, key: request_part in key and error
+    if error == BROKEN:
+        fail(delivery, "InternalError")
+        assert not delivery.ids()
+    else:
+        assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
+
+
+@pytest.mark.parametrize("is_still_denied", [False, True])
+def test_a_repeat_after_a_denied_marker_is_reported(delivery, rig, is_still_denied):
+    """The policy allows no search either."""
+    reject_for(delivery, has_function=False)
+    is_denied = True
+    delivery.store.reply_to = lambda method, key: (is_denied if key.endswith(".results") else method == "GET" and "data/" in key) and DENIED
     interrupt(delivery, {})
-    if is_updated:
-        rig.ctl("update", delivery.name, "--prefix", "other/")
-    delivery.store.reply_to = lambda _, key: "prefix=data/" in key and (403, "AccessDenied")
-    assert delivery.redrive() == (WARNED if is_updated else QUIET)
-    assert not [key for key in delivery.store.objects if key.endswith(".results")]
+    is_denied = is_still_denied
+    rig.ctl("update", delivery.name, *MOVED)
+    assert delivery.redrive() == WARNED
+
+
+@pytest.mark.parametrize("has_function", [False, True])
+def test_markers_of_836e2ef4_are_read(delivery, rig, has_function):
+    reject_for(delivery, has_function)
+    interrupt(delivery, {1: "a", 2: "b"})
+    [key], objects = markers(delivery), delivery.store.objects
+    start, order, version = key.removesuffix(".results").rsplit("-", 2)
+    body = objects.pop(key)
+    objects.update({f"{start}-{order}.results": body} if has_function else {f"{start}--{int(version, 16)}.results": b""})
+    delivery.keys[1] = None
+    rig.ctl("update", delivery.name, *MOVED)
+    assert (delivery.redrive(), delivery.ids(), markers(delivery)) == (QUIET, [1, 2], [])
+
+
+@pytest.mark.parametrize("earlier", ["none", "old", "denied"])
+@pytest.mark.parametrize("may_read", [False, True])
+def test_a_large_prefix_hides_no_redrive_without_a_marker(delivery, rig, cluster, earlier, may_read):
+    reject_for(delivery, has_function=False)
+    rig.ctl("update", delivery.name, "--partition", "p=.id", "--prefix", "data/!{partitionKeyFromQuery:p}/")
+    delivery.store.reply_to = lambda _, key: key.endswith(".results") and DENIED
+    if earlier != "none":
+        with release_1_0(cluster) if earlier == "old" else contextlib.nullcontext():
+            interrupt(delivery, {})
+    delivery.store.objects.update({f"raw/data/0/{n}": b"" for n in range(10001)})
+    delivery.store.reply_to = lambda method, key: not may_read and method == "GET" and key.startswith("raw/data/") and DENIED
+    delivery.stuck = None
+    rig.ctl("update", delivery.name, "--partition", "", *MOVED)
+    assert delivery.redrive() == (QUIET if earlier == "none" else WARNED)
 
 
 def test_a_partition_that_1_0_could_not_convert(delivery, cluster):
@@ -215,13 +375,7 @@ def test_a_directory(delivery, rig, cluster):
 
 def test_a_table_gets_no_row_of_1_0_again(delivery, rig, cluster):
     """The number of that release's mark depends on whether the first record has failed."""
-    name, delivery.keys = delivery.name, {1: None, 2: None}
-    with contextlib.closing(Postgres()) as database:
-        database.run("CREATE TABLE t (id int)")
-        rig.ctl("target", "create", "db", "--postgres", database.url)
-        rig.deliver(name, RECORDS, "--target", "db", "--table", "t", "--columns", "id int", "--through", f"{name}-f",
-                    "--backup", name, "--backup-bucket", "raw")
-        delivery.counted("rejected")
+    with reject_rows(delivery, rig) as database:
         before, delivery.stuck = dict(delivery.store.objects), "raw/"
         with release_1_0(cluster):
             interrupt(delivery, {1: None, 2: "b"})

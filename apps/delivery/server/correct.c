@@ -265,8 +265,7 @@ static bool note_results(struct course *c)
         note->function = t->is_repeated ? WINDOW_OLD_RESULTS : WINDOW_SAME_RESULTS;
     }
     if (note->function != WINDOW_NO_FUNCTION && !window_has_results(&note->results)) {
-        bool is_exact =
-            t->plan->spec.table[0] != '\0' || keeps_objects(&(struct sending){t, t->sink, t->plan});
+        bool is_exact = plan_is_exact(t->worker, t->plan);
         bool is_stored =
             !table_waits_for_backup(t) &&
             results_store(c->lane, checksum_of_input(c), t->bundle, is_exact, &note->results);

@@ -138,14 +138,17 @@ static enum status read_earlier_object(struct sink *sink, const struct target *t
                : status;
 }
 
-static void note_leftover(struct transfer *t, struct bytes key, bool is_kept)
+/* False: out of memory. */
+static bool note_leftover(struct transfer *t, struct bytes key, bool is_kept)
 {
     (void)pthread_mutex_lock(&t->lock);
     struct leftover *leftover = leftovers_add(t->leftovers, t->parcel.origin.shard, key);
-    CHECK(leftover != NULL); /* as in transfer_send() */
-    leftover->is_stored = true;
-    leftover->is_settled = is_kept;
+    if (leftover != NULL) {
+        leftover->is_stored = true;
+        leftover->is_settled = is_kept;
+    }
     (void)pthread_mutex_unlock(&t->lock);
+    return leftover != NULL;
 }
 
 /* The names of release 1.0 do not say which records an object has, so the bodies are compared. */
@@ -170,8 +173,9 @@ static enum status find_without_digest(const struct sending *s, const struct tar
         objects_get(sink_objects(s->sink), target, &object, &stored, error) == STATUS_OK) {
         status = STATUS_EXISTS; /* an attempt in between may have used the new name */
     }
-    if (is_redrive && (status == STATUS_OK || status == STATUS_EXISTS)) {
-        note_leftover(s->transfer, old.key, status == STATUS_OK);
+    if (is_redrive && (status == STATUS_OK || status == STATUS_EXISTS) &&
+        !note_leftover(s->transfer, old.key, status == STATUS_OK)) {
+        status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     if (status != STATUS_OK) {
         out->size = 0;

@@ -106,6 +106,7 @@ static enum status match_group(const struct leftover_search *s, struct bytes id,
     if (added == NULL) {
         return STATUS_NO_MEMORY;
     }
+    added->version = s->plan->version;
     added->is_stored |= !is_implied;
     return STATUS_OK;
 }

@@ -14,8 +14,9 @@ enum { REDRIVE_PART = WINDOW_MOVES_MAX + 1 }; /* name_origin.part, which no wind
 struct leftover {
     const char *key;
     uint64_t origin;
-    bool is_stored;  /* else only its name is known */
-    bool is_settled; /* reported, or it has what this redrive would store */
+    uint32_t version; /* that has stored it, if a search has found it */
+    bool is_stored;   /* else only its name is known */
+    bool is_settled;  /* reported, or it has what this redrive would store */
 };
 
 /* The owner sets the first three members, and zeroes the rest. */

@@ -6,6 +6,8 @@
 #include "base/clock.h"
 #include "base/trace.h"
 
+#define GAP_TEXT "cannot tell whether a redrive began before an update: "
+
 enum {
     SEARCH_KEYS = 10000,
     SEARCH_KEYS_AFTER_1_0 = 1000000,
@@ -23,7 +25,12 @@ void redrive_count_repeats(struct redrive *r, struct error_object *source, const
     source->may_be_repeated = true;
 }
 
-static void search_version(struct redrive *r, const struct plan *plan, bool has_old_errors)
+static void note_gap(struct redrive *r, const char *cause)
+{
+    (void)error_set(&r->gap, STATUS_UNCERTAIN, GAP_TEXT "%s", cause);
+}
+
+static void search_version(struct redrive *r, struct plan *plan, bool has_old_errors)
 {
     const struct spec *spec = &plan->spec, *newest = &r->plan->spec;
     bool has_function = spec->function[0] != '\0';
@@ -45,11 +52,25 @@ static void search_version(struct redrive *r, const struct plan *plan, bool has_
             doubt = why;
         }
     }
+    if (!has_function && r->is_beside_data && doubt.status != STATUS_OK &&
+        redrive_look_up_leftovers(r, plan, &doubt) == STATUS_OK) {
+        doubt = (struct error){0};
+    }
     const char *cause = doubt.text;
     if (strcmp(spec->target, newest->target) != 0 || strcmp(spec->bucket, newest->bucket) != 0) {
         cause = "the target has changed";
     } else if (!r->is_beside_data && spec->table[0] != '\0' && has_function_partitions(spec)) {
         cause = "the table has partition keys";
+    }
+    if (doubt.status != STATUS_OK) {
+        trace(TRACE_WARNING, "delivery",
+              "%s: the search for a redrive without a marker under version %u is incomplete: %s",
+              r->name, plan->version, doubt.text);
+    }
+    if (!has_function && (spec->table[0] != '\0' || (r->is_beside_data && cause != doubt.text))) {
+        r->needs_markers = true;
+    } else if (!has_function && r->is_beside_data && doubt.status != STATUS_OK) {
+        note_gap(r, doubt.text);
     }
     if (cause[0] != '\0' && r->may_follow_1_0 && r->doubt.text[0] == '\0') {
         (void)error_set(&r->doubt, STATUS_UNCERTAIN, "cannot tell whether 1.0 began a redrive: %s",
@@ -77,6 +98,9 @@ void redrive_search_leftovers(struct redrive *r)
         if (plan == NULL) {
             trace(TRACE_INFO, "delivery", "%s: no search for redrives up to version %u: %s",
                   r->name, version, why.text);
+            if (r->is_beside_data) {
+                note_gap(r, why.text);
+            }
             return;
         }
         search_version(r, plan, has_old_errors);
@@ -90,9 +114,17 @@ void redrive_report_leftovers(struct redrive *r, struct error_object *source)
     if (source->may_be_old && !source->may_be_repeated) {
         redrive_count_repeats(r, source, r->doubt.text);
     }
+    if (source->version != r->plan->version && !source->may_be_repeated) {
+        bool is_blind = source->is_marker_denied && r->needs_markers;
+        redrive_count_repeats(r, source,
+                              is_blind ? GAP_TEXT "the store denies markers" : r->gap.text);
+    }
     for (size_t i = 0; i < r->leftovers.count; i++) {
         struct leftover *leftover = &r->leftovers.found[i];
-        if (leftover->origin != source->origin || !leftover->is_stored || leftover->is_settled) {
+        bool is_rewritten =
+            leftover->version != 0 && leftover->version == source->rewritten_version;
+        if (leftover->origin != source->origin || !leftover->is_stored || leftover->is_settled ||
+            is_rewritten) {
             continue;
         }
         struct error cause;

@@ -436,6 +436,9 @@ enum sent send_records(const struct sending *s, size_t number)
             atomic_store(&t->has_written, true);
             return SENT;
         }
+        if (status != STATUS_CANCELLED) {
+            atomic_store(&t->is_refused, !status_is_retryable(status));
+        }
         if (status == STATUS_CANCELLED ||
             (!give_way(s, status, error.text, p) && !transfer_retry(s, &p->retry, error.text))) {
             break;

@@ -8,6 +8,7 @@
 #include <weir/metadata.h>
 
 #include "apps/delivery/record/saved.h"
+#include "apps/delivery/server/transfer.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/minmax.h"
@@ -110,7 +111,12 @@ void results_prepare(struct lane *lane)
 {
     struct lane_results *results = &lane->results;
     struct weir_error why = {0};
-    if (find_results_stream(lane, &why) != WEIR_OK) {
+    (void)pthread_mutex_lock(&lane->lock);
+    struct plan *plan = plan_keep(lane->newest);
+    (void)pthread_mutex_unlock(&lane->lock);
+    bool is_exact = plan_is_exact(lane->delivery->worker, plan);
+    plan_drop(plan);
+    if (!is_exact || find_results_stream(lane, &why) != WEIR_OK) {
         return;
     }
     const struct snapshot_owner owner = results_owner(lane);

@@ -5,7 +5,7 @@
 
 #include "apps/delivery/server/worker.h"
 
-/* Creates the shard's stream unless it has one: that needs three brokers, and writing only two. */
+/* Creates the shard's stream if plan_is_exact(): one full broker can prevent that, but no write. */
 void results_prepare(struct lane *lane);
 /* They count once the note has *out. False: the shard is lost, or the cluster does not take them and
  * the wait has ended, which is reported. `is_exact`: the target is promised each record once. */

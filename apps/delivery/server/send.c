@@ -19,6 +19,14 @@ bool keeps_objects(const struct sending *s)
     return objects;
 }
 
+bool plan_is_exact(struct worker *worker, const struct plan *plan)
+{
+    struct place *place = place_find(worker, plan->spec.own_target, plan->spec.target);
+    bool has_objects = place == NULL || target_has_objects(place->target.type);
+    place_drop(place);
+    return has_objects || plan->spec.table[0] != '\0';
+}
+
 bool group_is_in(const struct group *group, enum window_part part)
 {
     const char *type = group->error_type;
@@ -101,6 +109,16 @@ static bool blames_key_values(const struct sending *s, const struct target *targ
     return true;
 }
 
+static void note_put(struct transfer *t, enum status status, enum objects_failure failure)
+{
+    if (status == STATUS_OK || failure == OBJECTS_UNKNOWN || failure == OBJECTS_REJECTED_LAST) {
+        atomic_store(&t->may_have_objects, true);
+    }
+    if (status != STATUS_OK) {
+        atomic_store(&t->is_refused, !status_is_retryable(status));
+    }
+}
+
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
 static enum sent put_until_done(const struct sending *s, enum place_role role,
                                 const struct group *group, const struct made_object *made,
@@ -121,6 +139,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
                 : STATUS_OK;
         if (status_is_retryable(search) || search == STATUS_CANCELLED) {
             place_drop(place);
+            note_put(t, search, OBJECTS_NOT_SENT);
             (void)error_set(&error, search, "cannot look for an earlier attempt's object: %s",
                             why.text);
             continue;
@@ -132,6 +151,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
             fits ? objects_put(sink_objects(s->sink), &place->target, &object, &error)
                  : STATUS_NOT_FOUND;
         enum objects_failure failure = objects_last_failure(sink_objects(s->sink));
+        note_put(t, status, fits ? failure : OBJECTS_NOT_SENT);
         bool is_bad_name = status == STATUS_VALIDATION && made->is_data &&
                            blames_key_values(s, &place->target, object);
         place_drop(place);
@@ -182,6 +202,7 @@ static bool make_until_done(const struct sending *s, const struct group *group, 
         if (status == STATUS_NO_MEMORY || spec_check_usable(&s->plan->spec, &error) == STATUS_OK) {
             (void)error_set(&error, status, "cannot create an object: %s", status_text(status));
         }
+        note_put(t, status, OBJECTS_NOT_SENT);
         if (is_own) {
             note_failure(t, status == STATUS_NO_MEMORY ? OBJECTS_NOT_SENT : OBJECTS_IMPOSSIBLE);
         }

@@ -62,6 +62,10 @@ struct transfer {
     bool is_repeated;              /* an earlier worker may have delivered any part */
     enum window_function function; /* ... and with which results of the function */
 
+    /* Of all parts, for a redrive. */
+    atomic_bool may_have_objects; /* a store may have taken one, of data or of errors */
+    atomic_bool is_refused;       /* the last failure will not pass by itself */
+
     pthread_mutex_t lock;
     struct leftovers *leftovers;      /* `lock`: a redrive's, borrowed */
     char repeat_cause[TROUBLE_BYTES]; /* `lock`: of transfer_warn_of_repeats(); "": none */
@@ -116,6 +120,8 @@ void transfer_count_unmatched(struct transfer *transfer, const struct unmatched 
 
 /* Of the main target. Also when there is none now: whoever waits for it sees what it is. */
 bool keeps_objects(const struct sending *s);
+/* Whether its target is promised each record once. One that does not exist may be. */
+bool plan_is_exact(struct worker *worker, const struct plan *plan);
 bool group_is_in(const struct group *group, enum window_part part);
 /* Writes lines of errors, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,
