@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "base/random.h"
+#include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
@@ -50,6 +51,8 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.shards = (uint32_t)max_u64(in->shards, scaling_warm_shards(c, NULL, in->warm_mibps));
     create.retention_hours = in->retention_hours;
     create.allow_fewer_zones = in->allow_fewer_zones;
+    create.allow_dead_broker =
+        stream_is_of_results(in->name) && command_version_is_known(c, COMMAND_VERSION_6);
     create.limited = in->limited;
     create.mode = in->mode;
     create.max_record_kib = in->max_record_kib;

@@ -167,16 +167,16 @@ def test_delivery_goes_on_if_no_stream_can_be_created(delivery, rig, cluster):
     delivery.stuck = None
     cluster.create(delivery.name, shards=1)
     cluster.wait_in_sync(delivery.name)
-    cluster.local("kill", "broker-3")
+    cluster.configure("broker-3", "disk-reserve = 1000TiB")
     try:
-        wait_for("the failover", 60, lambda: cluster.run("weirctl", "stream", "create", unique("probe"), check=False).returncode)
+        wait_for("the full disk", 60, lambda: "is full" in cluster.run("weirctl", "stream", "create", unique("probe"), "--no-wait", check=False).stderr)
         rig.put(delivery.name, RECORDS)
         rig.ctl("create", delivery.name, "--stream", delivery.name, "--interval", "500ms", "--error-prefix", "errors/", *delivery.options, *PARTITIONED)
         rig.waits(delivery.name, "cannot store the function's results")
         assert (delivery.counted(), delivery.ids()) == (2, [1, 2])
         delivery.health_says("without storing")
     finally:
-        cluster.local("start", "broker-3")
+        cluster.configure("broker-3", "disk-reserve = 64MiB")
     wait_for("the broker", 60, lambda: not cluster.run("weirctl", "stream", "create", unique("probe"), check=False).returncode)
 
 

@@ -109,21 +109,47 @@ def test_a_source_that_is_kept_forever(delivery, cluster):
     wait_for_generations(cluster, 1)
 
 
-def test_the_first_batch_needs_only_two_brokers(delivery, rig, cluster):
-    rig.ctl("update", delivery.name, *PARTITIONED)
-    time.sleep(8)  # the shard is leased and idle
-    cluster.local("kill", "broker-3")
+def kill_broker(cluster, name):
+    cluster.local("kill", name)
+    wait_for("the failover", 60,
+             lambda: "2 are alive" in cluster.run("weirctl", "stream", "create", unique("probe"), "--timeout", "2s", check=False).stderr)
+
+
+def test_a_delivery_starts_with_two_brokers(delivery, rig, cluster):
+    """The third gets the results when it is back, so that another one can fail."""
+    rig.ctl("delete", delivery.name)
+    wait_for_generations(cluster)
+    cluster.wait_in_sync(delivery.name)
     try:
-        wait_for("the failover", 60,
-                 lambda: "2 are alive" in cluster.run("weirctl", "stream", "create", unique("probe"), "--timeout", "2s", check=False).stderr)
+        kill_broker(cluster, "broker-3")
         delivery.stuck = "raw/data/"
         rig.put(delivery.name, RECORDS)
+        rig.ctl("create", delivery.name, "--stream", delivery.name, "--interval", "500ms", "--error-prefix", "errors/",
+                *delivery.options, *PARTITIONED)
         wait_for("an upload", 90, delivery.ids)
+    finally:
+        cluster.local("start", "broker-3")
+    for name in delivery.name, *result_streams(cluster):
+        cluster.wait_in_sync(name)
+    try:
+        kill_broker(cluster, "broker-1")
         delivery.keys[1] = "c"
         delivery.repeat()
         assert delivery.ids() == [1, 2]
     finally:
-        cluster.local("start", "broker-3")
+        cluster.local("start", "broker-1")
+    cluster.wait_in_sync(delivery.name)
+
+
+def test_only_exact_targets_get_one_in_advance(delivery, rig, cluster, subscribers):
+    name = unique("http")
+    wait_for_generations(cluster, 1)
+    rig.ctl("target", "create", name, "--http", subscribers(delivery.respond).url)
+    rig.deliver(name, [], "--target", name, "--through", f"{delivery.name}-f", "--backup", "lake")
+    try:
+        expect_throughout(10, lambda: len(result_streams(cluster)) == 1, "an idle shard has a stream")
+    finally:
+        rig.ctl("delete", name)
 
 
 def test_full_disks_hold_a_batch_for_half_of_its_retention(delivery, rig, cluster, monkeypatch):

@@ -214,6 +214,7 @@ void command_create_stream(struct db *db, const Weir__Command *command, struct d
         return;
     }
     AUTO(place_release) struct place alive = {0};
+    alive.dead_broker = in->allow_dead_broker ? place_find_dead_third(db) : 0;
     place_load(db, &alive);
     AUTO(free_pointer)
     struct placement_choice *choices = calloc(in->shards, sizeof(*choices));

@@ -14,7 +14,8 @@
 static void add_alive(const struct db_broker *broker, void *context)
 {
     struct place *place = context;
-    if (!broker->alive || broker->mode != DB_BROKER_NORMAL || place->failed) {
+    if ((!broker->alive && broker->id != place->dead_broker) || broker->mode != DB_BROKER_NORMAL ||
+        place->failed) {
         return;
     }
     if (!ARRAY_ROOM(place->row, place->count, place->capacity)) {
@@ -22,6 +23,28 @@ static void add_alive(const struct db_broker *broker, void *context)
         return;
     }
     place->row[place->count++] = *broker;
+}
+
+struct census {
+    uint32_t alive_count, dead_broker;
+};
+
+static void count_broker(const struct db_broker *broker, void *context)
+{
+    struct census *census = context;
+    if (broker->mode == DB_BROKER_NORMAL && broker->alive) {
+        census->alive_count++;
+    } else if (broker->mode == DB_BROKER_NORMAL && broker->disks.in_service.count > 0 &&
+               broker->id > census->dead_broker) {
+        census->dead_broker = broker->id;
+    }
+}
+
+uint32_t place_find_dead_third(struct db *db)
+{
+    struct census census = {0};
+    db_broker_each(db, count_broker, &census);
+    return census.alive_count == REPLICAS_PER_SHARD - 1 ? census.dead_broker : 0;
 }
 
 void place_release(struct place *place)

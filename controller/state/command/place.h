@@ -9,10 +9,13 @@ struct place {
     struct placement_broker *broker; /* what placement_choose() takes, and counts in */
     struct placement_disks *disks;   /* place_shard() counts in */
     uint32_t count, capacity;
-    bool frees_space; /* for place_hidden(): it replaces a stream with a longer retention */
-    bool failed;      /* out of memory */
+    uint32_t dead_broker; /* is loaded as if it were alive; or 0 */
+    bool frees_space;     /* for place_hidden(): it replaces a stream with a longer retention */
+    bool failed;          /* out of memory */
 };
 
+/* A dead broker for the third replica if exactly two are alive, or else 0. */
+uint32_t place_find_dead_third(struct db *db);
 void place_load(struct db *db, struct place *place);
 /* The same for one shard, without reading all others: a broker's disks take turns. */
 void place_load_evenly(struct db *db, struct place *place);

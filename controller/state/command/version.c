@@ -88,6 +88,7 @@ static const struct since {
     {&weir__cmd_queue__descriptor, 119 /* notes_expiry */, 6},
     {&weir__topic_cursor__descriptor, 134 /* undecided */, 6},
     {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
+    {&weir__cmd_create_stream__descriptor, 161 /* allow_dead_broker */, 6},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)
