@@ -1,7 +1,6 @@
 """The internal streams with the results of functions, beside quotas, keys, the archive, restores and time."""
 import os
 import shutil
-import time
 
 import pytest
 from test_late_keys import PARTITIONED, RECORDS, Delivery
@@ -119,6 +118,8 @@ def test_a_delivery_starts_with_two_brokers(delivery, rig, cluster):
     """The third gets the results when it is back, so that another one can fail."""
     rig.ctl("delete", delivery.name)
     wait_for_generations(cluster)
+    cluster.run("weirctl", "keyring", "create", "--alias", "alias/two")
+    cluster.run("weirctl", "stream", "encrypt", delivery.name, "--key", "alias/two")
     cluster.wait_in_sync(delivery.name)
     try:
         kill_broker(cluster, "broker-3")
