@@ -87,7 +87,7 @@ static inline uint32_t archive_hours(const struct controller *c, const struct db
 
 /* The safe times that all workers together have reported. Times are cluster time. */
 struct archive_confirmed {
-    struct archive_report *streams; /* by stream */
+    struct confirmed_stream *streams; /* by stream */
     size_t count;
     uint64_t place_hash;   /* of the line and the location of the store */
     uint64_t void_ms;      /* safe times up to it no longer hold */

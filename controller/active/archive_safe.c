@@ -2,7 +2,8 @@
  *
  * A worker that has just taken a shard dates it by its last piece, which is old if the shard is quiet.
  * So the time that all workers together have confirmed is remembered, until the store may have lost
- * something. It serves only to show the lag: states wait for the reports themselves (A23). */
+ * something. Nobody checks an earlier worker's packs, so it lasts only for as long as a handover takes.
+ * It serves only to show the lag: states wait for the reports themselves (A23). */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -11,6 +12,13 @@
 #include "base/minmax.h"
 #include "controller/active/archive.h"
 #include "lib/delivery/spec/target.h"
+#include "lib/flow/flow.h"
+
+struct confirmed_stream {
+    uint32_t stream;
+    uint64_t safe_ms;
+    uint64_t until_ms; /* controller_now(); UINT64_MAX while the reports say as much */
+};
 
 static const struct archive_report *find_report(const struct archive_report *reports, size_t count,
                                                 uint32_t stream)
@@ -36,14 +44,17 @@ static uint64_t sum_reports(const struct controller *c, uint32_t stream, uint64_
     return safe_ms == UINT64_MAX ? 0 : safe_ms;
 }
 
-/* 0: there is none that still holds. */
-static uint64_t confirmed_ms(const struct controller *c, uint32_t stream)
+/* Zeros: there is none that still holds. */
+static struct confirmed_stream confirmed_of(const struct controller *c, uint32_t stream)
 {
     const struct archive_confirmed *known = archive_confirmed(c);
-    const struct archive_report *one = find_report(known->streams, known->count, stream);
+    const struct confirmed_stream *all = known->streams;
+    ARRAY_SEARCH(size_t, at, known->count, all[at].stream < stream);
     uint64_t void_ms =
         max_u64(known->void_ms, watch_attributes(c->watch, stream)->archive_since_ms);
-    return one != NULL && one->safe_ms > void_ms ? one->safe_ms : 0;
+    bool holds = at < known->count && all[at].stream == stream && all[at].safe_ms > void_ms &&
+                 controller_now(c) < all[at].until_ms;
+    return holds ? all[at] : (struct confirmed_stream){0};
 }
 
 uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *stream,
@@ -53,7 +64,7 @@ uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *str
     if (safe_ms == 0) {
         safe_ms = max_u64(db_archive_sums(c->db, stream->id).oldest_ms, stream->created_ms);
     }
-    return max_u64(safe_ms, confirmed_ms(c, stream->id));
+    return max_u64(safe_ms, confirmed_of(c, stream->id).safe_ms);
 }
 
 /* The reports cover every shard that existed at `rows_ms`. */
@@ -62,14 +73,18 @@ static void confirm_streams(const struct controller *c, uint64_t rows_ms)
     struct archive_confirmed *known = archive_confirmed(c);
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ARCHIVED, &count);
-    struct archive_report *next = calloc(count + 1, sizeof(*next));
+    struct confirmed_stream *next = calloc(count + 1, sizeof(*next));
     if (next == NULL) {
         return; /* the last ones stay */
     }
     for (size_t i = 0; i < count; i++) {
-        uint64_t reported_ms = sum_reports(c, streams[i]->id, &next[i].pending_bytes);
-        next[i].stream = streams[i]->id;
-        next[i].safe_ms = max_u64(min_u64(reported_ms, rows_ms), confirmed_ms(c, streams[i]->id));
+        uint64_t reported_ms = min_u64(sum_reports(c, streams[i]->id, &(uint64_t){0}), rows_ms);
+        next[i] = confirmed_of(c, streams[i]->id);
+        if (reported_ms >= next[i].safe_ms) {
+            next[i] = (struct confirmed_stream){streams[i]->id, reported_ms, UINT64_MAX};
+        } else {
+            next[i].until_ms = min_u64(next[i].until_ms, controller_now(c) + FLOW_ABSENT_MS);
+        }
     }
     free(known->streams);
     known->streams = next;

@@ -1,4 +1,5 @@
 """Health names the flows that stand still or lose data, and no others. Each test has many flows, so that they share the waiting."""
+import glob
 import json
 import os
 import re
@@ -38,6 +39,11 @@ class Rig:
 
     def consume(self, app, stream, count=1):
         return self.cluster.run("weir", "consume", app, stream, "--count", str(count), "--quiet").stdout
+
+    def safe_time(self):
+        """Of the only archived stream."""
+        [stream] = self.cluster.json("weirctl", "archive", "status")["streams"]
+        return time.time() - stream["lag_ms"] / 1000
 
     def sql(self, name, stream):
         """Copies a stream that has records into the stream `name`."""
@@ -148,19 +154,30 @@ def test_stuck_flows_are_named_to_those_who_may_see_them(rig, subscribers):
 
 @pytest.mark.cluster(controllers=1, archivists=2)
 def test_the_lag_of_a_resting_archive_does_not_jump_at_a_handover(rig):
-    def safe_time():
-        [stream] = rig.cluster.json("weirctl", "archive", "status")["streams"]
-        return time.time() - stream["lag_ms"] / 1000
-
     archive_orders(rig)
     rig.put("orders")
     quiet = time.time() + 5
-    wait_for("a quiet stream", 60, lambda: safe_time() > quiet + 3)
+    wait_for("a quiet stream", 60, lambda: rig.safe_time() > quiet + 3)
     for action, number in ("term", 1), ("start", 1), ("kill", 2), ("restart", 1):
         rig.cluster.local(action, f"archivist-{number}")
         until = time.time() + 4
         while time.time() < until:
-            assert safe_time() > quiet, action
+            assert rig.safe_time() > quiet, action
+
+
+@pytest.mark.cluster(controllers=1, archivists=1)
+def test_a_resting_archive_is_not_safe_by_packs_that_no_worker_checks(rig):
+    store = archive_orders(rig)
+    rig.put("orders")
+    written = time.time()
+    wait_for("a quiet stream", 60, lambda: rig.safe_time() > written + 5)
+    rig.cluster.local("term", "archivist-1")
+    for pack in glob.glob(f"{store}/*/*/packs/*"):
+        os.remove(pack)
+    for number in 1, 2, 3:  # so that the next worker cannot upload the records again
+        rig.cluster.local("kill", f"broker-{number}")
+    rig.cluster.local("start", "archivist-1")
+    wait_for("a lag that includes the records", 30, lambda: rig.safe_time() < written)
 
 
 @pytest.mark.cluster(deliveries=1, analysts=1, archivists=1)
