@@ -276,6 +276,52 @@ def test_a_replaced_target_that_is_down_blocks_nothing(delivery, rig):
     assert (delivery.redrive(), len(data_keys(delivery)), markers(delivery)) == (WARNED, 1, [])
 
 
+def test_a_replaced_endpoint_gets_nothing_more(delivery, rig, subscribers):
+    name, endpoint, delivery.keys = delivery.name, subscribers(lambda _: 500), {1: None, 2: None}
+    rig.ctl("target", "create", f"{name}-http", "--http", endpoint.url)
+    rig.deliver(name, RECORDS, "--target", f"{name}-http", "--through", f"{name}-f", "--backup", name, "--backup-bucket", "raw")
+    delivery.counted("rejected")
+    delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
+    fail(delivery, "500")
+    rig.ctl("update", name, *delivery.options, *PLAIN)
+    endpoint.respond = lambda request: (200, {"requestId": request.json()["requestId"], "timestamp": 1})
+    delivery.redrive()
+    assert (len(endpoint.accepted()), len(data_keys(delivery)), markers(delivery)) == (0, 1, [])
+
+
+def test_a_marker_cannot_name_a_version_from_before_its_errors(delivery, rig):
+    name, delivery.keys = delivery.name, {1: None, 2: None}
+    rig.deliver(name, [], "--target", "lake", "--prefix", f"{name}-former/")
+    rig.ctl("update", name, *delivery.options, *PLAIN)
+    rig.cluster.local("restart", "delivery-1")
+    rig.put(name, RECORDS)
+    rig.wait(name, delivery.failed_ids, {1, 2})
+    interrupt(delivery, {1: "a", 2: "b"})
+    [key], objects = markers(delivery), delivery.store.objects
+    objects[key] = objects[key][:8] + objects[key][8:12].replace(b"\2", b"\1")
+    assert (delivery.redrive()[1], rig.lines(f"{name}-former"), delivery.ids()) == (True, [], [1, 2])
+
+
+def test_a_late_search_evaluates_no_records(delivery, rig):
+    """Its evaluator has ended. The prefix cannot be listed, and the second error object is not finished."""
+    def reply(method, key):
+        requests.append(key)
+        return DENIED if "prefix=data/" in key or (method == "DELETE" and key == second) else None
+
+    name, requests, delivery.stuck = delivery.name, [], None
+    rig.deliver(name, RECORDS[:1], "--target", name, "--bucket", "raw",
+                "--partition", "p=.id | ascii_downcase", "--prefix", "data/!{partitionKeyFromQuery:p}/")
+    rig.wait(name, delivery.failed_ids, {1})
+    rig.put(name, RECORDS[1:])
+    rig.wait(name, delivery.failed_ids, {1, 2})
+    second, delivery.store.reply_to = max(delivery.store.objects), reply
+    rig.ctl("update", name, *delivery.options, *PARTITIONED)
+    fail(delivery, "AccessDenied")
+    requests.clear()
+    wait_for("the late search", 60, lambda: sum("prefix=data/" in key for key in requests) >= 2)
+    expect_throughout(2, lambda: second not in requests, "the error object is read again")
+
+
 def test_a_table_is_finished_under_the_earlier_version(delivery, rig):
     """The first redrive finds no table. The second commits, and the third would use another mark."""
     name = delivery.name

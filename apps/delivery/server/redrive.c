@@ -327,6 +327,7 @@ void redrive_work(struct redrive *r)
         (void)pthread_mutex_unlock(&r->lock);
     }
     evaluator_free(r->evaluator);
+    r->evaluator = NULL;
     if (atomic_load(&r->is_watching)) {
         redrive_report_late_leftovers(r, LATE_FIRST_MS);
         redrive_report_late_leftovers(r, LATE_LAST_MS);

@@ -326,6 +326,15 @@ static enum ending deliver_under(struct redrive *r, struct plan *plan, struct er
     return is_begun ? end_failed_attempt(r, &t) : ENDING_INTERRUPTED;
 }
 
+/* Anyone who can write to the bucket can store a marker, so it must name a version that can have begun
+ * this redrive. Only a store or a table gains from being finished. */
+static bool may_resume_under(const struct redrive *r, const struct plan *plan,
+                             const struct error_object *source)
+{
+    return plan->version >= source->version && plan->spec.unique_keys[0] == '\0' &&
+           plan_is_exact(r->worker, plan);
+}
+
 bool redrive_deliver(struct redrive *r, struct error_object *source, const struct errors *errors,
                      uint64_t *out_failed)
 {
@@ -341,7 +350,7 @@ bool redrive_deliver(struct redrive *r, struct error_object *source, const struc
             redrive_say(r, error.text, false);
             return false;
         }
-        enum ending ending = begun == NULL
+        enum ending ending = begun == NULL || !may_resume_under(r, begun, source)
                                  ? ENDING_HOPELESS
                                  : deliver_under(r, begun, source, errors, &earlier, out_failed);
         plan_drop(begun);
