@@ -322,6 +322,18 @@ def test_a_late_search_evaluates_no_records(delivery, rig):
     expect_throughout(2, lambda: second not in requests, "the error object is read again")
 
 
+def test_committed_rows_do_not_become_errors_in_an_outage(delivery, rig):
+    with reject_rows(delivery, rig) as database:
+        rig.ctl("update", delivery.name, "--retry", "1s")
+        delivery.store.reply_to = lambda _, key: key.endswith(".redriven") and BROKEN
+        interrupt(delivery, {1: "a", 2: "b"})
+        delivery.store.reply_to = lambda *_: None
+        database.run("ALTER TABLE weir_delivery RENAME TO marks; CREATE TABLE weir_delivery ()")
+        rig.ctl("redrive", delivery.name, check=False)
+        database.run("DROP TABLE weir_delivery; ALTER TABLE marks RENAME TO weir_delivery")
+        assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
+
+
 def test_a_table_is_finished_under_the_earlier_version(delivery, rig):
     """The first redrive finds no table. The second commits, and the third would use another mark."""
     name = delivery.name

@@ -373,6 +373,10 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     if (p->type == TARGET_ICEBERG && atomic_load(&s->transfer->is_uncertain)) {
         return false; /* they would be in the backup and perhaps in the table */
     }
+    if (s->transfer->lane == NULL && has_transactions(p->type) && !is_too_large &&
+        (!p->receipt.is_absent || atomic_load(&s->transfer->is_uncertain))) {
+        return false; /* the same, if this redrive or an earlier one has committed them */
+    }
     if (is_too_large && p->receipt.tried > 1) {
         p->most = p->receipt.tried / 2;
         return true;
