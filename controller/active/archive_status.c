@@ -231,9 +231,16 @@ void flows_sample_archive(struct flows *all)
             }
         }
     }
-    /* Until workers have reported, the lag is counted from the last piece. */
-    if (controller_now(c) > all->active_since_ms + FLOW_ABSENT_MS && !whole.is_unattended) {
-        flow->facts.late_ms = flow_archive_late_ms(archive_settings(c)->lag_ms);
+    /* Without a confirmed safe time, a handover counts the lag of a quiet shard from its last piece.
+     * A true lag grows only as time passes, so this wait does not delay its report. */
+    const uint64_t late_ms = flow_archive_late_ms(archive_settings(c)->lag_ms);
+    if (whole.oldest_ms + FLOW_ABSENT_MS <= late_ms) {
+        all->archive_timely_ms = controller_now(c);
+    }
+    if (controller_now(c) >
+            max_u64(all->active_since_ms, all->archive_timely_ms) + FLOW_ABSENT_MS &&
+        !whole.is_unattended) {
+        flow->facts.late_ms = late_ms;
     }
     flow_track_lane(&all->tracker, flow, &whole);
 }

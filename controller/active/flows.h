@@ -16,10 +16,11 @@ enum { SUBSCRIPTIONS_IN_METRICS = 500 };
 struct flows {
     struct controller *c;
     struct flow_tracker tracker;
-    uint64_t active_since_ms;        /* controller_now() */
-    uint64_t clock_ms;               /* cluster time of this round */
-    struct arena arena;              /* of this round: Flow.counts */
-    struct idmap settings;           /* flows_definitions.c */
+    uint64_t active_since_ms;   /* controller_now() */
+    uint64_t archive_timely_ms; /* controller_now() when the archive was last far from behind */
+    uint64_t clock_ms;          /* cluster time of this round */
+    struct arena arena;         /* of this round: Flow.counts */
+    struct idmap settings;      /* flows_definitions.c */
     struct subscriber_error *errors; /* flows_topics.c; NULL until one is reported */
     struct {
         uint64_t streams, queues, topics;
