@@ -104,6 +104,50 @@ def test_a_window_that_such_a_record_closes_is_written_once(own_cluster, before,
     assert app.sums() == [1, 2]
 
 
+@pytest.mark.parametrize("target", "sp")
+@pytest.mark.parametrize(("table", "query"), [(IN_ORDER, ROW_MINUTES), (TABLE, TOTALS + ", MONOTONIC(x)")], ids=["in order", "monotonic"])
+def test_a_window_that_rows_close_takes_further_rows_after_the_update(own_cluster, table, query, target):
+    app = Application(own_cluster, table + output("s", query % "v") + STRICT, row(70))
+    app.put(bad(130))
+    app.update(table + output(target, query % "v * v") + LENIENT, row(80, v=2), row(135, v=10), *END)
+    assert app.sums(target) == [5, 100]
+
+
+@pytest.mark.parametrize(("sql", "old", "new", "sums"),
+                         [(TABLE + output("s", TOTALS + ", MONOTONIC(x)"), "BY k,", "BY k, v,", [3, 200]),
+                          (IN_ORDER + output("s", ROW_MINUTES), "STREAM s", "STREAM z", [3, 200]),
+                          (IN_ORDER + output("s", ROW_MINUTES + " HAVING MAX(v) > 5"), "> 5", "> 0", [200])], ids=["keys", "name", "having"])
+def test_closed_windows_stay_closed_when_fewer_columns_are_read(own_cluster, sql, old, new, sums):
+    app = Application(own_cluster, sql % "v" + STRICT, row(1), row(2, v=2))
+    app.put(row(70, v=10))
+    app.update(sql.replace(old, new) % "v * v" + LENIENT, row(71, v=10), *END)
+    assert app.sums() == sums
+
+
+def test_a_closed_session_within_an_open_one_stays_closed(own_cluster):
+    sql = WATERMARKED + output("s", SESSIONS)
+    app = Application(own_cluster, sql % "v", row(10), row(30, k=2), row(14), row(9))
+    app.update(sql % "v * w", *END)
+    assert app.sums() == [1, 2]
+
+
+@pytest.mark.parametrize("sql", [WATERMARKED + output("s", SESSIONS),
+                                 IN_ORDER + output("s", SESSIONS.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME"))],
+                         ids=["watermark", "in order"])
+def test_a_session_whose_outer_rows_fail_keeps_the_others(own_cluster, sql):
+    app = Application(own_cluster, sql % "v", row(1, v=0), row(2), row(3), row(12, v=0), row(22, k=2))
+    app.update(sql % "1 / v", *END)
+    assert app.sums() == [2]
+
+
+def test_sessions_that_change_places_in_a_union_stay_whole(own_cluster):
+    a, b = (SESSIONS.replace("GROUP", f"WHERE w = {w} GROUP") for w in (1, 2))
+    rows = sorted([*(row(t, w=2, v=10) for t in (1, 11, 21, 31, 41)), row(2), row(35), row(48, k=9)], key=lambda record: record["ts"])
+    app = Application(own_cluster, WATERMARKED + output("s", f"{a} UNION ALL {b}" % ("v", "v")), *rows)
+    app.update(WATERMARKED + output("s", f"{b} UNION ALL {a}" % ("v * v", "v * v")), *END)
+    assert sorted(app.sums()) == [1, 1, 500]
+
+
 @both_ways
 def test_kept_windows_are_written_once_after_a_crash(own_cluster, before, after):
     sql = WATERMARKED + output("s", MINUTES % "v")

@@ -1,6 +1,7 @@
 #include "apps/analytics/live/clocks.h"
 
 #include "apps/analytics/live/inputs.h"
+#include "apps/analytics/live/shape.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
 
@@ -39,6 +40,55 @@ void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool f
             (void)operator_since(op->predecessor, &progress);
             op->predecessor_ms = progress.low;
             op->meets_predecessor = true;
+        }
+    }
+}
+
+/* Whether its next_time() is later than all rows that it has got. */
+static bool closes_in_order(const struct op *op)
+{
+    return op->kind->next_time && !op->sets_time && !shape_is_join(op) &&
+           strcmp(op->kind->name, "wait for the join's last pairs") != 0;
+}
+
+/* `op` keeps or replaces the state of `old`, and gets the same rows. */
+static void hold_window(const struct plan_diff *diff, struct op *op, struct op *old,
+                        bool lacks_rows)
+{
+    bool has_same_windows =
+        diff->before.lineages[old->number].terms == diff->after.lineages[op->number].terms &&
+        operator_reach(old, 0) == operator_reach(op, 0);
+    if (op->own_time && !op->follows_watermark && !lacks_rows) {
+        int64_t end_ms = old->kind->next_time(old);
+        op->open_until_ms =
+            op->open_until_ms == 0 || end_ms > op->open_until_ms ? end_ms : op->open_until_ms;
+    }
+    bool is_closed_by_rows =
+        strcmp(op->kind->name, "session window") == 0 ||
+        (strcmp(op->kind->name, "window") == 0 && op->is_open_ended && !lacks_rows);
+    if (has_same_windows && is_closed_by_rows) {
+        op->predecessor_ms = op->predecessor ? op->predecessor_ms : TIME_NEVER;
+        op->predecessor = op->predecessor ? op->predecessor : old;
+        op->meets_predecessor |= op->predecessor == old;
+    }
+}
+
+void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain, bool lacks_rows)
+{
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        struct op *op = diff->after.operators[i].op;
+        const struct lineage *own = &diff->after.lineages[i];
+        if (!closes_in_order(op) || drain->empties[i]) {
+            continue;
+        }
+        for (size_t k = 0; k < diff->before.plan->operator_count; k++) {
+            const struct op_diff *old = &diff->before.operators[k];
+            const struct lineage *other = &diff->before.lineages[k];
+            if (old->op->kind == op->kind &&
+                old->other == (diff->after.operators[i].other ? op : NULL) &&
+                shape_have_same_rows(other, own) && other->in[0].tables == own->in[0].tables) {
+                hold_window(diff, op, old->op, lacks_rows);
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-/* Makes the watermark and the sorts of a rebuild end where those of the old version stopped. They would not
+/* Makes the clocks and windows of a rebuild end where those of the old version stopped. They would not
  * by themselves if the versions reject different records, and the rows between the two times would then be
  * both in a buffer and in the state behind it, or in neither (docs/decisions/0170). Pure. */
 #pragma once
@@ -9,7 +9,12 @@
  * handover_update. */
 void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool follows_drain);
 
-/* At the update: releases the rows that those predecessors had released. */
+/* After that, for a rebuild that writes nothing and follows no drain: the windows that the old version holds
+ * stay open, since their results would be lost. `lacks_rows`: the old version was rebuilt without some, so it
+ * may hold a window that they had closed. */
+void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain, bool lacks_rows);
+
+/* At the update: releases the rows that the clocks' predecessors had released. */
 void clocks_advance(const struct plan *plan);
 
 /* After that, if the old clocks may lack rows that an earlier rebuild could not read: the rebuilt ones

@@ -496,6 +496,7 @@ static void pass_update(struct course *course)
     clocks_advance(course->options.plan);
     for (size_t i = 0; i < course->options.plan->operator_count; i++) {
         course->options.plan->operators[i]->predecessor = NULL;
+        course->options.plan->operators[i]->open_until_ms = 0;
     }
     task_settle(course->task, INT64_MIN); /* emits the errors */
     closed->is_passed = true;

@@ -15,7 +15,6 @@ struct comparison {
     const struct handover_update *update;
     struct shape_side before, after;
     bool has_new_mapping;
-    bool accepts_more;  /* a rebuild may get records that were rejected when they arrived */
     bool may_fall_back; /* the watermark, for an added input: see survives_fallback() */
     bool
         may_skip; /* all outputs with a shape.opener, which they may share, allow it: see can_skip() */
@@ -117,6 +116,7 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
     p.old = find_before(c->update, output, &p.is_same);
     if (p.old != SIZE_MAX) {
         p.a = shape_of(&c->before, &c->before.plan->outputs[p.old]);
+        shape_align_keyed(&p.a, c->before.lineages, &p.b, c->after.lineages);
         if (p.a.holder_order != p.b.holder_order && p.a.holder_states != p.b.holder_states) {
             p.b.holders = ~p.a.holders; /* the sums are equal if windows swap their lengths */
         }
@@ -128,9 +128,6 @@ static struct output_pair pair_of(const struct comparison *c, const struct plan_
         p.shortens_within = !c->has_new_mapping && shape_shortens_within(&p.a, &p.b);
     }
     p.change = shape_change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
-    if (c->accepts_more && p.a.has_row_driven && p.a.holder_states != p.b.holder_states) {
-        p.change.rewinds = p.change.rereads = true; /* they may close a window that was open */
-    }
     p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
                         !p.a.has_row_driven && !p.b.has_row_driven;
     for (size_t i = 0; p.are_keyed_alike && i < p.a.keyed_count; i++) {
@@ -185,8 +182,6 @@ static bool compare(struct comparison *c, const struct handover_update *update, 
         .before = shape_side_of(update->before, update->body_before, update->now_ms),
         .after = shape_side_of(update->after, update->body_after, update->now_ms),
         .has_new_mapping = shape_has_new_mapping(update->before, update->after),
-        .accepts_more = inputs_reject_more(update->before, update->after) ||
-                        (update->body_before && update->body_before->handover.mixed_ms != 0),
         .may_fall_back = true,
         .may_skip = true};
     struct plan_diff diff = diff_of(c);
@@ -513,7 +508,6 @@ static int64_t link_predecessors(const struct output_pair *p, int64_t arrival_ms
     }
     for (size_t i = 0; p->are_keyed_alike && i < p->b.keyed_count; i++) {
         p->b.keyed[i]->predecessor = p->a.keyed[i];
-        p->b.keyed[i]->meets_predecessor = !p->change.rewinds;
         p->b.keyed[i]->predecessor_ms = p->a.keyed[i]->own_time ? clock.low : arrival_ms;
     }
     return clock.low;

@@ -313,6 +313,30 @@ int64_t shape_open_since(const struct shape *shape)
     return end == TIME_NEVER ? end : time_before(end, operator_reach(op, time_before(end, 1)));
 }
 
+bool shape_have_same_rows(const struct lineage *a, const struct lineage *b)
+{
+    return a->in[0].hash == b->in[0].hash && a->in[1].hash == b->in[1].hash;
+}
+
+void shape_align_keyed(struct shape *a, const struct lineage *before, const struct shape *b,
+                       const struct lineage *after)
+{
+    size_t count =
+        a->keyed_count == b->keyed_count && a->keyed_count <= SHAPE_KEYED_MAX ? a->keyed_count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct lineage *wanted = &after[b->keyed[i]->number];
+        for (size_t k = 0; k < count && !shape_have_same_rows(&before[a->keyed[i]->number], wanted);
+             k++) {
+            struct op *op = a->keyed[k];
+            if (shape_have_same_rows(&before[op->number], wanted) &&
+                !shape_have_same_rows(&before[op->number], &after[b->keyed[k]->number])) {
+                a->keyed[k] = a->keyed[i];
+                a->keyed[i] = op;
+            }
+        }
+    }
+}
+
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
 {
     for (size_t i = 0; i < after->input_count; i++) {

@@ -74,6 +74,13 @@ bool shape_is_window(const struct op *op);
 /* Of a restored plan: the start of the oldest window that `holder` has open; TIME_NEVER: it has none. */
 int64_t shape_open_since(const struct shape *shape);
 
+/* Whether two operators get the same rows, after their filters. */
+bool shape_have_same_rows(const struct lineage *a, const struct lineage *b);
+
+/* Orders `a->keyed` like `b->keyed`, where branches of a union have changed places. */
+void shape_align_keyed(struct shape *a, const struct lineage *before, const struct shape *b,
+                       const struct lineage *after);
+
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
 

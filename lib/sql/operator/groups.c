@@ -127,6 +127,14 @@ static bool was_closed(const struct tumble *t, int64_t time, size_t row)
            (time == old->opened && edge_is_crossed(old, t->aggregation.term_values, time, row));
 }
 
+/* Such a row would have closed the predecessor's open window, so the old plan has rejected it. */
+static bool overtakes_predecessor(const struct tumble *t, int64_t time, size_t row)
+{
+    const struct edge *old = &CONTAINER_OF(t->op.predecessor, struct tumble, op)->edge;
+    return old->is_open && time > old->opened &&
+           edge_is_crossed(old, t->aggregation.term_values, time, row);
+}
+
 static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
 {
     (void)side;
@@ -151,7 +159,8 @@ static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
             continue;
         }
         int64_t time = operator_clock(op, batch_time(rows.batch, r));
-        if (op->predecessor && op->skips_closed_rows && was_closed(t, time, r)) {
+        if (op->predecessor && ((op->skips_closed_rows && was_closed(t, time, r)) ||
+                                (op->meets_predecessor && overtakes_predecessor(t, time, r)))) {
             continue;
         }
         if (t->edge.is_open && edge_is_crossed(&t->edge, terms, time, r)) {

@@ -88,6 +88,8 @@ struct flow {
     struct straggler straggler;
     /* The rows that are pushed now have records that an op.predecessor still held. */
     bool is_overdue;
+    /* Of a rebuild: it may accept other records than the predecessors got; a row of theirs may have failed. */
+    bool may_have_other_rows, has_left_out;
     int64_t drained_ms; /* the latest op.drained_ms */
     int64_t held_since; /* arrival of the row that the watermark pushes, if before that; else 0 */
     /* The event time of the row that causes the retractions which are pushed now; NULL: unknown. */
@@ -222,9 +224,12 @@ struct op {
      * the time that this had reached. Results that it had closed are not opened again. NULL: none. */
     struct op *predecessor;
     int64_t predecessor_ms;
-    /* Whichever rows it gets, a clock ends at predecessor_ms, and open sessions stay open. */
+    /* Whichever rows it gets, a clock ends at predecessor_ms, and open windows stay open. */
     bool meets_predecessor;
     bool skips_closed_rows; /* those of the windows that the predecessor has closed */
+    /* In a rebuild, it ignores rows from this event time on, which would close a window that the old plan
+     * holds. That plan has rejected them. 0: none. */
+    int64_t open_until_ms;
     /* It ignores the rows that the watermark has held since before this time, because an update has
      * drained them for its outputs. 0: none. */
     int64_t drained_ms;

@@ -160,7 +160,7 @@ struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *
     return operator_choose(op, op->where, batch, selection);
 }
 
-void operator_take(struct op *op, unsigned side, const struct rows *rows)
+static void take_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     if (op->flow->dry_run && !op->kind->takes_any_order) {
         return;
@@ -178,6 +178,20 @@ void operator_take(struct op *op, unsigned side, const struct rows *rows)
         run_in_groups(&work, rows);
         op->flow->straggler = outer;
     }
+}
+
+void operator_take(struct op *op, unsigned side, const struct rows *rows)
+{
+    if (op->open_until_ms == 0) {
+        take_rows(op, side, rows);
+        return;
+    }
+    struct rows early = *rows; /* they are in the order of their times */
+    while (early.count > 0 &&
+           batch_time(rows->batch, rows->selection[early.count - 1]) >= op->open_until_ms) {
+        early.count--;
+    }
+    take_rows(op, side, &early);
 }
 
 void operator_push(struct op *op, unsigned side, const struct batch *batch)

@@ -105,6 +105,30 @@ static void close_group(struct sessions *s)
     flow->is_overdue = false;
 }
 
+/* Of the present group, which is due: lets it last as long as the predecessor's, if that is the same
+ * session with other rows. Stragglers can extend an open session over closed ones, which must close. */
+static bool extend_to_predecessor(struct sessions *s)
+{
+    const struct flow *flow = s->op.flow;
+    if (!s->op.predecessor || !s->op.meets_predecessor || !s->is_extended) {
+        return false;
+    }
+    const struct sessions *old = CONTAINER_OF(s->op.predecessor, struct sessions, op);
+    const struct window_start own = decode_start(s);
+    const struct window_start held = find_start(s->op.predecessor, encoded(&s->groups.key));
+    bool is_same = flow->has_left_out ? own.time >= held.time
+                                      : flow->may_have_other_rows && own.time == held.time;
+    struct group *group = &s->aggregation.group;
+    if (!own.is_known || !held.is_known || !is_same || old->aggregation.group.mark <= group->mark) {
+        return false;
+    }
+    group->mark = old->aggregation.group.mark;
+    group_encode(&s->aggregation, group, map_value(&s->groups));
+    integer_encode(&s->groups.value, own.time);
+    map_put(&s->groups);
+    return true;
+}
+
 static void sessions_time(struct op *op, int64_t now)
 {
     struct sessions *s = CONTAINER_OF(op, struct sessions, op);
@@ -121,7 +145,7 @@ static void sessions_time(struct op *op, int64_t now)
         map_delete_found(&s->timers);
         (void)map_get(&s->groups);
         group_decode(g, &s->groups.found);
-        if (g->group.mark > s->first_end) {
+        if (g->group.mark > s->first_end || extend_to_predecessor(s)) {
             set_timer(s);
         } else {
             close_group(s);
@@ -148,11 +172,6 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     }
     if (s->op.predecessor && s->is_extended && held.is_known) {
         end = now < open_from ? time_earlier(end, open_from - 1) : end;
-    }
-    if (s->op.predecessor && s->op.meets_predecessor && s->is_extended && held.is_known &&
-        time >= held.time) {
-        const struct sessions *old = CONTAINER_OF(s->op.predecessor, struct sessions, op);
-        end = old->aggregation.group.mark > end ? old->aggregation.group.mark : end; /* of `held` */
     }
     bool is_open = group_load(g, &s->groups, row);
     const struct window_start start = is_open ? decode_start(s) : (struct window_start){now, true};

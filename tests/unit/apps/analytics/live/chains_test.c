@@ -269,6 +269,9 @@ static void migrate(struct world *w, const struct version *v, const struct hando
     course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
     assert_true(!reads_input || handover_close(change, drain, last_ms, &w->course.closed));
     clocks_link(diff, drain, v->follows_drain);
+    if (!v->follows_drain && w->position.time_ms >= change->now_ms) {
+        clocks_hold_windows(diff, drain, false);
+    }
     assert_true(!v->follows_drain || drain_inherit_skips(change->before, change->after));
     plan_diff_inherit(diff);
     if (reads_input) {

@@ -245,6 +245,9 @@ static void migrate(struct world *w, const struct handover_update *change,
     begin_course(w, &course, change->after);
     assert_true(handover_close(change, drain, last_ms, &course.closed));
     clocks_link(&diff, drain, change->follows_drain);
+    if (!change->follows_drain && course.options.resume_ms >= change->now_ms) {
+        clocks_hold_windows(&diff, drain, false);
+    }
     const struct known_errors_options options = {.rejecting =
                                                      transition->rejecting & ~drain->outputs};
     assert_non_null(known_errors_new(&course, &options));
