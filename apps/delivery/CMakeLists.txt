@@ -33,6 +33,6 @@ weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/
     server/retry.c server/members.c server/memory.c server/redrive.c server/requests.c server/redshift.c server/reenter.c
     server/correct.c server/trial.c server/poller.c server/give_up.c server/invoking.c server/messages.c
     server/iceberg.c server/committer.c server/sample.c server/earlier.c server/results.c
-    server/leftovers.c server/lookup.c server/redrives.c server/repeats.c server/resume.c
+    server/leftovers.c server/lookup.c server/redrives.c server/repeats.c server/resume.c server/backed_up.c
     LINK analytics_snapshots topics delivery_window delivery_record delivery_evaluate delivery_sink worker)
 weir_program(weir-delivery SOURCES server/main.c LINK delivery_server topics_server PkgConfig::UV)

@@ -334,6 +334,22 @@ def test_committed_rows_do_not_become_errors_in_an_outage(delivery, rig):
         assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
 
 
+@pytest.mark.parametrize("has_function", [False, True])
+def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_function):
+    """The store takes the error object but fails the request, so the worker dies before its checkpoint."""
+    name, delivery.stuck = delivery.name, "raw/"
+    with contextlib.closing(Postgres()) as database:
+        rig.ctl("target", "create", f"{name}-db", "--postgres", database.url)
+        rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", "t", "--columns", "id int", "--retry", "1s",
+                    "--backup", name, "--backup-bucket", "raw", *(["--through", f"{name}-f"] if has_function else []))
+        wait_for("the error object", 60, lambda: delivery.store.objects)
+        database.run("CREATE TABLE t (id int)")
+        delivery.restart()
+        wait_for("the batch", 120, lambda: rig.cluster.json("weirctl", "delivery", "describe", name)["counts"]["rejected"]
+                 or database.rows("TABLE t"))
+        assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
+
+
 def test_a_table_is_finished_under_the_earlier_version(delivery, rig):
     """The first redrive finds no table. The second commits, and the third would use another mark."""
     name = delivery.name

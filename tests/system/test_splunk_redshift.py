@@ -207,6 +207,19 @@ def test_rejected_rows_count_when_the_response_to_their_commit_is_lost(cluster, 
     delivery.ends_with(counts, (37, 3))
 
 
+def test_rows_that_may_be_committed_do_not_go_to_the_backup(delivery, redshift):
+    """The response to COMMIT is lost in an outage that outlasts --retry."""
+    def after(statement):
+        if redshift.rows and len(failed) < 5:
+            failed.append(statement)
+            raise ConnectionResetError
+    redshift.after, failed = after, []
+    delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--retry", "1ms", *delivery.backup)
+    wait_until(lambda: len(failed) == 5 or delivery.errors(), 60, "the outage has not ended")
+    delivery.ends_with(lambda: len(redshift.rows), 2)
+    assert not delivery.errors()
+
+
 @pytest.mark.parametrize("log,logged_max,options,count,copies", [
     ("stl_load_errors", 1000, "", 5000, 3), ("sys_load_error_detail", 1000, "", 60000, 4), ("sys_load_error_detail", 20, "", 5000, 7),
     ("stl_load_errors", 1000, "MAXERROR 51", 5000, 1), ("stl_load_errors", 1000, "maxerror as 50", 5000, 3)])

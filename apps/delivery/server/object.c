@@ -58,14 +58,11 @@ bool has_function_partitions(const struct spec *spec)
     return spec->function[0] != '\0' && spec->key_count > 0 && !spec->routes;
 }
 
-void object_digest_errors(const struct spec *spec, struct group *group)
+void error_lines_digest(struct bytes id, struct bytes lines, uint8_t out[SHA256_BYTES])
 {
-    if (spec->function[0] == '\0') {
-        return;
-    }
     struct sha256 hash = sha256_begin();
-    sha256_add(&hash, group->id);
-    for (struct bytes rest = buf_bytes(&group->data); rest.size > 0;) {
+    sha256_add(&hash, id);
+    for (struct bytes rest = lines; rest.size > 0;) {
         AUTO(arena_release) struct arena arena = {0};
         const uint8_t *end = memchr(rest.data, '\n', rest.size);
         struct bytes line =
@@ -81,8 +78,15 @@ void object_digest_errors(const struct spec *spec, struct group *group)
         sha256_add(&hash, failure.record);
         rest = bytes_of(rest.data + line.size, rest.size - line.size);
     }
-    sha256_end(&hash, group->digest);
-    group->has_digest = true;
+    sha256_end(&hash, out);
+}
+
+void object_digest_errors(const struct spec *spec, struct group *group)
+{
+    if (spec->function[0] != '\0') {
+        error_lines_digest(group->id, buf_bytes(&group->data), group->digest);
+        group->has_digest = true;
+    }
 }
 
 enum status object_name(const char *delivery, const struct plan *plan,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/server/results.h"
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -361,6 +362,13 @@ static enum status refuse_next(const struct sending *s, struct progress *p, size
                                     : progress_refuse(p, p->first, count, why);
 }
 
+/* A redrive cannot know who has tried before. */
+static bool table_may_have(const struct sending *s, const struct progress *p)
+{
+    return has_transactions(p->type) && (atomic_load(&s->transfer->is_uncertain) ||
+                                         (s->transfer->lane == NULL && !p->receipt.is_absent));
+}
+
 /* After a failure: fewer records at a time, or the backup for what the target will not take. False:
  * it is to be tried again as it is. */
 static bool give_way(const struct sending *s, enum status status, const char *why,
@@ -373,9 +381,9 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     if (p->type == TARGET_ICEBERG && atomic_load(&s->transfer->is_uncertain)) {
         return false; /* they would be in the backup and perhaps in the table */
     }
-    if (s->transfer->lane == NULL && has_transactions(p->type) && !is_too_large &&
-        (!p->receipt.is_absent || atomic_load(&s->transfer->is_uncertain))) {
-        return false; /* the same, if this redrive or an earlier one has committed them */
+    bool may_repeat = is_too_late && !is_too_large && table_may_have(s, p);
+    if (may_repeat && (s->transfer->lane == NULL || !window_may_expire(s->transfer->lane))) {
+        return false; /* the same, but later records must not expire meanwhile */
     }
     if (is_too_large && p->receipt.tried > 1) {
         p->most = p->receipt.tried / 2;
@@ -393,10 +401,30 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
         refuse_next(s, p, is_too_large ? 1 : p->group->records - p->first, why) != STATUS_OK) {
         return false;
     }
+    if (may_repeat) {
+        transfer_warn_of_repeats(
+            s->transfer,
+            "the table may have a batch that went to the backup; compare them before a redrive");
+    }
     if (s->transfer->lane != NULL) {
         lane_tell(s->transfer->lane, why);
     }
     return true;
+}
+
+/* Before the first attempt: a group that an earlier one has given up stays in the backup. */
+static void follow_backup(const struct sending *s, const struct place *place, struct progress *p)
+{
+    const struct spec *spec = &s->plan->spec;
+    if (!has_transactions(place->target.type) || has_transactions(p->type) || spec->retry_ms == 0 ||
+        spec->backup[0] == '\0' || !(s->transfer->is_repeated || s->transfer->lane == NULL)) {
+        return;
+    }
+    p->type = place->target.type;
+    if (progress_refuse(p, 0, p->group->records, "") != STATUS_OK ||
+        !backup_find_errors(s, p->group, failure_of(p->type), &p->receipt.failed)) {
+        take_back(p, true);
+    }
 }
 
 static void count_sent(const struct sending *s, const struct progress *p)
@@ -425,6 +453,7 @@ enum sent send_records(const struct sending *s, size_t number)
             place_drop(place);
             return SENT_ELSEWHERE;
         }
+        follow_backup(s, place, p);
         enum status status = STATUS_OK;
         while (status == STATUS_OK && has_pending(p)) {
             status = advance(s, place, p, &error);

@@ -133,8 +133,7 @@ void results_prepare(struct lane *lane)
     }
 }
 
-/* Whether the window's records have passed half of their retention. */
-static bool window_may_expire(const struct lane *lane)
+bool window_may_expire(const struct lane *lane)
 {
     uint64_t now_ms = clock_unix_ms(), oldest_ms = now_ms;
     for (size_t i = 0; i < lane->sent.count; i++) {

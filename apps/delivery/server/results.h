@@ -17,6 +17,9 @@ NODISCARD enum status results_load(struct lane *lane, uint32_t input,
                                    const struct window_results *results, struct bundle *out,
                                    struct error *error);
 
+/* Whether the window's records have passed half of their retention. */
+bool window_may_expire(const struct lane *lane);
+
 /* Once the note names only what was stored last: deletes the shard's older streams. */
 void results_prune(struct lane *lane);
 /* Once the shard's end is checkpointed: deletes all of its streams. */

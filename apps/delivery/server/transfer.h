@@ -6,6 +6,7 @@
  *     earlier.c   the objects of an attempt whose results are not stored
  *     leftovers.h those of an earlier redrive
  *     requests.c  targets that take records
+ *     backed_up.c a table's group that an earlier worker has given up
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
  *     iceberg.c   its files and its commit, with committer.c
@@ -190,6 +191,13 @@ NODISCARD enum status progress_refuse(struct progress *progress, size_t first, s
 uint64_t progress_rejected(const struct sending *s, const struct progress *progress);
 /* Keeps in transfer->carried what a target without transactions has taken. */
 void transfer_carry(struct transfer *transfer);
+
+/* ---- backed_up.c ---- */
+
+/* Whether the backup has the object that send_errors() would write, with the same records. Its lines
+ * then replace `lines`. False also if the backup does not say. Blocks. */
+bool backup_find_errors(const struct sending *s, const struct group *like, const char *type,
+                        struct buf *lines);
 
 /* ---- give_up.c ---- */
 

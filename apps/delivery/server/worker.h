@@ -275,6 +275,8 @@ const char *error_object_time(const char *delivery, const char *error_prefix, co
 void made_object_release(struct made_object *object);
 /* A repetition may sort the records into other partitions, so those are named by their records. */
 bool has_function_partitions(const struct spec *spec);
+/* Of a group's ID, and of the records in these lines. */
+void error_lines_digest(struct bytes id, struct bytes lines, uint8_t out[SHA256_BYTES]);
 /* With a function, a repetition may have other errors. Names this group of error lines by its records. */
 void object_digest_errors(const struct spec *spec, struct group *group);
 

@@ -1,0 +1,37 @@
+/* A table's group that --retry has sent to the backup has no mark. If the worker fails before its
+ * checkpoint, only the error object tells the next one not to store the rows as well. */
+#include <string.h>
+
+#include "apps/delivery/server/transfer.h"
+#include "base/cleanup.h"
+
+bool backup_find_errors(const struct sending *s, const struct group *like, const char *type,
+                        struct buf *lines)
+{
+    AUTO(made_object_release) struct made_object made = {0};
+    AUTO(buf_release) struct buf body = {0};
+    const struct parcel *parcel = &s->transfer->parcel;
+    struct group failed = {
+        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
+    struct error why;
+    object_digest_errors(&s->plan->spec, &failed);
+    if (object_name(parcel->delivery, s->plan, &parcel->origin, &failed, &made.name) != STATUS_OK) {
+        return false;
+    }
+    const struct object object = object_of(s, PLACE_BACKUP, &made);
+    struct place *place = place_of(s, PLACE_BACKUP, &why);
+    bool is_there =
+        place != NULL && target_has_objects(place->target.type) &&
+        objects_get(sink_objects(s->sink), &place->target, &object, &body, &why) == STATUS_OK;
+    place_drop(place);
+    uint8_t wanted[SHA256_BYTES], found[SHA256_BYTES];
+    error_lines_digest(like->id, buf_bytes(lines), wanted);
+    error_lines_digest(like->id, buf_bytes(&body), found);
+    if (!is_there || memcmp(wanted, found, sizeof(found)) != 0) {
+        return false;
+    }
+    buf_release(lines);
+    *lines = body;
+    body = (struct buf){0};
+    return true;
+}
