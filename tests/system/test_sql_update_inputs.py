@@ -14,6 +14,7 @@ SORTED = IN_ORDER.replace("FROM f", "FROM f ORDER BY ts WITHIN INTERVAL '5' SECO
 TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
 MINUTES = TOTALS + ", TUMBLE(ts, INTERVAL '1' MINUTE)"
 SESSIONS = TOTALS + ", SESSION(ts, INTERVAL '12' SECOND)"
+ROW_SESSIONS = SESSIONS.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME")
 ROW_MINUTES = MINUTES.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME")
 
 
@@ -124,16 +125,26 @@ def test_closed_windows_stay_closed_when_fewer_columns_are_read(own_cluster, sql
     assert app.sums() == sums
 
 
-def test_a_closed_session_within_an_open_one_stays_closed(own_cluster):
+@pytest.mark.parametrize("start", [9, 10])
+def test_a_closed_session_within_an_open_one_stays_closed(own_cluster, start):
     sql = WATERMARKED + output("s", SESSIONS)
-    app = Application(own_cluster, sql % "v", row(10), row(30, k=2), row(14), row(9))
-    app.update(sql % "v * w", *END)
+    app = Application(own_cluster, sql % "v", row(1, k=7, w=0), row(10), row(30, k=2), row(14), row(start))
+    app.update(sql % "v / w", *END)
     assert app.sums() == [1, 2]
 
 
-@pytest.mark.parametrize("sql", [WATERMARKED + output("s", SESSIONS),
-                                 IN_ORDER + output("s", SESSIONS.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME"))],
-                         ids=["watermark", "in order"])
+@pytest.mark.parametrize(("query", "is_added", "sums"),
+                         [(ROW_SESSIONS, False, [201]), (TOTALS.replace("FROM f", "FROM t") + ", MONOTONIC(x)", False, [101, 100]),
+                          (ROW_MINUTES, True, [201])], ids=["session", "monotonic", "added"])
+def test_rows_that_fail_only_for_another_output_count(own_cluster, query, is_added, sums):
+    other, own = IN_ORDER + output("p", query), output("s", query.replace("'1'", "'5'"))
+    app = Application(own_cluster, other % "1 / (v - 10)" + ("" if is_added else own % "v * v"), row(115, v=10), row(116))
+    app.put(row(121, v=10))
+    app.update(other % "2 / (v - 10)" + own % "ABS(v) * v", *END)
+    assert app.sums() == sums
+
+
+@pytest.mark.parametrize("sql", [WATERMARKED + output("s", SESSIONS), IN_ORDER + output("s", ROW_SESSIONS)], ids=["watermark", "in order"])
 def test_a_session_whose_outer_rows_fail_keeps_the_others(own_cluster, sql):
     app = Application(own_cluster, sql % "v", row(1, v=0), row(2), row(3), row(12, v=0), row(22, k=2))
     app.update(sql % "1 / v", *END)

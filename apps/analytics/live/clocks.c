@@ -51,44 +51,85 @@ static bool closes_in_order(const struct op *op)
            strcmp(op->kind->name, "wait for the join's last pairs") != 0;
 }
 
-/* `op` keeps or replaces the state of `old`, and gets the same rows. */
+static bool have_same_windows(const struct plan_diff *diff, struct op *op, struct op *old)
+{
+    return diff->before.lineages[old->number].terms == diff->after.lineages[op->number].terms &&
+           operator_reach(old, 0) == operator_reach(op, 0);
+}
+
+/* By op.number: bits for the new plan's outputs whose streams an operator feeds. */
+struct output_feeds {
+    uint16_t before[PLAN_OPERATORS_MAX], after[PLAN_OPERATORS_MAX];
+};
+
+static void find_output_feeds(const struct plan_diff *diff, struct output_feeds *out)
+{
+    struct plan *old = diff->before.plan, *plan = diff->after.plan;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        shape_mark_feeders(plan, &plan->outputs[i], (uint16_t)(1U << i), out->after);
+        for (size_t k = 0; k < old->output_count; k++) {
+            if (bytes_equal(old->outputs[k].target, plan->outputs[i].target)) {
+                shape_mark_feeders(old, &old->outputs[k], (uint16_t)(1U << i), out->before);
+            }
+        }
+    }
+}
+
+/* The old operator with the same rows that `op` keeps or replaces: one for the same stream, or else an equal
+ * one whose streams are no longer written. Other ones may have failed on other rows. NULL: there is
+ * none, or more than one. */
+static struct op *find_replaced(const struct plan_diff *diff, const struct output_feeds *feeds,
+                                struct op *op)
+{
+    const struct lineage *own = &diff->after.lineages[op->number];
+    const struct op *kept = diff->after.operators[op->number].other;
+    struct op *found = NULL;
+    unsigned best = 0;
+    for (size_t i = 0; i < diff->before.plan->operator_count; i++) {
+        const struct op_diff *old = &diff->before.operators[i];
+        const struct lineage *other = &diff->before.lineages[i];
+        bool shares_stream = (feeds->before[i] & feeds->after[op->number]) != 0;
+        bool is_candidate =
+            kept ? old->op == kept : !old->other && (shares_stream || feeds->before[i] == 0);
+        if (!is_candidate || old->op->kind != op->kind || !shape_have_same_rows(other, own) ||
+            other->in[0].tables != own->in[0].tables) {
+            continue;
+        }
+        unsigned rank = 2U * shares_stream + have_same_windows(diff, op, old->op);
+        if (rank >= best) {
+            found = rank > best ? old->op : NULL;
+            best = rank;
+        }
+    }
+    return found;
+}
+
 static void hold_window(const struct plan_diff *diff, struct op *op, struct op *old,
                         bool lacks_rows)
 {
-    bool has_same_windows =
-        diff->before.lineages[old->number].terms == diff->after.lineages[op->number].terms &&
-        operator_reach(old, 0) == operator_reach(op, 0);
     if (op->own_time && !op->follows_watermark && !lacks_rows) {
-        int64_t end_ms = old->kind->next_time(old);
-        op->open_until_ms =
-            op->open_until_ms == 0 || end_ms > op->open_until_ms ? end_ms : op->open_until_ms;
+        op->open_until_ms = old->kind->next_time(old);
     }
     bool is_closed_by_rows =
         strcmp(op->kind->name, "session window") == 0 ||
         (strcmp(op->kind->name, "window") == 0 && op->is_open_ended && !lacks_rows);
-    if (has_same_windows && is_closed_by_rows) {
+    if (have_same_windows(diff, op, old) && is_closed_by_rows) {
         op->predecessor_ms = op->predecessor ? op->predecessor_ms : TIME_NEVER;
         op->predecessor = op->predecessor ? op->predecessor : old;
-        op->meets_predecessor |= op->predecessor == old;
+        op->meets_predecessor = op->predecessor == old;
     }
 }
 
 void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain, bool lacks_rows)
 {
+    struct output_feeds feeds = {0};
+    find_output_feeds(diff, &feeds);
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         struct op *op = diff->after.operators[i].op;
-        const struct lineage *own = &diff->after.lineages[i];
-        if (!closes_in_order(op) || drain->empties[i]) {
-            continue;
-        }
-        for (size_t k = 0; k < diff->before.plan->operator_count; k++) {
-            const struct op_diff *old = &diff->before.operators[k];
-            const struct lineage *other = &diff->before.lineages[k];
-            if (old->op->kind == op->kind &&
-                old->other == (diff->after.operators[i].other ? op : NULL) &&
-                shape_have_same_rows(other, own) && other->in[0].tables == own->in[0].tables) {
-                hold_window(diff, op, old->op, lacks_rows);
-            }
+        struct op *old =
+            closes_in_order(op) && !drain->empties[i] ? find_replaced(diff, &feeds, op) : NULL;
+        if (old) {
+            hold_window(diff, op, old, lacks_rows);
         }
     }
 }

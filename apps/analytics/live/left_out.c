@@ -51,7 +51,6 @@ static void on_error(void *context, const struct error_event *error)
     struct left_out *left = context;
     if (error->time < (error->fault ? fault_counts_until(left, error->fault)
                                     : records_count_until(left, error->input))) {
-        (error->fault ? error->fault->at : error->input)->flow->has_left_out = true;
         left->count++;
         left->name = error->name;
         left->line = error->line;

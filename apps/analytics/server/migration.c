@@ -404,8 +404,6 @@ static bool find_closed_results(struct run *run)
         return false;
     }
     clocks_link(&m->diff, &run->runner->transition.drain, update.follows_drain);
-    update.after->flow.may_have_other_rows =
-        inputs_differ(update.before, update.after) || m->old.body.handover.mixed_ms != 0;
     if (run->course->options.resume_ms >= m->time_ms && !update.follows_drain) {
         clocks_hold_windows(&m->diff, &run->runner->transition.drain,
                             run->runner->news.status.has_left_out);

@@ -88,8 +88,6 @@ struct flow {
     struct straggler straggler;
     /* The rows that are pushed now have records that an op.predecessor still held. */
     bool is_overdue;
-    /* Of a rebuild: it may accept other records than the predecessors got; a row of theirs may have failed. */
-    bool may_have_other_rows, has_left_out;
     int64_t drained_ms; /* the latest op.drained_ms */
     int64_t held_since; /* arrival of the row that the watermark pushes, if before that; else 0 */
     /* The event time of the row that causes the retractions which are pushed now; NULL: unknown. */

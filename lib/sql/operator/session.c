@@ -50,15 +50,34 @@ struct window_start {
     int64_t time; /* TIME_NEVER: the key has no open window */
     /* Else `time` is that of a session's last row: 1.0 stored the start only for stragglers. */
     bool is_known;
+    /* The clock when it opened, since stragglers move `time` back. TIME_NEVER: it is not known. */
+    int64_t opened;
 };
 
 /* Of the group that was just decoded. */
 static struct window_start decode_start(struct sessions *s)
 {
     struct reader *in = &s->groups.found;
-    return in->rest.size > 0
-               ? (struct window_start){integer_decode(in), true}
-               : (struct window_start){s->aggregation.group.mark - s->length_ms, !s->is_extended};
+    if (in->rest.size == 0) {
+        return (struct window_start){s->aggregation.group.mark - s->length_ms, !s->is_extended,
+                                     TIME_NEVER};
+    }
+    int64_t time = integer_decode(in), usual = s->op.gets_stragglers ? TIME_NEVER : time;
+    return (struct window_start){time, true, in->rest.size > 0 ? time + integer_decode(in) : usual};
+}
+
+/* Stores the present group. Its start is optional in snapshots of format 2, and so is `opened`, which 1.0
+ * ignores. Format 1, that of the first rules, has neither. */
+static void store_group(struct sessions *s, struct window_start start)
+{
+    group_encode(&s->aggregation, &s->aggregation.group, map_value(&s->groups));
+    if ((start.is_known && s->op.flow->rules != SQL_RULES_1) || s->op.gets_stragglers) {
+        integer_encode(&s->groups.value, start.time);
+    }
+    if (s->op.gets_stragglers && start.opened != TIME_NEVER) {
+        integer_encode(&s->groups.value, start.opened - start.time);
+    }
+    map_put(&s->groups);
 }
 
 /* Of the key's open window. `op` may be NULL. */
@@ -72,7 +91,7 @@ static struct window_start find_start(struct op *op, struct bytes key)
             return decode_start(s);
         }
     }
-    return (struct window_start){TIME_NEVER, true};
+    return (struct window_start){TIME_NEVER, true, TIME_NEVER};
 }
 
 int64_t session_oldest_start(struct op *op)
@@ -106,26 +125,21 @@ static void close_group(struct sessions *s)
 }
 
 /* Of the present group, which is due: lets it last as long as the predecessor's, if that is the same
- * session with other rows. Stragglers can extend an open session over closed ones, which must close. */
+ * session with other rows. Those that the predecessor has closed ended before its own opened. */
 static bool extend_to_predecessor(struct sessions *s)
 {
-    const struct flow *flow = s->op.flow;
     if (!s->op.predecessor || !s->op.meets_predecessor || !s->is_extended) {
         return false;
     }
     const struct sessions *old = CONTAINER_OF(s->op.predecessor, struct sessions, op);
     const struct window_start own = decode_start(s);
     const struct window_start held = find_start(s->op.predecessor, encoded(&s->groups.key));
-    bool is_same = flow->has_left_out ? own.time >= held.time
-                                      : flow->may_have_other_rows && own.time == held.time;
     struct group *group = &s->aggregation.group;
-    if (!own.is_known || !held.is_known || !is_same || old->aggregation.group.mark <= group->mark) {
+    if (group->mark < held.opened || old->aggregation.group.mark <= group->mark) {
         return false;
     }
     group->mark = old->aggregation.group.mark;
-    group_encode(&s->aggregation, group, map_value(&s->groups));
-    integer_encode(&s->groups.value, own.time);
-    map_put(&s->groups);
+    store_group(s, own);
     return true;
 }
 
@@ -174,7 +188,7 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
         end = now < open_from ? time_earlier(end, open_from - 1) : end;
     }
     bool is_open = group_load(g, &s->groups, row);
-    const struct window_start start = is_open ? decode_start(s) : (struct window_start){now, true};
+    struct window_start start = is_open ? decode_start(s) : (struct window_start){now, true, now};
     if (s->op.gets_stragglers && end < start.time && time < held.time) {
         operator_note_late(&s->op);
         return;
@@ -186,12 +200,8 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
         g->group.mark = end;
     }
     group_add(g, &g->group, row, NULL);
-    group_encode(g, &g->group, map_value(&s->groups));
-    /* The start is optional in snapshots of format 2. Format 1, that of the first rules, has none. */
-    if ((start.is_known && s->op.flow->rules != SQL_RULES_1) || s->op.gets_stragglers) {
-        integer_encode(&s->groups.value, time_earlier(start.time, time));
-    }
-    map_put(&s->groups);
+    start.time = time_earlier(start.time, time);
+    store_group(s, start);
 }
 
 static void sessions_rows(struct op *op, unsigned side, const struct rows *given)
