@@ -334,8 +334,8 @@ def test_committed_rows_do_not_become_errors_in_an_outage(delivery, rig):
         assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
 
 
-@pytest.mark.parametrize("has_function", [False, True])
-def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_function):
+@contextlib.contextmanager
+def crash_after_backup(delivery, rig, has_function=False):
     """The store takes the error object but fails the request, so the worker dies before its checkpoint."""
     name, delivery.stuck = delivery.name, "raw/"
     with contextlib.closing(Postgres()) as database:
@@ -345,7 +345,19 @@ def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_functio
         wait_for("the error object", 60, lambda: delivery.store.objects)
         database.run("CREATE TABLE t (id int)")
         delivery.restart()
-        wait_for("the batch", 120, lambda: rig.cluster.json("weirctl", "delivery", "describe", name)["counts"]["rejected"]
+        yield database
+
+
+def test_a_backup_that_cannot_be_read_gives_a_warning(delivery, rig):
+    delivery.store.read_error = DENIED
+    with crash_after_backup(delivery, rig):
+        delivery.health_says("backup cannot be read")
+
+
+@pytest.mark.parametrize("has_function", [False, True])
+def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_function):
+    with crash_after_backup(delivery, rig, has_function) as database:
+        wait_for("the batch", 120, lambda: rig.cluster.json("weirctl", "delivery", "describe", delivery.name)["counts"]["rejected"]
                  or database.rows("TABLE t"))
         assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
 

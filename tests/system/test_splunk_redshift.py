@@ -217,7 +217,7 @@ def test_rows_that_may_be_committed_do_not_go_to_the_backup(delivery, redshift):
     delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--retry", "1ms", *delivery.backup)
     wait_until(lambda: len(failed) == 5 or delivery.errors(), 60, "the outage has not ended")
     delivery.ends_with(lambda: len(redshift.rows), 2)
-    assert not delivery.errors()
+    assert not delivery.errors() and "the table may have this batch" in delivery.cluster.log("delivery-1")
 
 
 @pytest.mark.parametrize("log,logged_max,options,count,copies", [

@@ -5,8 +5,8 @@
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
 
-bool backup_find_errors(const struct sending *s, const struct group *like, const char *type,
-                        struct buf *lines)
+enum status backup_find_errors(const struct sending *s, const struct group *like, const char *type,
+                               struct buf *lines)
 {
     AUTO(made_object_release) struct made_object made = {0};
     AUTO(buf_release) struct buf body = {0};
@@ -16,22 +16,29 @@ bool backup_find_errors(const struct sending *s, const struct group *like, const
     struct error why;
     object_digest_errors(&s->plan->spec, &failed);
     if (object_name(parcel->delivery, s->plan, &parcel->origin, &failed, &made.name) != STATUS_OK) {
-        return false;
+        return STATUS_UNAVAILABLE;
     }
     const struct object object = object_of(s, PLACE_BACKUP, &made);
     struct place *place = place_of(s, PLACE_BACKUP, &why);
-    bool is_there =
-        place != NULL && target_has_objects(place->target.type) &&
-        objects_get(sink_objects(s->sink), &place->target, &object, &body, &why) == STATUS_OK;
+    enum status status = STATUS_UNAVAILABLE;
+    if (place != NULL && target_has_objects(place->target.type)) {
+        struct objects *objects = sink_objects(s->sink);
+        status = objects_lacks(objects, &place->target, &object)
+                     ? STATUS_NOT_FOUND
+                     : objects_get(objects, &place->target, &object, &body, &why);
+    }
     place_drop(place);
+    if (status != STATUS_OK) {
+        return status;
+    }
     uint8_t wanted[SHA256_BYTES], found[SHA256_BYTES];
     error_lines_digest(like->id, buf_bytes(lines), wanted);
     error_lines_digest(like->id, buf_bytes(&body), found);
-    if (!is_there || memcmp(wanted, found, sizeof(found)) != 0) {
-        return false;
+    if (memcmp(wanted, found, sizeof(found)) != 0) {
+        return STATUS_NOT_FOUND;
     }
     buf_release(lines);
     *lines = body;
     body = (struct buf){0};
-    return true;
+    return STATUS_OK;
 }

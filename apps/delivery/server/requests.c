@@ -327,6 +327,11 @@ static enum status finish(const struct sending *s, const struct place *place, st
     status = p->type == TARGET_ICEBERG
                  ? iceberg_commit(s, place, p, error)
                  : sink_commit(s->sink, &place->target, &parcel, rejected, error);
+    if (p->may_be_backed_up && p->receipt.is_absent) {
+        transfer_warn_of_repeats(
+            s->transfer,
+            "the backup cannot be read, and may have this batch too; compare them before a redrive");
+    }
     if (status == STATUS_OK) {
         note_success(s, p);
     } else {
@@ -421,9 +426,26 @@ static void follow_backup(const struct sending *s, const struct place *place, st
         return;
     }
     p->type = place->target.type;
-    if (progress_refuse(p, 0, p->group->records, "") != STATUS_OK ||
-        !backup_find_errors(s, p->group, failure_of(p->type), &p->receipt.failed)) {
+    enum status status = progress_refuse(p, 0, p->group->records, "");
+    if (status == STATUS_OK) {
+        status = backup_find_errors(s, p->group, failure_of(p->type), &p->receipt.failed);
+    }
+    if (status != STATUS_OK) {
+        p->may_be_backed_up =
+            status != STATUS_NOT_FOUND && p->group->first_ms + spec->retry_ms <= clock_unix_ms();
         take_back(p, true);
+    }
+}
+
+static void explain_wait(const struct sending *s, const struct progress *p, struct error *error)
+{
+    if (s->transfer->lane != NULL && s->plan->spec.retry_ms != 0 && target_is_database(p->type) &&
+        table_may_have(s, p)) {
+        const struct error cause = *error;
+        (void)error_set(
+            error, cause.status,
+            "the table may have this batch, so --retry lasts for half of the retention: %s",
+            cause.text);
     }
 }
 
@@ -469,11 +491,15 @@ enum sent send_records(const struct sending *s, size_t number)
             atomic_store(&t->has_written, true);
             return SENT;
         }
-        if (status != STATUS_CANCELLED) {
-            atomic_store(&t->is_refused, !status_is_retryable(status));
+        if (status == STATUS_CANCELLED) {
+            break;
         }
-        if (status == STATUS_CANCELLED ||
-            (!give_way(s, status, error.text, p) && !transfer_retry(s, &p->retry, error.text))) {
+        atomic_store(&t->is_refused, !status_is_retryable(status));
+        if (give_way(s, status, error.text, p)) {
+            continue;
+        }
+        explain_wait(s, p, &error);
+        if (!transfer_retry(s, &p->retry, error.text)) {
             break;
         }
     }

@@ -178,6 +178,7 @@ struct progress {
     enum target_type type;
     struct redshift_files *files;  /* NULL: none are written */
     struct iceberg_staged *staged; /* the same */
+    bool may_be_backed_up;         /* by an earlier attempt, but the backup does not say */
     bool may_be_committed;         /* a commit to an Iceberg table has an unknown outcome */
 };
 
@@ -194,10 +195,10 @@ void transfer_carry(struct transfer *transfer);
 
 /* ---- backed_up.c ---- */
 
-/* Whether the backup has the object that send_errors() would write, with the same records. Its lines
- * then replace `lines`. False also if the backup does not say. Blocks. */
-bool backup_find_errors(const struct sending *s, const struct group *like, const char *type,
-                        struct buf *lines);
+/* Finds the object that send_errors() would write, with the same records, and replaces `lines` by its own.
+ * Blocks. NOT_FOUND: there is none. Other errors: the backup does not say. */
+NODISCARD enum status backup_find_errors(const struct sending *s, const struct group *like,
+                                         const char *type, struct buf *lines);
 
 /* ---- give_up.c ---- */
 
