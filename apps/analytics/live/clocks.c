@@ -134,16 +134,21 @@ void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain
     }
 }
 
-/* The watermark first, since it may feed sorts. */
-void clocks_advance(const struct plan *plan)
+static void advance_linked(const struct plan *plan, bool watermark)
 {
-    for (size_t i = 0; i < 2 * plan->operator_count; i++) {
-        struct op *op = plan->operators[i % plan->operator_count];
-        if (op->meets_predecessor && op->kind->advance &&
-            is_watermark(op) == (i < plan->operator_count)) {
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (op->meets_predecessor && op->kind->advance && is_watermark(op) == watermark) {
             op->kind->advance(op, op->predecessor_ms);
         }
     }
+}
+
+/* The watermark first, since it may feed sorts. */
+void clocks_advance(const struct plan *plan)
+{
+    advance_linked(plan, true);
+    advance_linked(plan, false);
 }
 
 /* Of the rows that the clock holds; TIME_NEVER: there are none. */

@@ -150,8 +150,9 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         enum status status =
             fits ? objects_put(sink_objects(s->sink), &place->target, &object, &error)
                  : STATUS_NOT_FOUND;
-        enum objects_failure failure = objects_last_failure(sink_objects(s->sink));
-        note_put(t, status, fits ? failure : OBJECTS_NOT_SENT);
+        enum objects_failure failure =
+            fits ? objects_last_failure(sink_objects(s->sink)) : OBJECTS_NOT_SENT;
+        note_put(t, status, failure);
         bool is_bad_name = status == STATUS_VALIDATION && made->is_data &&
                            blames_key_values(s, &place->target, object);
         place_drop(place);
@@ -178,7 +179,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         }
         if (is_own) {
             bool is_named = role == PLACE_MAIN || s->plan->spec.backup[0] != '\0';
-            note_failure(t, fits ? failure : is_named ? OBJECTS_NOT_SENT : OBJECTS_IMPOSSIBLE);
+            note_failure(t, fits || is_named ? failure : OBJECTS_IMPOSSIBLE);
             atomic_store(&t->is_orphaned, !is_there && is_named);
         }
     } while (transfer_retry(s, &retry, error.text));
