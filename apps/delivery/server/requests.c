@@ -324,9 +324,10 @@ static enum status finish(const struct sending *s, const struct place *place, st
     bool stores_count =
         (p->receipt.is_absent || p->receipt.may_lack_rows) && s->transfer->lane != NULL;
     uint64_t rejected = stores_count ? progress_rejected(s, p) : 0;
-    status = p->type == TARGET_ICEBERG
-                 ? iceberg_commit(s, place, p, error)
-                 : sink_commit(s->sink, &place->target, &parcel, rejected, error);
+    status = p->type == TARGET_ICEBERG ? iceberg_commit(s, place, p, error)
+                                       : sink_commit(s->sink, &place->target, &parcel, rejected,
+                                                     &p->is_rolled_back, error);
+    p->is_rolled_back &= p->receipt.is_absent;
     if (p->may_be_backed_up && p->receipt.is_absent) {
         transfer_warn_of_repeats(
             s->transfer,
@@ -370,8 +371,9 @@ static enum status refuse_next(const struct sending *s, struct progress *p, size
 /* A redrive cannot know who has tried before. */
 static bool table_may_have(const struct sending *s, const struct progress *p)
 {
-    return has_transactions(p->type) && (atomic_load(&s->transfer->is_uncertain) ||
-                                         (s->transfer->lane == NULL && !p->receipt.is_absent));
+    return has_transactions(p->type) && !p->is_rolled_back &&
+           (atomic_load(&s->transfer->is_uncertain) ||
+            (s->transfer->lane == NULL && !p->receipt.is_absent));
 }
 
 /* After a failure: fewer records at a time, or the backup for what the target will not take. False:

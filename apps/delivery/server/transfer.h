@@ -179,7 +179,8 @@ struct progress {
     struct redshift_files *files;  /* NULL: none are written */
     struct iceberg_staged *staged; /* the same */
     bool may_be_backed_up;         /* by an earlier attempt, but the backup does not say */
-    bool may_be_committed;         /* a commit to an Iceberg table has an unknown outcome */
+    bool is_rolled_back;   /* a database lacked it at the last commit, which certainly failed */
+    bool may_be_committed; /* a commit to an Iceberg table has an unknown outcome */
 };
 
 enum sent send_records(const struct sending *s, size_t number);

@@ -100,11 +100,12 @@ enum status sink_send(struct sink *sink, const struct target *target, const stru
 }
 
 enum status sink_commit(struct sink *sink, const struct target *target, const struct parcel *parcel,
-                        uint64_t rejected, struct error *error)
+                        uint64_t rejected, bool *out_is_rolled_back, struct error *error)
 {
+    *out_is_rolled_back = true; /* until COMMIT is sent */
     enum status status =
         rejected > 0 ? sql_store_rejected(sink->sql, target, parcel, rejected, error) : STATUS_OK;
-    return status == STATUS_OK ? sql_commit(sink->sql, target, error) : status;
+    return status == STATUS_OK ? sql_commit(sink->sql, target, out_is_rolled_back, error) : status;
 }
 
 void sink_rollback(struct sink *sink)

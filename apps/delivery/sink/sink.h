@@ -30,10 +30,10 @@ NODISCARD enum status sink_send(struct sink *sink, const struct target *target,
                                 const struct parcel *parcel, struct receipt *receipt,
                                 struct error *error);
 /* When a receipt is open, and what was refused is kept. Whoever repeats the parcel gets `rejected`
- * as receipt.rejected_earlier. */
+ * as receipt.rejected_earlier. *out_is_rolled_back: it has failed, and has certainly stored nothing. */
 NODISCARD enum status sink_commit(struct sink *sink, const struct target *target,
                                   const struct parcel *parcel, uint64_t rejected,
-                                  struct error *error);
+                                  bool *out_is_rolled_back, struct error *error);
 /* Instead of that: none of its rows is stored. */
 void sink_rollback(struct sink *sink);
 /* Checks that PostgreSQL still has the last commit, as sink_send() does. False: it did not respond. */

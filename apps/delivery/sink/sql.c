@@ -52,13 +52,18 @@ void sql_rollback(struct sql *sql)
     sql_disconnect(sql);
 }
 
-enum status sql_commit(struct sql *sql, const struct target *target, struct error *error)
+enum status sql_commit(struct sql *sql, const struct target *target, bool *out_is_rolled_back,
+                       struct error *error)
 {
     if (sql->conn == NULL || PQtransactionStatus(sql->conn) != PQTRANS_INTRANS) {
         sql_disconnect(sql);
         return error_set(error, STATUS_UNAVAILABLE, "%s: the connection was lost", target->url);
     }
     enum status status = sql_run(sql, target, "COMMIT", error);
+    /* A proxy that has lost the server says 08, and 40003 means that the outcome is unknown. */
+    *out_is_rolled_back = status != STATUS_OK && sql->code[0] != '\0' &&
+                          PQtransactionStatus(sql->conn) == PQTRANS_IDLE &&
+                          strncmp(sql->code, "08", 2) != 0 && strcmp(sql->code, "40003") != 0;
     commits_note_end(sql, status == STATUS_OK);
     if (status != STATUS_OK) {
         sql_disconnect(sql);

@@ -21,7 +21,8 @@ NODISCARD enum status sql_send(struct sql *sql, const struct target *target,
 NODISCARD enum status sql_store_rejected(struct sql *sql, const struct target *target,
                                          const struct parcel *parcel, uint64_t count,
                                          struct error *error);
-NODISCARD enum status sql_commit(struct sql *sql, const struct target *target, struct error *error);
+NODISCARD enum status sql_commit(struct sql *sql, const struct target *target,
+                                 bool *out_is_rolled_back, struct error *error);
 void sql_rollback(struct sql *sql);
 /* As sink_check_commit() and sink_take_loss(). */
 bool sql_check_commit(struct sql *sql, const struct target *target);
