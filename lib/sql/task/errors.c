@@ -255,12 +255,12 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
     int64_t time = errors_fault_time(fault);
     bool has_place = fault->where && fault->where->line > 0;
     uint32_t line = has_place ? fault->where->line : fault->at->line;
+    uint32_t column = has_place ? fault->where->column : 1;
     tell_watcher(errors,
                  (struct error_event){.time = time, .name = name, .fault = fault, .line = line});
     if (!is_shown(errors, name, time)) {
         return;
     }
-    uint32_t column = has_place ? fault->where->column : 1;
     char values[FAULT_TEXT_BYTES] = "";
     const struct faults *faults = &fault->at->faults; /* not those of aggregates' results */
     if (fault->where && faults->kinds[fault->row] && faults->where[fault->row] == fault->where) {
