@@ -348,14 +348,17 @@ def crash_after_backup(delivery, rig, has_function=False):
         yield database
 
 
-def test_a_backup_that_cannot_be_read_gives_a_warning(delivery, rig):
-    delivery.store.read_error = DENIED
+@pytest.mark.parametrize("error", [BROKEN, DENIED], ids=["broken", "denied"])
+def test_a_backup_that_cannot_be_read_gives_a_warning(delivery, rig, error):
+    delivery.store.read_error = error
     with crash_after_backup(delivery, rig):
         delivery.health_says("backup cannot be read")
 
 
-@pytest.mark.parametrize("has_function", [False, True])
-def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_function):
+@pytest.mark.parametrize("has_function, failed_reads", [(False, 0), (True, 0), (False, 10)])
+def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_function, failed_reads):
+    errors = iter([BROKEN] * failed_reads)  # the S3 client itself gets past nine
+    delivery.store.reply_to = lambda method, key: method == "GET" and key in delivery.store.objects and next(errors, None)
     with crash_after_backup(delivery, rig, has_function) as database:
         wait_for("the batch", 120, lambda: rig.cluster.json("weirctl", "delivery", "describe", delivery.name)["counts"]["rejected"]
                  or database.rows("TABLE t"))

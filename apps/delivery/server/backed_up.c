@@ -4,6 +4,27 @@
 
 #include "apps/delivery/server/transfer.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
+
+/* An outage of the backup must not hold up a table that works. */
+enum { READ_PATIENCE_MS = 5000, READ_PAUSE_MS = 500 };
+
+static enum status read_backup(const struct sending *s, const struct object *object,
+                               struct buf *body)
+{
+    struct error why;
+    struct place *place = place_of(s, PLACE_BACKUP, &why);
+    enum status status = STATUS_UNAVAILABLE;
+    body->size = 0;
+    if (place != NULL && target_has_objects(place->target.type)) {
+        struct objects *objects = sink_objects(s->sink);
+        status = objects_lacks(objects, &place->target, object)
+                     ? STATUS_NOT_FOUND
+                     : objects_get(objects, &place->target, object, body, &why);
+    }
+    place_drop(place);
+    return status;
+}
 
 enum status backup_find_errors(const struct sending *s, const struct group *like, const char *type,
                                struct buf *lines)
@@ -11,23 +32,18 @@ enum status backup_find_errors(const struct sending *s, const struct group *like
     AUTO(made_object_release) struct made_object made = {0};
     AUTO(buf_release) struct buf body = {0};
     const struct parcel *parcel = &s->transfer->parcel;
-    struct group failed = {
-        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
-    struct error why;
-    object_digest_errors(&s->plan->spec, &failed);
+    const struct group failed = error_group(s, like, type, lines);
     if (object_name(parcel->delivery, s->plan, &parcel->origin, &failed, &made.name) != STATUS_OK) {
         return STATUS_UNAVAILABLE;
     }
     const struct object object = object_of(s, PLACE_BACKUP, &made);
-    struct place *place = place_of(s, PLACE_BACKUP, &why);
-    enum status status = STATUS_UNAVAILABLE;
-    if (place != NULL && target_has_objects(place->target.type)) {
-        struct objects *objects = sink_objects(s->sink);
-        status = objects_lacks(objects, &place->target, &object)
-                     ? STATUS_NOT_FOUND
-                     : objects_get(objects, &place->target, &object, &body, &why);
+    const uint64_t until_ms = clock_steady_ms() + READ_PATIENCE_MS;
+    enum status status = read_backup(s, &object, &body);
+    while (status != STATUS_OK && status != STATUS_NOT_FOUND && status != STATUS_DENIED &&
+           clock_steady_ms() < until_ms && !atomic_load(s->transfer->stop)) {
+        clock_sleep_ms(READ_PAUSE_MS);
+        status = read_backup(s, &object, &body);
     }
-    place_drop(place);
     if (status != STATUS_OK) {
         return status;
     }

@@ -211,13 +211,20 @@ static bool make_until_done(const struct sending *s, const struct group *group, 
     return false;
 }
 
+struct group error_group(const struct sending *s, const struct group *like, const char *type,
+                         const struct buf *lines)
+{
+    struct group failed = {
+        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
+    object_digest_errors(&s->plan->spec, &failed);
+    return failed;
+}
+
 static bool put_errors(const struct sending *s, const struct group *like, const char *type,
                        const struct buf *lines, bool is_own)
 {
     AUTO(made_object_release) struct made_object made = {0};
-    struct group failed = {
-        .id = like->id, .error_type = type, .data = *lines, .first_ms = like->first_ms};
-    object_digest_errors(&s->plan->spec, &failed);
+    const struct group failed = error_group(s, like, type, lines);
     enum sent sent = make_until_done(s, &failed, is_own, &made) ? SENT_ELSEWHERE : SENT_STOPPED;
     while (sent == SENT_ELSEWHERE) {
         sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &failed, &made, is_own);

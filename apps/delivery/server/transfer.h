@@ -63,7 +63,7 @@ struct transfer {
     bool is_repeated;              /* an earlier worker may have delivered any part */
     enum window_function function; /* ... and with which results of the function */
 
-    /* Of all parts, for a redrive. */
+    /* Of all parts. */
     atomic_bool may_have_objects; /* a store may have taken one, of data or of errors */
     atomic_bool is_refused;       /* the last failure will not pass by itself */
 
@@ -124,6 +124,9 @@ bool keeps_objects(const struct sending *s);
 /* Whether its target is promised each record once. One that does not exist may be. */
 bool plan_is_exact(struct worker *worker, const struct plan *plan);
 bool group_is_in(const struct group *group, enum window_part part);
+/* The group whose object send_errors() writes. It borrows from the arguments. */
+struct group error_group(const struct sending *s, const struct group *like, const char *type,
+                         const struct buf *lines);
 /* Writes lines of errors, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,
                  const struct buf *lines);
