@@ -365,6 +365,19 @@ def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_functio
         assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
 
 
+def test_an_update_warns_if_the_backup_may_have_the_batch(delivery, rig):
+    name, delivery.stuck = delivery.name, "raw/"
+    with contextlib.closing(Postgres()) as database:
+        database.run("CREATE TABLE t (id int)")
+        rig.ctl("target", "create", f"{name}-db", "--postgres", database.url)
+        rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", "missing", "--columns", "id int", "--retry", "1s",
+                    "--backup", name, "--backup-bucket", "raw")
+        rig.waits(name, "InternalError")
+        rig.ctl("update", name, "--table", "t")
+        rig.wait(name, lambda: database.rows("TABLE t"), RECORDS)
+        assert delivery.failed_ids() == {1, 2} and delivery.has_warned()
+
+
 def test_a_table_is_finished_under_the_earlier_version(delivery, rig):
     """The first redrive finds no table. The second commits, and the third would use another mark."""
     name = delivery.name

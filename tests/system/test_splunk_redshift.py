@@ -2,9 +2,11 @@
 import base64
 import itertools
 import json
+import os
 
 import pytest
 from harness import ACCOUNT, unique, wait_for, wait_until
+from harness.base import FAKETIME, expect_throughout
 from harness.redshift import Redshift
 from harness.results import lose_results
 from harness.splunk import Indexer
@@ -218,6 +220,39 @@ def test_rows_that_may_be_committed_do_not_go_to_the_backup(delivery, redshift):
     wait_until(lambda: len(failed) == 5 or delivery.errors(), 60, "the outage has not ended")
     delivery.ends_with(lambda: len(redshift.rows), 2)
     assert not delivery.errors() and "the table may have this batch" in delivery.cluster.log("delivery-1")
+
+
+@pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
+def test_rows_that_may_be_committed_wait_for_half_of_the_retention(cluster, delivery, redshift, monkeypatch):
+    def after(_):
+        if redshift.rows:
+            failed.append(True)
+            raise ConnectionResetError
+
+    def restart_at(offset):
+        cluster.local("kill", "delivery-1")
+        failed.clear()
+        with monkeypatch.context() as patch:
+            for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+                patch.setenv(key, value)
+            cluster.local("start", "delivery-1")
+        wait_for("an attempt", 60, lambda: failed)
+
+    redshift.after, failed = after, []
+    delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--retry", "1ms", *delivery.backup)
+    delivery.waits_because("the table may have this batch")
+    try:
+        restart_at("+11h")
+        expect_throughout(3, lambda: not delivery.errors(), "the batch does not wait")
+        restart_at("+13h")
+        delivery.ends_with(delivery.rejected, ["1", "2"])
+        assert all("before a redrive" in str(error) for error in delivery.errors())
+        wait_for("the warning", 30, lambda: "before a redrive" in cluster.run("weirctl", "health", "--json", check=False).stdout)
+        redshift.after = lambda _: None
+        delivery.put([3])
+        delivery.ends_with(lambda: len(redshift.rows), 3)
+    finally:
+        cluster.local("restart", "delivery-1")
 
 
 @pytest.mark.parametrize("log,logged_max,options,count,copies", [

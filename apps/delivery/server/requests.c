@@ -294,6 +294,17 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
                          : "");
 }
 
+/* An update has interrupted the upload of a whole group's errors, and the group moves to it. */
+static void warn_before_move(struct transfer *t)
+{
+    if (t->lane != NULL && !atomic_load(t->stop) && !atomic_load(&t->is_uncertain) &&
+        atomic_load(&t->may_have_objects)) {
+        transfer_warn_of_repeats(
+            t,
+            "the backup may have a batch that an update sends again; compare them before a redrive");
+    }
+}
+
 /* What was refused is kept before a database makes the rest visible: a repetition of the window finds
  * the mark, and refuses nothing. CANCELLED: stopped. */
 static enum status finish(const struct sending *s, const struct place *place, struct progress *p,
@@ -308,6 +319,8 @@ static enum status finish(const struct sending *s, const struct place *place, st
         if (is_open) {
             sink_rollback(s->sink);
             take_back(p, true);
+        } else if (has_transactions(p->type)) {
+            warn_before_move(s->transfer);
         }
         return STATUS_CANCELLED;
     }
@@ -402,6 +415,13 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
                       (s->transfer->lane == NULL && p->retry.attempts > 1);
         return is_due && spec->backup[0] != '\0' && !atomic_load(s->transfer->stop) &&
                has_pending(p) && bisect(s, why, p);
+    }
+    struct error doubt;
+    if (may_repeat) { /* an outage hides the warning, so the errors say it too */
+        (void)error_set(&doubt, status,
+                        "the table may have this batch too; compare them before a redrive: %s",
+                        why);
+        why = doubt.text;
     }
     if ((!is_too_large && !is_too_late) || spec->backup[0] == '\0' ||
         atomic_load(s->transfer->stop) || !has_pending(p) ||
