@@ -5,6 +5,7 @@
 
 #include <weir/metadata.h>
 
+#include "base/list.h"
 #include "client/admin/admin.h"
 #include "client/admin/stream_details.h"
 #include "client/admin/whole.h"
@@ -186,11 +187,17 @@ enum weir_status weir_stream_list_cached(struct weir_client *client, uint32_t ti
 
 /* ---- the cluster ---- */
 
+static struct whole_brokers *whole_brokers_of(const struct weir_cluster *cluster)
+{
+    return cluster->brokers == NULL ? NULL
+                                    : CONTAINER_OF(cluster->brokers, struct whole_brokers, brokers);
+}
+
 void weir_cluster_free(struct weir_cluster *cluster)
 {
     if (cluster != NULL) {
         free(cluster->controllers);
-        free(cluster->brokers);
+        free(whole_brokers_of(cluster));
         free(cluster->broker_details);
         free(cluster->disks);
         free(cluster);
@@ -199,9 +206,10 @@ void weir_cluster_free(struct weir_cluster *cluster)
 
 bool weir_cluster_awaits_broker(const struct weir_cluster *cluster, uint32_t broker)
 {
-    for (size_t i = 0; i < cluster->broker_count; i++) {
-        if (cluster->brokers[i].id == broker) {
-            return cluster_awaited_flags(cluster)[i];
+    const struct whole_brokers *whole = whole_brokers_of(cluster);
+    for (size_t i = 0; whole != NULL && i < whole->awaited_count; i++) {
+        if (whole->awaited[i] == broker) {
+            return true;
         }
     }
     return false;
@@ -311,13 +319,19 @@ static void fill_disk(const Weir__DiskStatus *from, uint32_t broker, struct weir
 NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struct weir_cluster *out)
 {
     out->controllers = calloc(from->n_controllers + 1, sizeof(*out->controllers));
-    out->brokers = calloc(from->n_brokers + 1, sizeof(*out->brokers) + sizeof(bool));
+    struct whole_brokers *whole = calloc(
+        1, sizeof(*whole) + (from->n_brokers + 1) * (sizeof(*out->brokers) + sizeof(uint32_t)));
+    if (whole == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    out->brokers = whole->brokers;
+    whole->awaited = (uint32_t *)(whole->brokers + from->n_brokers);
     size_t disks = 0;
     for (size_t i = 0; i < from->n_brokers; i++) {
         disks += from->brokers[i]->n_disks;
     }
     out->disks = calloc(disks + 1, sizeof(*out->disks));
-    if (out->controllers == NULL || out->brokers == NULL || out->disks == NULL) {
+    if (out->controllers == NULL || out->disks == NULL) {
         return STATUS_NO_MEMORY;
     }
     if (from->cluster.len == CLUSTER_ID_BYTES) {
@@ -337,7 +351,9 @@ NODISCARD static enum status fill_cluster(const Weir__ClusterStatus *from, struc
     }
     for (size_t i = 0; i < from->n_brokers; i++) {
         fill_broker(from->brokers[i], &out->brokers[i]);
-        cluster_awaited_flags(out)[i] = from->brokers[i]->awaited;
+        if (from->brokers[i]->awaited) {
+            whole->awaited[whole->awaited_count++] = out->brokers[i].id;
+        }
         for (size_t d = 0; d < from->brokers[i]->n_disks; d++) {
             fill_disk(from->brokers[i]->disks[d], out->brokers[i].id,
                       &out->disks[out->disk_count++]);

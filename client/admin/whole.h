@@ -9,8 +9,9 @@ struct whole_archive {
     bool is_withheld;
 };
 
-/* One for each broker. They follow the array, so that a copy of the struct has them too. */
-static inline bool *cluster_awaited_flags(const struct weir_cluster *cluster)
-{
-    return (bool *)(cluster->brokers + cluster->broker_count);
-}
+/* Around weir_cluster.brokers, so that a copy of the struct has it too. */
+struct whole_brokers {
+    uint32_t *awaited; /* IDs */
+    size_t awaited_count;
+    struct weir_broker_status brokers[];
+};

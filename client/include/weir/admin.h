@@ -326,7 +326,7 @@ struct weir_cluster {
 };
 void weir_cluster_free(struct weir_cluster *cluster);
 /* Whether a controller has just become active, and the broker with this id still has time to
- * register. `cluster` must come from the library. */
+ * register. `cluster->brokers` must be the pointer that the library gave. */
 bool weir_cluster_awaits_broker(const struct weir_cluster *cluster, uint32_t broker);
 WEIR_NODISCARD enum weir_status weir_cluster_status(struct weir_client *client, uint32_t timeout_ms,
                                                     struct weir_cluster **out,

@@ -1,5 +1,6 @@
 /* What weirctl health says of clusters that are not well. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "apps/status/judge.h"
@@ -9,7 +10,8 @@
 #define NOW_MS  UINT64_C(1700000000000)
 #define HOUR_MS UINT64_C(3600000)
 
-static struct weir_broker_status brokers[4 + 1]; /* with room for cluster_awaited_flags() */
+static struct whole_brokers *whole;
+static struct weir_broker_status *brokers;
 static struct weir_broker_details details[4];
 static struct weir_controller_status controllers[3];
 static struct weir_cluster cluster;
@@ -18,7 +20,10 @@ static struct judge judge;
 static void begin(void)
 {
     static const char *const zones[] = {"a", "b", "c", "a"};
-    memset(brokers, 0, sizeof(brokers));
+    free(whole);
+    whole = calloc(1, sizeof(*whole) + 4 * sizeof(*brokers));
+    assert_non_null(whole);
+    brokers = whole->brokers;
     memset(controllers, 0, sizeof(controllers));
     for (uint32_t i = 0; i < 4; i++) {
         brokers[i] = (struct weir_broker_status){.id = i + 1,
@@ -140,9 +145,11 @@ TEST(brokers_that_a_new_controller_awaits_are_neither_down_nor_well)
 {
     begin_with_details();
     details[3].assigned_replicas = 0;
+    static uint32_t ids[] = {4, 3, 2, 1};
+    whole->awaited = ids;
     for (size_t awaited = 1; awaited <= 4; awaited++) {
         brokers[4 - awaited].session = false;
-        cluster_awaited_flags(&cluster)[4 - awaited] = true;
+        whole->awaited_count = awaited;
         expect(false, "has just become active, and waits for broker-");
         assert_int_equal(judge.count, 1);
         assert_int_equal(judge.finding[0].is_problem, awaited > 2);
@@ -283,7 +290,6 @@ TEST(one_broker_that_is_left_takes_no_records)
 {
     begin();
     cluster.broker_count = 3;
-    memset(cluster_awaited_flags(&cluster), 0, 3 * sizeof(bool));
     cluster.shards_without_leader = 8;
     brokers[0].alive = false;
     brokers[1].held = true;

@@ -9,6 +9,7 @@ enum { TIME_MS = 5000 };
 
 static struct weir_stream_limits limits;
 static size_t streams;
+static struct weir_cluster *cluster;
 
 static void got_limits(const struct weir_stream_limits *got, const struct weir_error *error,
                        void *context)
@@ -21,6 +22,12 @@ static void got_list(struct weir_stream_list *list, const struct weir_error *err
 {
     streams = list == NULL ? 0 : list->count;
     weir_stream_list_free(list);
+    done(error, context);
+}
+
+static void got_cluster(struct weir_cluster *got, const struct weir_error *error, void *context)
+{
+    cluster = got;
     done(error, context);
 }
 
@@ -44,6 +51,25 @@ TEST(limits_that_were_set_come_back)
     wait_over();
     assert_int_equal(scene.error.status, WEIR_OK);
     assert_memory_equal(&limits, &wanted, sizeof(wanted));
+    end();
+}
+
+TEST(the_caller_may_sort_and_filter_the_brokers)
+{
+    begin(true);
+    assert_int_equal(weir_cluster_status_async(scene.fake.client, TIME_MS, got_cluster, NULL),
+                     WEIR_OK);
+    wait_over();
+    assert_true(weir_cluster_awaits_broker(cluster, 3));
+    const struct weir_broker_status first = cluster->brokers[0];
+    cluster->brokers[0] = cluster->brokers[2];
+    cluster->brokers[2] = first;
+    for (struct weir_cluster copy = *cluster; copy.broker_count > 0; copy.broker_count--) {
+        for (uint32_t id = 0; id <= 4; id++) {
+            assert_int_equal(weir_cluster_awaits_broker(&copy, id), id == 3);
+        }
+    }
+    weir_cluster_free(cluster);
     end();
 }
 

@@ -201,6 +201,25 @@ static void take_look(struct fake *fake, struct session_call *call)
     }
 }
 
+/* Of three brokers, the last is awaited. */
+static void give_status(struct session_call *call)
+{
+    Weir__ClusterStatus status = WEIR__CLUSTER_STATUS__INIT;
+    Weir__BrokerStatus brokers[3], *list[3];
+    Weir__BrokerInfo infos[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        weir__broker_status__init(&brokers[i]);
+        weir__broker_info__init(&infos[i]);
+        infos[i].id = i + 1;
+        brokers[i].info = &infos[i];
+        list[i] = &brokers[i];
+    }
+    brokers[2].awaited = true;
+    status.brokers = list;
+    status.n_brokers = 3;
+    answer(call, &status.base);
+}
+
 static void take_active_call(struct fake_node *node, struct session_call *call)
 {
     struct fake *fake = node->fake;
@@ -209,6 +228,8 @@ static void take_active_call(struct fake_node *node, struct session_call *call)
     }
     if (call->method == RPC_CREATE_STREAM) {
         take_create(node, call);
+    } else if (call->method == RPC_CLUSTER_STATUS) {
+        give_status(call);
     } else if (call->method == RPC_ALLOCATE_PRODUCERS) {
         Weir__ProducerIds ids = WEIR__PRODUCER_IDS__INIT;
         ids.first = 1000;
