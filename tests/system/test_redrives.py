@@ -365,17 +365,18 @@ def test_a_batch_in_the_backup_stays_out_of_the_table(delivery, rig, has_functio
         assert (delivery.redrive(), database.rows("TABLE t")) == (QUIET, RECORDS)
 
 
-def test_an_update_warns_if_the_backup_may_have_the_batch(delivery, rig):
+@pytest.mark.parametrize("table, failed", [("missing", {1, 2}), ("strict", {2})])
+def test_an_update_warns_if_the_backup_may_have_the_batch(delivery, rig, table, failed):
     name, delivery.stuck = delivery.name, "raw/"
     with contextlib.closing(Postgres()) as database:
-        database.run("CREATE TABLE t (id int)")
+        database.run("CREATE TABLE t (id int); CREATE TABLE strict (id int CHECK (id < 2))")
         rig.ctl("target", "create", f"{name}-db", "--postgres", database.url)
-        rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", "missing", "--columns", "id int", "--retry", "1s",
+        rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", table, "--columns", "id int", "--retry", "1s",
                     "--backup", name, "--backup-bucket", "raw")
         rig.waits(name, "InternalError")
         rig.ctl("update", name, "--table", "t")
         rig.wait(name, lambda: database.rows("TABLE t"), RECORDS)
-        assert delivery.failed_ids() == {1, 2} and delivery.has_warned()
+        assert delivery.failed_ids() == failed and delivery.has_warned()
 
 
 def test_a_table_is_finished_under_the_earlier_version(delivery, rig):

@@ -294,14 +294,14 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
                          : "");
 }
 
-/* An update has interrupted the upload of a whole group's errors, and the group moves to it. */
+/* An update has interrupted the upload of a group's errors, and the group moves to it. */
 static void warn_before_move(struct transfer *t)
 {
     if (t->lane != NULL && !atomic_load(t->stop) && !atomic_load(&t->is_uncertain) &&
         atomic_load(&t->may_have_objects)) {
         transfer_warn_of_repeats(
             t,
-            "the backup may have a batch that an update sends again; compare them before a redrive");
+            "the backup may have rows that an update sends again; compare them before a redrive");
     }
 }
 
@@ -319,7 +319,8 @@ static enum status finish(const struct sending *s, const struct place *place, st
         if (is_open) {
             sink_rollback(s->sink);
             take_back(p, true);
-        } else if (has_transactions(p->type)) {
+        }
+        if (has_transactions(p->type)) {
             warn_before_move(s->transfer);
         }
         return STATUS_CANCELLED;
