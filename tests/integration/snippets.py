@@ -174,6 +174,7 @@ OTHERS = {
     ("docs/using/iceberg.md", ""): "needs a catalog and readers: tests/system/test_iceberg_api.py",
     ("docs/reference/sql-time.md", "warning: the update drains"): "is output: tests/system/test_sql_closed.py",
     ("docs/reference/sql-time.md", "the update has rebuilt"): "is output: tests/system/test_sql_left_out.py",
+    ("docs/reference/sql-time.md", "the rebuilt state may not"): "is output: tests/system/test_sql_mismatches.py",
     ("docs/reference/iceberg.md", ""): "needs a catalog: tests/system/test_iceberg_files.py",
     ("docs/reference/iceberg-commits.md", "ALTER TABLE"): "is for Spark",
     ("docs/using/spark.md", ""): "needs Spark: tests/integration/spark.py",

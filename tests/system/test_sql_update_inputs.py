@@ -40,11 +40,11 @@ END = [row(500, k=9), row(900, k=9)]
 
 
 class Application:
-    def __init__(self, cluster, sql, *rows):
+    def __init__(self, cluster, sql, *rows, tasks="1"):
         self.cluster, self.records = cluster, 0
         for name in "fpsu":
             cluster.create(name, 1)
-        cluster.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1", stdin=sql)
+        cluster.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql)
         self.put(*rows)
 
     def put(self, *rows):

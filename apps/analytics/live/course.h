@@ -50,7 +50,7 @@ struct closed_results {
         bool regroups;         /* its windows change, and then: */
         int64_t held_after_ms; /* only later rows have records that the old version still holds */
         bool is_drained;       /* all its rows before the update are left out */
-        bool keeps_marks;      /* it is drained, and has the producer identity of `old_stream` */
+        bool keeps_marks;      /* its next rows follow the last mark of `old_stream` */
         size_t old_stream;
     } outputs[PLAN_INPUTS_MAX];
 };

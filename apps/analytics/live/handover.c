@@ -2,206 +2,12 @@
 
 #include <stdio.h>
 
+#include "apps/analytics/live/comparison.h"
 #include "apps/analytics/live/inputs.h"
-#include "apps/analytics/live/shape.h"
 #include "base/cleanup.h"
 #include "lib/sql/operator/lineage.h"
 
 enum { GENERATION_BYTES = 12 };
-
-/* ---- comparing ---- */
-
-struct comparison {
-    const struct handover_update *update;
-    struct shape_side before, after;
-    bool has_new_mapping;
-    bool may_fall_back; /* the watermark, for an added input: see survives_fallback() */
-    bool
-        may_skip; /* all outputs with a shape.opener, which they may share, allow it: see can_skip() */
-};
-
-/* The old output that has the identity of this one, or else its target. SIZE_MAX: there is none. */
-static size_t find_before(const struct handover_update *update, const struct plan_output *output,
-                          bool *out_is_same)
-{
-    const struct plan *before = update->before;
-    size_t found = SIZE_MAX;
-    *out_is_same = false;
-    for (size_t i = 0; i < before->output_count && !*out_is_same; i++) {
-        if (bytes_equal(before->outputs[i].target, output->target)) {
-            found = i;
-            *out_is_same = bytes_equal(before->streams[before->outputs[i].stream].name,
-                                       update->after->streams[output->stream].name);
-        }
-    }
-    return found;
-}
-
-/* ---- an output in both versions ---- */
-
-enum timeline {
-    TIMELINE_OTHER, /* the times of the two versions' rows cannot be compared */
-    TIMELINE_SAME,
-    TIMELINE_WIDER, /* the same, but a further input shares the watermark */
-};
-
-struct output_pair {
-    size_t old; /* as find_before() */
-    bool is_same;
-    struct shape a, b;
-    struct shape_change change;
-    enum timeline timeline;
-    bool has_watermark;   /* as its only clock, in both */
-    bool shortens_within; /* and nothing else moves event time */
-    bool are_keyed_alike; /* each of shape.keyed has a predecessor at the same index */
-};
-
-/* Of a side of the watermark: its input and event time. 0: it is a table, or there is no such side. */
-static uint64_t source_hash(const struct shape_side *side, const struct op *watermark, unsigned i)
-{
-    const struct watermark_side *own = watermark_side_at(watermark, i);
-    const struct lineage *lineage = &side->lineages[watermark->number];
-    return own && !own->is_table
-               ? lineage_mix(lineage->in[i].hash + (uint64_t)own->future_ms, lineage->times[i])
-               : 0;
-}
-
-static enum timeline compare_watermarks(const struct comparison *c, const struct output_pair *p)
-{
-    size_t before = 0, after = 0, common = 0;
-    for (unsigned i = 0; i < WATERMARK_SIDES_MAX; i++) {
-        uint64_t hash = source_hash(&c->after, p->b.clock, i);
-        bool existed = false;
-        for (unsigned k = 0; hash != 0 && k < WATERMARK_SIDES_MAX; k++) {
-            existed |= hash == source_hash(&c->before, p->a.clock, k);
-        }
-        before += source_hash(&c->before, p->a.clock, i) != 0;
-        after += hash != 0;
-        common += existed;
-    }
-    return common == after ? TIMELINE_SAME : common >= before ? TIMELINE_WIDER : TIMELINE_OTHER;
-}
-
-static enum timeline compare_timelines(const struct comparison *c, const struct output_pair *p)
-{
-    const struct shape *a = &p->a, *b = &p->b;
-    if (a->has_rising || a->clock_count > 1 || a->clock_count != b->clock_count ||
-        a->keyed_count > SHAPE_KEYED_MAX || (a->has_union && a->has_row_driven)) {
-        return TIMELINE_OTHER;
-    }
-    if (p->has_watermark) {
-        return compare_watermarks(c, p);
-    }
-    bool is_same =
-        !a->clock || !b->clock ||
-        (a->sources == b->sources && a->clock->kind == b->clock->kind && a->held_ms == 0 &&
-         c->before.lineages[a->clock->number].times[0] ==
-             c->after.lineages[b->clock->number].times[0]);
-    return is_same ? TIMELINE_SAME : TIMELINE_OTHER;
-}
-
-static bool has_new_keys(const struct comparison *c, const struct output_pair *p)
-{
-    uint64_t difference = 0;
-    for (size_t i = 0; i < SHAPE_KEYED_MAX && p->a.keyed[i] && p->b.keyed[i]; i++) {
-        difference += c->before.lineages[p->a.keyed[i]->number].terms -
-                      c->after.lineages[p->b.keyed[i]->number].terms;
-    }
-    return difference != 0;
-}
-
-static struct output_pair pair_of(const struct comparison *c, const struct plan_output *output)
-{
-    struct output_pair p = {.b = shape_of(&c->after, output)};
-    p.old = find_before(c->update, output, &p.is_same);
-    if (p.old != SIZE_MAX) {
-        p.a = shape_of(&c->before, &c->before.plan->outputs[p.old]);
-        shape_align_keyed(&p.a, c->before.lineages, &p.b, c->after.lineages);
-        if (p.a.holder_order != p.b.holder_order && p.a.holder_states != p.b.holder_states) {
-            p.b.holders = ~p.a.holders; /* the sums are equal if windows swap their lengths */
-        }
-        /* A sorted row may have the time of the last closed window. */
-        p.b.overtakes |= p.b.has_sort && !p.a.has_sort;
-        p.has_watermark = p.a.clock && p.b.clock && watermark_side_at(p.a.clock, 0) &&
-                          watermark_side_at(p.b.clock, 0);
-        p.timeline = compare_timelines(c, &p);
-        p.shortens_within = !c->has_new_mapping && shape_shortens_within(&p.a, &p.b);
-    }
-    p.change = shape_change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
-    p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
-                        !p.a.has_row_driven && !p.b.has_row_driven;
-    for (size_t i = 0; p.are_keyed_alike && i < p.a.keyed_count; i++) {
-        const struct op *x = p.a.keyed[i], *y = p.b.keyed[i];
-        p.are_keyed_alike =
-            x->kind == y->kind && x->own_time == y->own_time &&
-            c->before.lineages[x->number].terms == c->after.lineages[y->number].terms;
-    }
-    return p;
-}
-
-/* An added input may set the watermark back. The marks of unchanged windows then hide the results that
- * come again, and nothing else but rows that were late before. */
-static bool survives_fallback(const struct output_pair *p)
-{
-    return p->is_same && p->are_keyed_alike && p->a.holders == p->b.holders && p->a.windows > 0 &&
-           !p->a.has_join && !p->a.has_union;
-}
-
-static bool has_only_an_opener(const struct shape *s)
-{
-    return s->opener && s->windows == 1 && s->keepers == 0 && !s->clock && !s->has_window_starts &&
-           !s->has_union && !s->has_errors;
-}
-
-/* Other rows would open a stagger or MONOTONIC window at other times. So the new one gets only the rows
- * of the old one's open windows, if no other state needs the earlier results. */
-static bool can_skip(const struct comparison *c, const struct output_pair *p)
-{
-    if (!has_only_an_opener(&p->a) || !has_only_an_opener(&p->b)) {
-        return false;
-    }
-    const struct lineage *x = &c->before.lineages[p->a.opener->number];
-    const struct lineage *y = &c->after.lineages[p->b.opener->number];
-    return p->a.opener->kind == p->b.opener->kind && p->a.sources == p->b.sources &&
-           x->terms == y->terms && x->out.tables == y->out.tables && !c->has_new_mapping;
-}
-
-static struct plan_diff diff_of(const struct comparison *c)
-{
-    struct plan_diff diff = {.before.plan = c->before.plan, .after.plan = c->after.plan};
-    memcpy(diff.before.tables, c->before.tables, sizeof(diff.before.tables));
-    memcpy(diff.after.tables, c->after.tables, sizeof(diff.after.tables));
-    return diff;
-}
-
-/* The lineages are allocated in `arena`. False: out of memory. */
-static bool compare(struct comparison *c, const struct handover_update *update, struct arena *arena)
-{
-    *c = (struct comparison){
-        .update = update,
-        .before = shape_side_of(update->before, update->body_before, update->now_ms),
-        .after = shape_side_of(update->after, update->body_after, update->now_ms),
-        .has_new_mapping = shape_has_new_mapping(update->before, update->after),
-        .may_fall_back = true,
-        .may_skip = true};
-    struct plan_diff diff = diff_of(c);
-    bool is_traced = plan_diff(&diff, false);
-    *arena = diff.arena;
-    c->before.lineages = diff.before.lineages;
-    c->after.lineages = diff.after.lineages;
-    const struct op *old_openers[PLAN_INPUTS_MAX], *new_openers[PLAN_INPUTS_MAX];
-    for (size_t i = 0; is_traced && i < update->after->output_count; i++) {
-        const struct output_pair p = pair_of(c, &update->after->outputs[i]);
-        c->may_fall_back &= p.timeline != TIMELINE_WIDER || survives_fallback(&p);
-        c->may_skip &= !p.b.opener || can_skip(c, &p);
-        old_openers[i] = p.a.opener;
-        new_openers[i] = p.b.opener;
-        for (size_t k = 0; p.b.opener && k < i; k++) { /* an operator has one predecessor */
-            c->may_skip &= new_openers[k] != p.b.opener || old_openers[k] == p.a.opener;
-        }
-    }
-    return is_traced;
-}
 
 /* Whether the new clock starts where the old one stopped. A new filter before it may be meant to remove
  * a row that had set it too far ahead. */
@@ -275,11 +81,6 @@ static bool may_repeat(const struct comparison *c, const struct output_pair *p)
            (p->change.repeats || (p->change.rewinds && (!p->is_same || loses_marks(c, p))));
 }
 
-static bool continues_watermark(const struct comparison *c, const struct output_pair *p)
-{
-    return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
-}
-
 /* Whether a rebuild may give a window or watermark the records that an earlier drain has emitted. */
 static bool refills_drained(const struct comparison *c, const struct plan_diff *diff,
                             const struct output_pair *p, const struct plan_output *output)
@@ -340,30 +141,35 @@ static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
     struct drain_output outputs[PLAN_INPUTS_MAX] = {0};
-    struct plan_diff diff = diff_of(c);
+    struct plan_diff diff = comparison_diff(c);
     uint32_t rewinding = 0, unmarked = 0, existing = 0, plain = 0, errors = 0;
     bool is_traced = plan_diff(&diff, true), may_reject = false;
     *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
-        const struct output_pair p = pair_of(c, &plan->outputs[i]);
+        const struct output_pair p = comparison_pair(c, &plan->outputs[i]);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
         bool moves_results = !is_updating && shape_moves_results(&p.a, &p.b);
         bool overlaps = old->has_state ? may_repeat(c, &p) : p.old != SIZE_MAX && p.b.delays_rows;
         bool repeats = moves_results || (overlaps && !is_updating && changes_state);
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
-        bool is_inexact = refills || (repeats && !is_exact(c, &p));
+        bool is_mismatched = c->update->mismatched >> i & 1;
+        bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
+        out->checks[i] = (struct output_check){.old = is_updating ? SIZE_MAX : pair_replaced(c, &p),
+                                               .has_moved = p.old == SIZE_MAX,
+                                               .rewinds = p.change.rewinds};
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
-            .old = p.old,
+            .old = is_mismatched ? out->checks[i].old : p.old,
             .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
-            .continues_watermark = continues_watermark(c, &p) && !c->update->follows_drain,
+            .continues_watermark = pair_continues_watermark(c, &p) && !c->update->follows_drain,
             .moves_results = moves_results,
             .must_stay_whole = is_updating && p.b.windows > 0};
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
                        old->streams[old->outputs[p.old].stream].upsert;
-        out->needs_snapshot |= (uint32_t)(repeats || refills || deletes || p.shortens_within) << i;
+        out->needs_snapshot |= (uint32_t)(repeats || is_inexact || deletes || p.shortens_within)
+                               << i;
         out->changes_marks |= p.is_same && old->streams[old->outputs[p.old].stream].op->has_state !=
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
@@ -392,6 +198,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);
     }
+    out->checked = is_traced ? mismatch_outputs(&diff, out->checks) & ~out->drain.outputs : 0;
     arena_release(&diff.arena);
     return is_traced;
 }
@@ -415,7 +222,7 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
                       "record, %s may be in rows of both versions",
                       is_unbounded ? "any that the input retains" : "the most recent ones");
     }
-    if (p->timeline == TIMELINE_WIDER && !survives_fallback(p)) {
+    if (p->timeline == TIMELINE_WIDER && !pair_survives_fallback(p)) {
         sql_error_add(
             warnings, place, "read an input that lags behind in an application of its own",
             "warning: the added input shares this output's watermark, so its rows are late until they reach that time");
@@ -430,8 +237,7 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
     bool renews = (p->change.renews && !(p->timeline == TIMELINE_WIDER && c->may_fall_back)) ||
                   (update->restated >> output & 1);
     handover->reread_ms = p->change.rereads ? update->now_ms : handover->reread_ms;
-    if ((p->old != SIZE_MAX && p->change.adds_late_rows) ||
-        inputs_differ(update->before, update->after)) {
+    if (p->old != SIZE_MAX && p->change.adds_late_rows) {
         handover->mixed_ms = update->now_ms;
     }
     if (p->change
@@ -455,11 +261,12 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     char *text = arena_take(&plan->arena, (plan->output_count + 1) * GENERATION_BYTES);
     bool repeats_errors = false, may_reject = false;
     size_t size = 0;
-    if (!generations || !text || !compare(&c, update, &arena) || !find_transition(&c, transition)) {
+    if (!generations || !text || !comparison_init(&c, update, &arena) ||
+        !find_transition(&c, transition)) {
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        const struct output_pair p = pair_of(&c, &plan->outputs[i]);
+        const struct output_pair p = comparison_pair(&c, &plan->outputs[i]);
         bool is_drained = transition->drain.outputs >> i & 1;
         warn(&c, &p, is_drained, transition->repeating >> i & 1, plan->outputs[i].target_place,
              warnings);
@@ -482,6 +289,7 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         }
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }
+    handover->mixed_ms = inputs_differ(update->before, plan) ? update->now_ms : handover->mixed_ms;
     handover->generations = bytes_of(text, size);
     return true;
 }
@@ -492,7 +300,7 @@ bool handover_transition(const struct handover_update *update, struct transition
 {
     AUTO(arena_release) struct arena arena = {0};
     struct comparison c;
-    return compare(&c, update, &arena) && find_transition(&c, out);
+    return comparison_init(&c, update, &arena) && find_transition(&c, out);
 }
 
 /* Returns the time that the old clock had reached. */
@@ -534,17 +342,21 @@ static struct closed_output close_drained(const struct comparison *c, const stru
     struct closed_output closed = {.stream = update->after->outputs[output].stream,
                                    .until_ms = TIME_NEVER,
                                    .is_drained = true};
-    if (p->is_same) {
-        closed.old_stream = update->before->outputs[p->old].stream;
-        closed.keeps_marks =
-            handover_generation(update->body_before->handover.generations, p->old) ==
-            handover_generation(update->body_after->handover.generations, output);
-    }
-    if (continues_watermark(c, p)) {
+    if (pair_continues_watermark(c, p)) {
         closed.clock = p->b.clock;
         closed.clock_ms = link_predecessors(p, update->now_ms);
     }
     return closed;
+}
+
+/* For an output that may yet emit rows with the time of its last one. Its rebuild may have counted fewer
+ * such rows, and the old marks would then hide them. */
+static void keep_marks(const struct handover_update *update, const struct output_pair *p,
+                       size_t output, struct closed_output *closed)
+{
+    closed->old_stream = update->before->outputs[p->old].stream;
+    closed->keeps_marks = handover_generation(update->body_before->handover.generations, p->old) ==
+                          handover_generation(update->body_after->handover.generations, output);
 }
 
 bool handover_close(const struct handover_update *update, const struct drain *drain,
@@ -553,16 +365,15 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
     AUTO(arena_release) struct arena arena = {0};
     struct comparison c;
     *out = (struct closed_results){.time_ms = update->now_ms};
-    if (!compare(&c, update, &arena)) {
+    if (!comparison_init(&c, update, &arena)) {
         return false;
     }
     for (size_t i = 0; i < update->after->output_count; i++) {
         size_t stream = update->after->outputs[i].stream;
-        const struct output_pair p = pair_of(&c, &update->after->outputs[i]);
+        const struct output_pair p = comparison_pair(&c, &update->after->outputs[i]);
         bool is_updating = update->after->streams[stream].is_updating;
-        /* An output of errors may have new marks although it has not changed. */
-        bool is_unmarked = repeats_in_rewind(&p, is_updating) ||
-                           (p.a.has_errors && !is_updating && !p.change.rewinds);
+        /* It writes no row in another one's rewind. */
+        bool is_silent = p.old != SIZE_MAX && !is_updating && !p.change.rewinds;
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, &p, i);
         } else if (p.b.opener && c.may_skip) {
@@ -576,14 +387,19 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
         } else if (p.timeline != TIMELINE_OTHER) {
             out->outputs[out->count++] = (struct closed_output){
                 .stream = stream,
-                .until_ms = closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
+                .until_ms = is_silent && p.a.has_row_driven
+                                ? TIME_NEVER
+                                : closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms),
                 .regroups = p.a.holders != p.b.holders,
                 .held_after_ms = time_before(shape_open_since(&p.a), overlap_ms(&p))};
-        } else if (is_unmarked) {
+        } else if (is_silent) {
             out->outputs[out->count++] =
                 (struct closed_output){.stream = stream, .until_ms = TIME_NEVER};
+        }
+        if (p.is_same && ((drain->outputs >> i & 1) || (is_silent && p.a.has_row_driven))) {
+            keep_marks(update, &p, i, &out->outputs[out->count - 1]);
         }
     }
     return true;

@@ -12,6 +12,7 @@
 
 #include "apps/analytics/definition/definition.h"
 #include "apps/analytics/live/course.h"
+#include "apps/analytics/live/mismatch.h"
 
 struct handover_update {
     struct plan *before, *after; /* neither has run */
@@ -19,10 +20,11 @@ struct handover_update {
     uint32_t version;            /* that the definition will have */
     /* The definitions of the two plans, for the contents of reference tables. NULL: not compared. */
     const struct definition_body *body_before, *body_after;
-    uint32_t restated;  /* as in plan/diff.h: these outputs start with new marks */
-    bool follows_drain; /* windows that an earlier update drained may still be open */
-    bool has_snapshots; /* the worker can drain `before` or call handover_close(); 1.0 cannot */
-    bool lacks_starts;  /* some session in the snapshot has not stored its start */
+    uint32_t restated;   /* as in plan/diff.h: these outputs start with new marks */
+    uint32_t mismatched; /* by mismatch_find(): these outputs are drained */
+    bool follows_drain;  /* windows that an earlier update drained may still be open */
+    bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
+    bool lacks_starts;   /* some session in the snapshot has not stored its start */
 };
 
 /* How a worker avoids repeated records. */
@@ -42,6 +44,8 @@ struct transition {
         bool reach_kept_state;
     } errors;
     struct drain drain;
+    uint32_t checked; /* bits of the outputs for which only mismatch_find() can rule out a drain */
+    struct output_check checks[PLAN_INPUTS_MAX];
 };
 
 /* False: out of memory. */

@@ -198,6 +198,7 @@ static void add_holder(struct shape *shape, struct op *op)
 {
     bool is_keyed = shape_is_session(op) || shape_is_join(op);
     shape->has_rising |= op->is_open_ended && !is_keyed;
+    shape->has_rising_term |= op->has_moving_ends && !is_keyed;
     shape->has_row_driven |= shape->has_rising || (op->own_time && !op->follows_watermark);
     shape->has_gates |= shape->has_row_driven || shape_is_session(op);
     shape->has_join |= shape_is_join(op);
@@ -415,7 +416,7 @@ bool shape_regroups(const struct shape *a, const struct shape *b)
 {
     return shape_changes_branches(a, b) || shape_starts_delaying(a, b) ||
            (a->windows > 0 && a->holders != b->holders &&
-            (a->windows > 1 || b->windows > 1 || a->has_sort));
+            (a->windows > 1 || b->windows > 1 || a->has_sort || a->has_rising_term));
 }
 
 struct shape_change shape_change_of(const struct shape *a, const struct shape *b,

@@ -44,6 +44,7 @@ struct shape {
     bool has_gates;         /* windows that other rows would close at other times */
     bool has_row_driven;    /* windows that only a later row closes */
     bool has_rising;        /* windows that end with a value other than time */
+    bool has_rising_term;   /* the same, or with either a value or time */
     bool has_union, has_join, has_stagger, has_sort;
     bool has_errors; /* it reads the error stream */
 };
@@ -95,7 +96,7 @@ bool shape_starts_delaying(const struct shape *before, const struct shape *after
 /* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
 bool shape_shortens_within(const struct shape *before, const struct shape *after);
 
-/* A sort changes, or windows beside or behind others: no time divides closed results from open ones. */
+/* A sort or MONOTONIC window changes, or windows beside or behind others: no time divides closed results from open ones. */
 bool shape_regroups(const struct shape *a, const struct shape *b);
 
 struct shape_change {

@@ -50,13 +50,17 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app)
 {
     const struct checkpoint *last = &app->tasks[0].status.checkpoint;
     int64_t from_ms = last->from_ms;
+    bool lacks_rows = last->lacks_rows;
     for (uint32_t i = 1; i < app->layout.writers; i++) {
         const struct checkpoint *other = &app->tasks[i].status.checkpoint;
         last = other->time_ms < last->time_ms ? other : last;
         from_ms = other->from_ms < from_ms ? other->from_ms : from_ms;
+        lacks_rows |= other->lacks_rows;
     }
-    return (struct checkpoint){
-        .time_ms = last->time_ms, .from_ms = from_ms, .text_sum = last->text_sum};
+    return (struct checkpoint){.time_ms = last->time_ms,
+                               .from_ms = from_ms,
+                               .text_sum = last->text_sum,
+                               .lacks_rows = lacks_rows};
 }
 
 static bool is_changing(const struct scheduled_app *app)
@@ -209,6 +213,9 @@ static bool switch_layout(struct scheduled_app *app)
                              : inherits_checkpoints(app)
                                  ? app->tasks[i % app->layout.writers].status.checkpoint
                                  : last;
+        if (app->next.version != app->layout.version) {
+            status->checkpoint.mismatched = 0;
+        }
         status->time_ms = status->checkpoint.time_ms;
         status->interruptions = next_interruptions(app);
         status->ahead_version = next_ahead_version(app);

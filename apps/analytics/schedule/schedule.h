@@ -91,6 +91,9 @@ struct checkpoint {
     int64_t snapshot_ms;      /* 0: `snapshot` cannot be restored */
     uint8_t snapshot[CHECKPOINT_SNAPSHOT_BYTES];
     struct past_drains drains;
+    /* No entry's effect depends on these, since release 1.0 lacks them: */
+    uint16_t mismatched; /* as in handover_update, so that every worker drains the same outputs */
+    bool lacks_rows;     /* some state was rebuilt without rows that fail */
 };
 
 /* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,

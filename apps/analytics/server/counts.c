@@ -168,7 +168,8 @@ void tally_begin_left_out(struct run *run)
 void tally_report_left_out(struct runner *runner, const struct left_out *left)
 {
     char cause[64] = "a record that does not fit an input";
-    runner->news.status.has_left_out = true;
+    runner->news.status.has_left_out = runner->news.status.checkpoint.lacks_rows = true;
+    runner->left_out_until_ms = 0;
     if (left->line != 0) {
         (void)snprintf(cause, sizeof(cause), "%s in line %u", left->name, left->line);
     }
@@ -183,6 +184,7 @@ static void end_left_out(struct run *run)
 {
     run->left_out.count += run->tally.moments.errors_before_update;
     run->runner->news.status.has_left_out = false;
+    run->runner->news.status.checkpoint.lacks_rows &= run->migration.diff.kept > 0;
     if (run->left_out.count > 0) {
         tally_report_left_out(run->runner, &run->left_out);
     }

@@ -5,7 +5,9 @@
  *     tasks.c      the run itself
  *     tenancy.c    its share of the worker
  *     counts.c     its records and errors
+ *     transition.c the steps after an update
  *     migration.c  taking over the state of the version before
+ *     check.c      whether its rebuild holds the same rows
  *     repeats.c    waiting where that could repeat results
  *     rerun.c      the errors of an update
  *     targets.c    output streams that are missing meanwhile
@@ -83,6 +85,7 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
+    int64_t checked_ms; /* the position at which check_finish() has found no mismatch */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */
@@ -107,13 +110,14 @@ struct rerun {
 
 /* Zeroed, the run is none. */
 struct migration {
-    int64_t time_ms;        /* of the state that is taken over */
-    int64_t resume_ms;      /* the position of the next run */
-    bool reads_input;       /* up to `time_ms`, before it writes its snapshot */
-    bool has_snapshot;      /* of the old text, and needs it */
-    bool is_recovery;       /* see runner.recovers_version: then only `time_ms` is set */
-    bool is_replay;         /* of the drain at `time_ms`, also in place of a recovery */
-    bool is_dry_run;        /* it writes and stores nothing, and sets runner.dry_run */
+    int64_t time_ms;   /* of the state that is taken over */
+    int64_t resume_ms; /* the position of the next run */
+    bool reads_input;  /* up to `time_ms`, before it writes its snapshot */
+    bool has_snapshot; /* of the old text, and needs it */
+    bool is_recovery;  /* see runner.recovers_version: then only `time_ms` is set */
+    bool is_replay;    /* of the drain at `time_ms`, also in place of a recovery */
+    bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
+    bool is_check;     /* it ends with check_finish() */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
     uint32_t old_version;
     struct app_text old;
@@ -218,6 +222,8 @@ bool targets_to_skip(struct run *run, uint32_t *out);
 bool migration_plan(struct run *run, struct position *position);
 /* In its place, for a checkpoint of the same text: a rollback may have given the outputs new marks. */
 bool migration_plan_same_text(struct run *run);
+/* From migration.old to the run's text, at this position. */
+struct handover_update migration_update(const struct run *run, int64_t time_ms);
 /* Before the first record. False: the run must end, because it needs no input or has run.error. */
 bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
@@ -228,10 +234,17 @@ bool migration_continues(struct run *run, int64_t position_ms);
 bool migration_must_replan(struct runner *runner, const struct plan *old);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
+/* False: the state of either version has failed, with run.error. */
+bool migration_is_sound(struct run *run);
 /* Empties the operators of `drain`, unless that is NULL, and writes the snapshot. False: run.error, or a
  * further update stops the task. */
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
+
+/* Whether the migration must end with check_finish() before it writes a row. */
+bool check_is_due(const struct run *run);
+/* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
+bool check_finish(struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
  * run.has_quiet_outputs. False: the run must end, with run.is_held. */
@@ -242,6 +255,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
+/* Logs the cause, and sets task_status.may_repeat. */
+void repeats_report(struct runner *runner, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

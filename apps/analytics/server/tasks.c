@@ -232,10 +232,11 @@ static bool on_start(void *context, struct course *course)
         !tally_begin(run)) {
         return false;
     }
-    if (!run->migration.is_recovery && !run->migration.is_replay && !run->migration.is_dry_run) {
+    if (!run->migration.is_recovery && !run->migration.is_replay && !run->migration.is_dry_run &&
+        !run->migration.is_check) {
         repeats_end_wait(run->runner);
-        tally_begin_left_out(run);
     }
+    tally_begin_left_out(run);
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     if (checkpoint->time_ms == 0 && course->is_in_order && run->migration.time_ms == 0) {
         checkpoint->text_sum =
@@ -325,6 +326,7 @@ static bool on_position(void *context, int64_t time_ms)
     if (checkpoint->text_sum != run->text.sum) {
         checkpoint->snapshot_ms = 0;
         checkpoint->drains = (struct past_drains){0};
+        checkpoint->mismatched = 0;
     }
     checkpoint->text_sum = run->text.sum;
     checkpoint->time_ms = time_ms;

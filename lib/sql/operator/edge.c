@@ -17,8 +17,12 @@ bool edge_init(struct edge *edge, struct arena *arena, const struct terms *terms
                           .last = INT64_MIN,
                           .before = INT64_MIN,
                           .opened = INT64_MIN,
-                          .earlier = INT64_MIN};
+                          .earlier = INT64_MIN,
+                          .fell = INT64_MIN};
     edge->is_timed = terms_are_timed(terms);
+    for (size_t i = 0; i < terms->count; i++) {
+        edge->is_rising |= terms->kinds[i] == TERM_RISING;
+    }
     edge->values = arena_take(arena, (terms->count + 1) * sizeof(union cell));
     edge->nulls = arena_take(arena, terms->count + 1);
     edge->probe = batch_new(arena, 1);
@@ -153,8 +157,23 @@ int64_t edge_first_end(struct edge *edge)
     return end == TIME_NEVER ? 0 : end;
 }
 
+static bool falls(const struct edge *edge, const struct column *const *terms, size_t row)
+{
+    for (size_t i = 0; i < edge->terms->count; i++) {
+        if (edge->terms->kinds[i] == TERM_RISING && !edge->nulls[i] &&
+            (terms[i]->nulls[row] ||
+             cell_compare(edge->terms->list[i]->type, terms[i]->cells[row], edge->values[i]) < 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void edge_open(struct edge *edge, const struct column *const *terms, int64_t time, size_t row)
 {
+    if (time == edge->opened && falls(edge, terms, row)) {
+        edge->fell = time;
+    }
     arena_release(&edge->texts);
     for (size_t i = 0; i < edge->terms->count; i++) {
         if (edge->terms->kinds[i] == TERM_RISING) {
@@ -170,6 +189,15 @@ void edge_open(struct edge *edge, const struct column *const *terms, int64_t tim
     edge->opened = time;
     edge->before = edge->last;
     edge->end = edge->is_timed ? end_after(edge, time) : TIME_NEVER;
+}
+
+void edge_skip(struct edge *edge, int64_t time)
+{
+    if (!edge->is_open) {
+        edge->last = time;
+    } else if (time == edge->opened) {
+        edge->fell = time;
+    }
 }
 
 int64_t edge_close(struct edge *edge, int64_t now)
@@ -197,6 +225,34 @@ int64_t edge_since(struct edge *edge)
         return edge->end - length;
     }
     return edge->opened == edge->last ? edge->earlier : edge->before;
+}
+
+static uint64_t hash_values(const struct edge *edge)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < edge->terms->count; i++) {
+        if (edge->terms->kinds[i] == TERM_RISING && !edge->nulls[i]) {
+            sum += hash_cell(1, edge->terms->list[i]->type, edge->values[i]);
+        }
+    }
+    return sum;
+}
+
+/* Whether `a` has closed a window with a row that is as late as those in the open window of `b`. */
+static bool has_overtaken(const struct edge *a, const struct edge *b)
+{
+    return b->is_open && (a->is_open ? a->before : a->last) >= b->opened;
+}
+
+/* Within one millisecond only the values tell windows apart, and only if none of them comes twice. */
+unsigned edge_compare(const struct edge *edge, const struct edge *old)
+{
+    bool closes = has_overtaken(edge, old), reopens = has_overtaken(old, edge);
+    if (edge->is_open && old->is_open && edge->opened == old->opened && edge->fell != old->opened &&
+        hash_values(edge) == hash_values(old)) {
+        return reopens ? MISMATCH_IF_FEWER : 0;
+    }
+    return (closes ? MISMATCH_CLOSED : 0U) | (reopens ? MISMATCH_REOPENED : 0U);
 }
 
 int64_t edge_reach(struct edge *edge, int64_t time)

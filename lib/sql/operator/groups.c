@@ -161,6 +161,7 @@ static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
         int64_t time = operator_clock(op, batch_time(rows.batch, r));
         if (op->predecessor && ((op->skips_closed_rows && was_closed(t, time, r)) ||
                                 (op->meets_predecessor && overtakes_predecessor(t, time, r)))) {
+            edge_skip(&t->edge, time);
             continue;
         }
         if (t->edge.is_open && edge_is_crossed(&t->edge, terms, time, r)) {
@@ -203,6 +204,12 @@ static int64_t tumble_since(struct op *op, struct progress *progress)
 {
     (void)operator_holds_back(op, progress);
     return edge_since(&CONTAINER_OF(op, struct tumble, op)->edge);
+}
+
+static unsigned tumble_compare(struct op *op, struct op *old)
+{
+    return edge_compare(&CONTAINER_OF(op, struct tumble, op)->edge,
+                        &CONTAINER_OF(old, struct tumble, op)->edge);
 }
 
 static bool tumble_partition(const struct op *op, const bool *const in[2], bool *out)
@@ -292,6 +299,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .prepare = tumble_prepare,
                                               .persist = tumble_persist,
                                               .describe = tumble_describe,
+                                              .compare = tumble_compare,
                                               .release = tumble_release};
     struct tumble *t = arena_take(arena, sizeof(*t));
     if (!t || !aggregation_init(&t->aggregation, &t->op, arena, terms, aggregates, count) ||
@@ -303,9 +311,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
     t->aggregation.deferred = &t->deferred;
     t->op.kind = &kind;
     t->op.is_open_ended = !t->edge.is_timed;
-    t->op.waits_for_time = true;
-    for (size_t i = 0; i < terms->count; i++) {
-        t->op.waits_for_time &= terms->kinds[i] != TERM_RISING;
-    }
+    t->op.has_moving_ends = t->edge.is_rising;
+    t->op.waits_for_time = !t->edge.is_rising;
     return &t->op;
 }

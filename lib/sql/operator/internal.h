@@ -179,11 +179,13 @@ struct edge {
     const struct terms *terms;
     bool is_open;
     bool is_timed;      /* some term is */
+    bool is_rising;     /* likewise */
     int64_t end;        /* TIME_NEVER: not by time */
     int64_t last;       /* time of the last row; the operator sets it */
     int64_t before;     /* of the last row before the open window; INT64_MIN: there was none */
     int64_t opened;     /* time of the open window's first row */
     int64_t earlier;    /* `before` of the first window that ended at that time */
+    int64_t fell;       /* when a rising term last did; it is not saved */
     union cell *values; /* of rising terms */
     uint8_t *nulls;
     struct batch *probe;
@@ -202,9 +204,12 @@ int64_t edge_reach(struct edge *edge, int64_t time);
 int64_t edge_first_end(struct edge *edge); /* see operator_kind.first_end */
 /* As operator_since(), for the open window. */
 int64_t edge_since(struct edge *edge);
+unsigned edge_compare(const struct edge *edge, const struct edge *old); /* see operator_kind */
 /* Closes the window, since rows have come to `now` or, with TIME_NEVER, ended. Returns the time of
  * its results. */
 int64_t edge_close(struct edge *edge, int64_t now);
+/* A rebuild leaves out a row, since it is not of the old plan's open window. */
+void edge_skip(struct edge *edge, int64_t time);
 /* The row opens a window. */
 void edge_open(struct edge *edge, const struct column *const *terms, int64_t time, size_t row);
 

@@ -119,6 +119,16 @@ typedef void reader_fn(struct op *reader, unsigned side, void *context);
 
 typedef void table_entry_fn(void *context, const struct table_entry *entry);
 
+/* Bits for how the rows that a rebuilt operator holds may differ from those that the old plan's holds. */
+enum mismatch {
+    MISMATCH_CLOSED = 1,   /* it has emitted some that the old one holds */
+    MISMATCH_REOPENED = 2, /* it holds some that the old one has emitted */
+    MISMATCH_PAIRED = 4,   /* it has paired some that wait for a partner in the old one */
+    /* The state does not show it, but it is possible if this one has got fewer rows, or more: */
+    MISMATCH_IF_FEWER = 8,
+    MISMATCH_IF_MORE = 16,
+};
+
 struct operator_kind {
     const char *name;      /* part of the layout of snapshots */
     bool takes_any_order;  /* what a row gives depends on no other row */
@@ -161,6 +171,9 @@ struct operator_kind {
     table_entry_fn *adopt;
     /* Of a clock that holds rows: advances it to at least this event time. */
     void (*advance)(struct op *op, int64_t time);
+    /* Bits of enum mismatch, against one of its kind that has had the same records. NULL: `next_time` or,
+     * for a clock, `since` says what it holds. */
+    unsigned (*compare)(struct op *op, struct op *old);
     void (*release)(struct op *op);
 };
 
@@ -185,6 +198,8 @@ struct op {
     bool has_state;           /* it, or one that gives it rows, does not take any order */
     bool sets_time;           /* the rows that it gives have times of their own */
     bool is_open_ended;       /* what it keeps may be of any age: only operator_since() knows */
+    bool has_moving_ends;     /* with other rows, its windows would end at other times */
+    bool awaits_partners;     /* an outer join with a time bound */
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     bool follows_holder; /* some operator before it emits rows by time, and is not told first */
     /* The planner's, of a stream: */

@@ -210,6 +210,7 @@ static void refuse_rows(const struct op *op, const struct batch *batch)
                           .flow = op->flow,
                           .pump = op->pump,
                           .line = op->line,
+                          .number = op->number,
                           .own_time = op->own_time || op->sets_time};
     struct flow_fault fault = {
         .at = &at,

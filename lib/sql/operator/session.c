@@ -13,6 +13,7 @@ struct sessions {
      * were opened. Sessions are sorted by their end first; it is updated only when it has come. */
     struct map timers;
     int64_t first_end; /* of the first timer */
+    bool was_overdue;  /* it has closed a window that its predecessor holds */
 };
 
 /* For the present group. */
@@ -67,7 +68,7 @@ static struct window_start decode_start(struct sessions *s)
 }
 
 /* Stores the present group. Its start is optional in snapshots of format 2, and so is `opened`, which 1.0
- * ignores. Format 1, that of the first rules, has neither. */
+ * ignores. Format 1, that of the first rules, has them only with stragglers. */
 static void store_group(struct sessions *s, struct window_start start)
 {
     group_encode(&s->aggregation, &s->aggregation.group, map_value(&s->groups));
@@ -118,7 +119,7 @@ static void close_group(struct sessions *s)
         return;
     }
     aggregation_flush(g);
-    flow->is_overdue = true;
+    flow->is_overdue = s->was_overdue = true;
     group_emit(g, &g->group, g->group.mark);
     aggregation_flush(g);
     flow->is_overdue = false;
@@ -170,6 +171,13 @@ static void sessions_time(struct op *op, int64_t now)
     aggregation_flush(g);
 }
 
+/* Whether it knows the time that its predecessor had reached, and so which rows that has emitted. */
+static bool knows_closed_rows(const struct sessions *s)
+{
+    return s->op.predecessor_ms != 0 && s->op.predecessor_ms != TIME_NEVER &&
+           (s->is_extended || s->op.skips_closed_rows);
+}
+
 /* A straggler is late if its own session would have closed, and it does not reach the open one.
  *
  * What a predecessor has closed ends before the update and before the key's next session. What it holds
@@ -184,7 +192,7 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     if (s->op.predecessor && s->op.skips_closed_rows && now < open_from) {
         return;
     }
-    if (s->op.predecessor && s->is_extended && held.is_known) {
+    if (s->op.predecessor && s->is_extended && held.is_known && knows_closed_rows(s)) {
         end = now < open_from ? time_earlier(end, open_from - 1) : end;
     }
     bool is_open = group_load(g, &s->groups, row);
@@ -219,6 +227,40 @@ static void sessions_rows(struct op *op, unsigned side, const struct rows *given
         sessions_time(op, now);
         add_row(s, r, s->is_extended ? time : now);
     }
+}
+
+static unsigned compare_key(struct sessions *s, struct sessions *old, struct bytes key)
+{
+    const struct window_start own = find_start(&s->op, key), held = find_start(&old->op, key);
+    const int64_t gap_ms =
+        s->is_extended ? old->length_ms : 0; /* no closed row is so near to an open one */
+    if (held.time == TIME_NEVER) {           /* the old clock has not passed its first timer */
+        bool is_new = knows_closed_rows(s) || old->aggregation.next_id == 0 ||
+                      (own.is_known && own.time + gap_ms > old->first_end);
+        return is_new ? 0 : MISMATCH_REOPENED;
+    }
+    if (own.time != TIME_NEVER && (!own.is_known || !held.is_known)) {
+        return MISMATCH_IF_FEWER | MISMATCH_IF_MORE;
+    }
+    if (own.time > held.time) {
+        return s->op.predecessor_ms == 0 || s->was_overdue ? MISMATCH_CLOSED : 0;
+    }
+    return own.time < held.time - gap_ms ? MISMATCH_REOPENED : 0;
+}
+
+static unsigned sessions_compare(struct op *op, struct op *old)
+{
+    struct sessions *both[] = {CONTAINER_OF(op, struct sessions, op),
+                               CONTAINER_OF(old, struct sessions, op)};
+    unsigned bits = 0;
+    for (size_t i = 0; i < 2; i++) {
+        struct map *timers = &both[i]->timers;
+        for (bool is_found = map_first(timers); is_found; is_found = map_next(timers)) {
+            (void)integer_decode(&timers->found);
+            bits |= compare_key(both[0], both[1], timers->found.rest);
+        }
+    }
+    return bits;
 }
 
 static int64_t stagger_reach(struct op *op, int64_t time)
@@ -263,6 +305,7 @@ static const struct operator_kind stagger_kind = {.name = "stagger window",
                                                   .reach = stagger_reach,
                                                   .persist = sessions_persist,
                                                   .describe = sessions_describe,
+                                                  .compare = sessions_compare,
                                                   .release = sessions_release};
 static const struct operator_kind session_kind = {.name = "session window",
                                                   .takes_stragglers = true,
@@ -274,6 +317,7 @@ static const struct operator_kind session_kind = {.name = "session window",
                                                   .since = since_the_start,
                                                   .persist = sessions_persist,
                                                   .describe = sessions_describe,
+                                                  .compare = sessions_compare,
                                                   .release = sessions_release};
 
 struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,
@@ -286,6 +330,7 @@ struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t le
     map_init_hashed(&s->groups, &s->op);
     map_init(&s->timers, &s->op);
     s->op.kind = &stagger_kind;
+    s->op.has_moving_ends = true;
     s->length_ms = length_ms;
     s->first_end = TIME_NEVER;
     return &s->op;

@@ -385,28 +385,6 @@ static void top_time(struct op *op, int64_t now)
     }
 }
 
-static int64_t top_next(struct op *op)
-{
-    const struct top *top = CONTAINER_OF(op, struct top, op);
-    return top->edge.is_open ? top->edge.end : TIME_NEVER;
-}
-
-static int64_t top_first_end(struct op *op)
-{
-    return edge_first_end(&CONTAINER_OF(op, struct top, op)->edge);
-}
-
-static int64_t top_reach(struct op *op, int64_t time)
-{
-    return edge_reach(&CONTAINER_OF(op, struct top, op)->edge, time);
-}
-
-static int64_t top_since(struct op *op, struct progress *progress)
-{
-    (void)operator_holds_back(op, progress);
-    return edge_since(&CONTAINER_OF(op, struct top, op)->edge);
-}
-
 /* ---- the operator ---- */
 
 static void add_row(struct top *top)
@@ -530,7 +508,7 @@ static void top_release(struct op *op)
         .name = (text), .takes_stragglers = true, .rows = top_rows, .time = top_time,            \
         .next_time = top_next, .finish = finish_by_time, .reach = top_reach, .since = top_since, \
         .persist = top_persist, .describe = top_describe, .release = top_release,                \
-        .first_end = top_first_end                                                               \
+        .first_end = top_first_end, .compare = top_compare                                       \
     }
 
 struct op *top_new(struct arena *arena, const struct top_options *options)
@@ -559,6 +537,7 @@ struct op *top_new(struct arena *arena, const struct top_options *options)
     layout_add_expressions(&top->op, options->keys, options->key_count);
     top->op.kind = options->window ? &windowed : &running;
     top->op.is_open_ended = !top->edge.is_timed;
+    top->op.has_moving_ends = top->edge.is_rising;
     if (!options->window) {
         bool uses_rows = !has_only_heads(options);
         top->expiry = (struct expiry){.keys = uses_rows ? &top->rows : &top->heads,

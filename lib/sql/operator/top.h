@@ -1,4 +1,4 @@
-/* The state of top_new(). Private to top.c and top_table.c. */
+/* The state of top_new(). Private to top.c, top_table.c and top_window.c. */
 #pragma once
 
 #include "lib/sql/operator/standard.h"
@@ -29,5 +29,10 @@ struct top {
 void top_put_only_row(struct top *top);
 
 /* For its operator_kind. */
+int64_t top_next(struct op *op);
+int64_t top_first_end(struct op *op);
+int64_t top_reach(struct op *op, int64_t time);
+int64_t top_since(struct op *op, struct progress *progress);
+unsigned top_compare(struct op *op, struct op *old);
 void top_each_entry(struct op *op, table_entry_fn *visit, void *context);
 void top_adopt(void *op, const struct table_entry *entry);

@@ -101,6 +101,7 @@ static bool fits(struct plan *plan, const struct plan_output *output, const stru
                           .flow = &plan->flow,
                           .pump = stream->op->pump,
                           .line = output->target_place.line,
+                          .number = stream->op->number,
                           .own_time = stream->own_time,
                           .types = stream->types,
                           .width = stream->width};

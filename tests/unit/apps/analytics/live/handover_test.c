@@ -154,8 +154,12 @@ static const struct world *update(struct text before, struct text after, uint64_
     w.table = old.tables[0];
     run(&w, before, stop);
     w.table = new.tables[0];
-    struct handover_update change = {
-        plan_of(before), plan_of(after), w.position.time_ms, 2, &old, &new, 0, false, false, false};
+    struct handover_update change = {.before = plan_of(before),
+                                     .after = plan_of(after),
+                                     .now_ms = w.position.time_ms,
+                                     .version = 2,
+                                     .body_before = &old,
+                                     .body_after = &new};
     change.has_snapshots = seed >= SNAPSHOT_LOST;
     assert_true(handover_plan(&change, &w.handover, &(struct transition){0}, &w.warnings));
     run(&w, after, stop + rng_below(&rng, 30));

@@ -1,0 +1,29 @@
+/* Checks that a rebuild ends with the rows that the old version holds. Where rows close windows, one that
+ * only one version accepts can change that, and no comparison of the texts shows it (docs/decisions/0170).
+ * Pure. */
+#pragma once
+
+#include "apps/analytics/live/drain.h"
+
+/* Of an output of the new plan. */
+struct output_check {
+    size_t old;     /* the old plan's output that it continues; SIZE_MAX: it is not checked */
+    bool has_moved; /* to another stream, which has no rows that could be repeated */
+    bool rewinds;   /* the rebuild writes the results that the old version has not closed */
+};
+
+/* Why the rebuild may have had other rows than the old version. */
+struct row_errors {
+    bool in_rebuild, before_update;
+};
+
+/* Bits of the outputs that could mismatch. `checks`: one for each output. */
+uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks);
+
+/* With both plans at the update: those of `outputs` that could lose or repeat records without a drain. */
+uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                       uint32_t outputs, struct row_errors errors);
+
+/* Before the state is saved. Rebuilt running results have counted what the rebuilt windows emitted, so those
+ * replace kept ones that hold other rows. False: some cannot, since other results depend on them. */
+bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain);

@@ -1,0 +1,103 @@
+"""A rebuild that does not end with the old version's rows is found out, and each good record of key 1 counts once."""
+import pytest
+from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, ROW_SESSIONS, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED,
+                                    Application, bad, both_ways, output, row)
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+RISING = TOTALS + ", MONOTONIC(x)"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+OVER_SESSIONS = f"SELECT k, SUM(n) AS n FROM ({SESSIONS}) AS s GROUP BY k, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
+OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOIN (SELECT * FROM f WHERE w = 2) AS b
+    ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
+BRANCHES = " UNION ALL ".join(ROW_MINUTES.replace("GROUP", f"WHERE k {sign} 1 GROUP") % "{0}" for sign in ["=", "<>"])
+
+
+def drains(app):
+    return app.cluster.log("analyst-1").count("may not hold the same rows")
+
+
+@pytest.mark.parametrize("update", [Application.update, Application.update_after_crash], ids=["running", "crashed"])
+def test_a_window_with_other_keys_is_drained(own_cluster, update):
+    sql = TABLE + output("s", RISING % "v")
+    app = Application(own_cluster, sql + STRICT, row(70))
+    app.put(bad(130))
+    update(app, sql.replace("BY k,", "BY k, v,") + LENIENT, *END)
+    assert app.sums() == [1] and drains(app)
+
+
+def test_an_output_that_moves_is_drained_into_its_former_stream(own_cluster):
+    app = Application(own_cluster, TABLE + output("s", RISING % "v") + STRICT, row(70), bad(130))
+    app.update(TABLE + output("p", RISING % "v * v") + LENIENT, row(80, v=2), *END)
+    assert sum(app.sums() + app.sums("p")) == 5
+
+
+def test_a_planned_drain_is_not_repeated(own_cluster):
+    sql = WATERMARKED + output("s", STAGGERED % "v") + output("p", SESSIONS % "v")
+    app = Application(own_cluster, sql + STRICT, row(1, w="bad"), row(20), row(25, k=2), row(31, k=2))
+    app.update(sql.replace("SUM(v)", "SUM(v * v)").replace("BY k,", "BY k, v,") + LENIENT, *END)
+    assert (app.sums(), app.sums("p")) == ([1], [1])
+
+
+@both_ways
+def test_a_stagger_window_that_such_a_record_opens_is_written_once(own_cluster, before, after):
+    sql = WATERMARKED + output("s", STAGGERED)
+    app = Application(own_cluster, sql % "v" + before, row(1, v=0, w="bad"), row(20), row(31, k=2))
+    app.update(sql % "v * v" + after, *END)
+    assert app.sums() == [1]
+
+
+@pytest.mark.parametrize(("old", "new"), [("SUM(v)", "SUM(1 / v)"), ("FROM f", "FROM f WHERE v > 0")], ids=["error", "filter"])
+def test_a_session_that_would_move_into_a_closed_window_is_written(own_cluster, old, new):
+    sql = WATERMARKED + output("s", OVER_SESSIONS % "v")
+    app = Application(own_cluster, sql, row(10, k=2), row(45), row(55, v=0), row(80, k=2))
+    app.update(sql.replace(old, new), *END)
+    assert app.sums() == [1]
+
+
+@pytest.mark.parametrize("tasks", ["1", "1+2"], ids=["one task", "by key"])
+def test_a_waiting_row_whose_partner_is_from_before_the_update_is_written(own_cluster, tasks):
+    sql = WATERMARKED + output("s", OUTER_JOIN)
+    app = Application(own_cluster, sql % 5, row(1), row(2, w=2), *(row(20, k=k) for k in range(2, 9)), tasks=tasks)
+    app.update(sql % 0, *END)
+    assert app.sums() == [1]
+
+
+@both_ways
+def test_running_results_count_a_kept_window_once(own_cluster, before, after):
+    sql = TABLE + output("s", f"SELECT k, SUM(%s) AS n FROM ({RISING % 'v'}) GROUP BY k")
+    app = Application(own_cluster, sql % "n" + before, row(70), bad(130))
+    app.update(sql % "n * n" + after, row(200, v=2), *END)
+    assert app.sums()[-1] == 5
+
+
+@pytest.mark.parametrize("query", [RISING, STAGGERED, OVER_SESSIONS], ids=["monotonic", "stagger", "chain"])
+def test_windows_stay_whole_without_errors(own_cluster, query):
+    sql = WATERMARKED + output("s", query)
+    app = Application(own_cluster, sql % "v", row(1, k=2), row(61), row(70, v=2))
+    app.update(sql % "v * v", row(71, v=3), *END)
+    assert app.sums() == [14] and not drains(app)
+
+
+def test_a_corrected_session_gets_its_first_row(own_cluster):
+    sql = IN_ORDER + output("s", ROW_SESSIONS)
+    app = Application(own_cluster, sql % "v / x", row(1, x=0), row(2, x=1, v=10))
+    app.update(sql % "v + 0 * x", *END)
+    assert app.sums() == [11]
+
+
+def test_a_branch_that_closes_after_the_update_is_not_hidden_by_the_other(own_cluster):
+    sql = IN_ORDER + output("s", BRANCHES)
+    app = Application(own_cluster, sql.format("v") + LENIENT, row(1), bad(2), row(3, k=3), row(70, k=3))
+    app.update(sql.format("v * v") + STRICT, row(80, v=2), row(200), *END)
+    assert app.sums() == [1, 4]
+
+
+def test_a_correction_brings_rows_back_after_the_report_has_ended(own_cluster):
+    sql = WATERMARKED + output("s", MINUTES) + "CREATE TABLE u (k INT, v INT);" + output("p", TOTALS.replace("FROM f", "FROM u"))
+    app = Application(own_cluster, sql % ("v", "v"), row(1), row(10, w="bad"), row(11, w="bad"), row(12))
+    app.update(sql % ("v * w", "v"), row(12, k=9))
+    app.update(sql % ("v * w", "v * v"), row(12, k=9))
+    assert not app.trouble()
+    app.update(sql % ("v", "v * v"), *END)
+    assert app.sums() == [4]
