@@ -1,7 +1,12 @@
 """A rebuild that does not end with the old version's rows is found out, and each good record of key 1 counts once."""
+import os
+
 import pytest
 from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, ROW_SESSIONS, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED,
                                     Application, bad, both_ways, output, row)
+
+from harness import wait_for
+from harness.base import FAKETIME
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -30,6 +35,24 @@ def test_an_output_that_moves_is_drained_into_its_former_stream(own_cluster):
     app = Application(own_cluster, TABLE + output("s", RISING % "v") + STRICT, row(70), bad(130))
     app.update(TABLE + output("p", RISING % "v * v") + LENIENT, row(80, v=2), *END)
     assert sum(app.sums() + app.sums("p")) == 5
+
+
+@pytest.mark.parametrize(("query", "old", "new", "is_reported"), [(SESSIONS, "BY k", "BY k, x", False), (STAGGERED, "(v)", "(v * w)", True)],
+                         ids=["keys", "error"])
+def test_nothing_is_drained_into_a_deleted_stream(own_cluster, query, old, new, is_reported):
+    app = Application(own_cluster, WATERMARKED + output("s", query % "v"), row(1, k=2), bad(61), row(62), row(70, k=3))
+    own_cluster.run("weirctl", "stream", "delete", "s")
+    app.update(WATERMARKED + output("p", (query % "v").replace(old, new)), row(71, v=2), *END)
+    assert (app.sums("p"), bool(app.trouble())) == ([3], is_reported)
+
+
+def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
+    sql = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
+    totals = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+    sql += output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
+    app = Application(own_cluster, sql, row(1), row(62), row(70, k=3))
+    app.update(sql.replace("FROM f", "FROM f WHERE k <> 77"), row(71, v=2), *END)
+    assert app.sums() == [1, 3] and "may lack or repeat" in app.trouble()
 
 
 def test_a_planned_drain_is_not_repeated(own_cluster):
@@ -63,12 +86,47 @@ def test_a_waiting_row_whose_partner_is_from_before_the_update_is_written(own_cl
     assert app.sums() == [1]
 
 
+def test_each_join_of_a_union_is_checked(own_cluster):
+    join = (OUTER_JOIN % 0).replace("w = 2", "w = 2 AND v > {0}")
+    sql = WATERMARKED + output("s", f"{join} UNION ALL " + join.replace("w = 1", "w = 3").replace("w = 2", "w = 4"))
+    app = Application(own_cluster, sql.format(5), row(1), row(2, w=2), row(20, k=3))
+    app.update(sql.format(0), *END)
+    assert app.sums() == [1]
+
+
+def test_a_row_that_loses_its_partner_does_not_hide_one_that_gains_one(own_cluster):
+    sql = WATERMARKED + output("s", OUTER_JOIN % 5)
+    app = Application(own_cluster, sql, row(1), row(1, k=2), row(2, w=2), row(2, k=2, w=2, v=9), row(20, k=3))
+    app.update(sql.replace("> 5", "< 5"), *END)
+    assert app.sums() == [1]
+
+
 @both_ways
 def test_running_results_count_a_kept_window_once(own_cluster, before, after):
     sql = TABLE + output("s", f"SELECT k, SUM(%s) AS n FROM ({RISING % 'v'}) GROUP BY k")
     app = Application(own_cluster, sql % "n" + before, row(70), bad(130))
     app.update(sql % "n * n" + after, row(200, v=2), *END)
     assert app.sums()[-1] == 5
+
+
+@pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
+@pytest.mark.parametrize("errors", [[], [{"k": "bad"}]], ids=["clean", "error"])
+def test_running_results_keep_a_window_whose_records_have_expired(own_cluster, monkeypatch, errors):
+    c, sql = own_cluster, IN_ORDER + output("s", f"SELECT k, SUM(%s) AS n FROM ({STAGGERED.replace('FROM f', 'FROM t') % 'v'}) GROUP BY k")
+    app = Application(c, sql % "n", *errors, row(1))
+    c.run("weirctl", "stream", "retention", "f", "1h")
+    c.local("term", "analyst-1")
+    c.local("down")
+    for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+90m", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+        monkeypatch.setenv(key, value)
+    c.local("up", "--bin", c.bin)
+    c.load_env()
+    wait_for("the expiry", 30, lambda: not c.run("weir", "get", "f").stdout)
+    app.put(row(2, v=2))
+    c.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=sql % "n * n")
+    wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
+    app.put(*END)
+    assert app.sums()[-1] == 9
 
 
 @pytest.mark.parametrize("query", [RISING, STAGGERED, OVER_SESSIONS], ids=["monotonic", "stagger", "chain"])

@@ -102,7 +102,14 @@ static unsigned harmful_bits(const struct checked_output *o, const struct op_dif
     return op->awaits_partners ? MISMATCH_PAIRED : 0;
 }
 
-enum { SAME_KIND = 1, SAME_LENGTH = 2, SAME_TERMS = 4, SAME_ROWS = 8, SAME_IN_ALL = 15 };
+enum {
+    SAME_KIND = 1,
+    SAME_LENGTH = 2,
+    SAME_TERMS = 4,
+    SAME_SIDE = 8,
+    SAME_ROWS = 16,
+    SAME_IN_ALL = 31
+};
 
 /* 0: the new operator cannot continue the old one. */
 static unsigned likeness(const struct checked_output *o, const struct op_diff *own, struct op *old)
@@ -110,11 +117,13 @@ static unsigned likeness(const struct checked_output *o, const struct op_diff *o
     const struct lineage *a = &o->diff->before.lineages[old->number];
     const struct lineage *b = &o->diff->after.lineages[own->op->number];
     if (o->before[old->number] == 0 || old->kind != own->op->kind || !depends_on_rows(old) ||
-        (own->other && own->other != old)) {
+        (own->other && own->other != old) ||
+        (o->check->has_moved && shape_is_session(old) && a->terms != b->terms)) {
         return 0;
     }
     return SAME_KIND | (operator_reach(old, 0) == operator_reach(own->op, 0) ? SAME_LENGTH : 0U) |
            (a->terms == b->terms ? SAME_TERMS : 0U) |
+           (a->in[0].hash == b->in[0].hash || a->in[1].hash == b->in[1].hash ? SAME_SIDE : 0U) |
            (shape_have_same_rows(a, b) && a->in[0].tables == b->in[0].tables ? SAME_ROWS : 0U);
 }
 
@@ -128,71 +137,76 @@ static unsigned best_likeness(const struct checked_output *o, const struct op_di
     return best;
 }
 
-/* It must match all old operators that differ only in their values, or else one of the most similar. */
-static bool mismatches(const struct checked_output *o, const struct op_diff *own,
-                       struct row_errors errors)
+/* Returns the harmful bits. It must match all old operators that differ only in their values, or else one of
+ * the most similar. Any two joins with other rows would match, so all of those count. */
+static unsigned check_operator(const struct checked_output *o, const struct op_diff *own,
+                               struct row_errors errors)
 {
     const unsigned best = best_likeness(o, own);
-    unsigned harmful = harmful_bits(o, own);
-    bool has_match = false, has_mismatch = false;
-    if (moves_results(o, own->op) && !o->check->has_moved &&
-        (errors.in_rebuild || errors.before_update || !(best & SAME_ROWS))) {
-        return true;
-    }
+    unsigned harmful = harmful_bits(o, own), found = 0;
+    bool has_match = false;
     harmful &= KNOWN | (errors.in_rebuild ? MISMATCH_IF_FEWER : 0U) |
                (errors.before_update ? MISMATCH_IF_MORE : 0U);
-    if (!(best & SAME_LENGTH) &&
-        !own->op->has_moving_ends) { /* a longer window is meant to be complete */
+    /* A longer window is meant to be complete. */
+    if (!(best & SAME_LENGTH) && !own->op->has_moving_ends) {
         harmful &= ~(unsigned)MISMATCH_REOPENED;
     }
     for (size_t i = 0; i < o->diff->before.plan->operator_count; i++) {
         struct op *old = o->diff->before.operators[i].op;
         if (likeness(o, own, old) == best) {
-            bool differs = (compare(own->op, old) & harmful) != 0;
-            has_mismatch |= differs;
-            has_match |= !differs;
+            unsigned bits = compare(own->op, old) & harmful;
+            found |= bits;
+            has_match |= bits == 0;
         }
     }
-    return best == SAME_IN_ALL ? has_mismatch : !has_match;
+    if (has_match && best != SAME_IN_ALL) {
+        found &= MISMATCH_PAIRED;
+    }
+    bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
+    return rows_may_differ && !o->check->has_moved && moves_results(o, own->op) ? found | POSSIBLE
+                                                                                : found;
 }
 
-/* Without `errors`, each comparison is assumed to fail. */
-static uint32_t find_outputs(const struct plan_diff *diff, const struct output_check *checks,
-                             uint32_t outputs, const struct row_errors *errors)
+/* Without `errors`, no state is compared, and each mismatch is possible. */
+static struct mismatches find_outputs(const struct plan_diff *diff,
+                                      const struct output_check *checks, uint32_t outputs,
+                                      const struct row_errors *errors)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
-    uint32_t found = 0;
+    struct mismatches found = {0};
     for (size_t i = 0; i < plan->output_count; i++) {
         if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX) {
             continue;
         }
         struct checked_output o = {.diff = diff, .check = &checks[i]};
+        unsigned bits = 0;
         shape_mark_feeders(old, &old->outputs[checks[i].old], 1, o.before);
         shape_mark_feeders(plan, &plan->outputs[i], 1, o.after);
         for (size_t k = 0; k < plan->operator_count; k++) {
             const struct op_diff *own = &diff->after.operators[k];
-            if (harmful_bits(&o, own) != 0 && best_likeness(&o, own) != 0 &&
-                (!errors || mismatches(&o, own, *errors))) {
-                found |= 1U << i;
-                break;
+            if (harmful_bits(&o, own) != 0 && best_likeness(&o, own) != 0) {
+                bits |= errors ? check_operator(&o, own, *errors) : POSSIBLE;
             }
         }
+        found.possible |= (uint32_t)(bits != 0) << i;
+        found.known |= (uint32_t)((bits & KNOWN) != 0) << i;
     }
     return found;
 }
 
 uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks)
 {
-    return find_outputs(diff, checks, UINT32_MAX, NULL);
+    return find_outputs(diff, checks, UINT32_MAX, NULL).possible;
 }
 
-uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
-                       uint32_t outputs, struct row_errors errors)
+struct mismatches mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                                uint32_t outputs, struct row_errors errors)
 {
     return find_outputs(diff, checks, outputs, &errors);
 }
 
-bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain)
+bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
+                           bool may_replace)
 {
     enum { RUNNING = 1, FINAL = 2 };
     struct plan *plan = diff->after.plan;
@@ -211,7 +225,7 @@ bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *dra
         }
         const struct followers next = followers_of(diff, own->op, feeds);
         if (next.rebuilds_other && (compare(own->op, own->other) & KNOWN)) {
-            bool is_free = feeds[i] == RUNNING && !next.keeps_state;
+            bool is_free = may_replace && feeds[i] == RUNNING && !next.keeps_state;
             own->other = is_free ? NULL : own->other;
             is_exact &= is_free;
         }

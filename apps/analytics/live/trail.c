@@ -225,10 +225,14 @@ static bool has_passed_drained_rows(struct stage *clock, int64_t time)
  * Each open session gets a row in every gap, so one scan for each gap costs no more than the rows do. */
 static int64_t sessions_since(struct stage *stage, int64_t time)
 {
-    int64_t gap_ms = operator_reach(stage->op, time);
+    struct op *op = stage->op;
+    int64_t gap_ms = operator_reach(op, time);
+    if (op->own_time && !op->follows_watermark && op->kind->next_time(op) == TIME_NEVER) {
+        return INT64_MIN; /* only a row would close the drained ones */
+    }
     if (time_before(time, gap_ms) > stage->scanned_at) {
         stage->scanned_at = time;
-        int64_t start = session_oldest_start(stage->op);
+        int64_t start = session_oldest_start(op);
         stage->oldest_start = start < time ? start : time;
     }
     return time_before(stage->oldest_start, 2 * gap_ms);

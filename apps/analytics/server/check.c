@@ -13,30 +13,83 @@ bool check_is_due(const struct run *run)
            checkpoint->snapshot_ms == checkpoint->time_ms;
 }
 
+bool check_plan(struct run *run, struct handover_update update)
+{
+    struct transition worst = {0};
+    update.mismatched = run->runner->transition.checked;
+    bool is_planned = update.mismatched == 0 || handover_transition(&update, &worst);
+    run->migration.undrainable = worst.repeating;
+    return is_planned;
+}
+
+static struct row_errors errors_of(const struct run *run)
+{
+    const struct task_status *status = &run->runner->news.status;
+    return (struct row_errors){.in_rebuild = run->left_out.count > 0,
+                               .before_update = run->runner->view.app.counts.errors > 0 ||
+                                                status->tally.errors > 0 ||
+                                                status->checkpoint.lacks_rows};
+}
+
+/* Clears the outputs that move from a deleted stream, where a drain would drop their rows. False: run.error. */
+static bool spare_moved(struct run *run, uint32_t *outputs)
+{
+    for (size_t i = 0; i < run->text.plan->output_count; i++) {
+        const struct output_check *check = &run->runner->transition.checks[i];
+        struct weir_error error = {0};
+        if (!(*outputs >> i & 1) || !check->has_moved) {
+            continue;
+        }
+        enum weir_status status =
+            targets_look_up(run, run->migration.old.plan->outputs[check->old].target, &error);
+        if (run_is_transient(status)) {
+            run->error = error;
+            return false;
+        }
+        *outputs &= ~((uint32_t)(status == WEIR_NOT_FOUND) << i);
+    }
+    return true;
+}
+
+/* A drain that would surely repeat records is worse than a mismatch that is only possible. */
 bool check_finish(struct run *run)
 {
     struct runner *runner = run->runner;
-    struct task_status *status = &runner->news.status;
+    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct plan *plan = run->text.plan;
-    const struct row_errors errors = {.in_rebuild = run->left_out.count > 0,
-                                      .before_update = runner->view.app.counts.errors > 0 ||
-                                                       status->tally.errors > 0 ||
-                                                       status->checkpoint.lacks_rows};
-    uint32_t outputs = mismatch_find(&run->migration.diff, runner->transition.checks,
-                                     runner->transition.checked, errors);
-    if (!migration_is_sound(run)) {
+    const struct mismatches found = mismatch_find(&run->migration.diff, runner->transition.checks,
+                                                  runner->transition.checked, errors_of(run));
+    uint32_t drained = found.known | (found.possible & ~run->migration.undrainable);
+    if (!migration_is_sound(run) || !spare_moved(run, &drained)) {
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        if (outputs >> i & 1) {
+        if (drained >> i & 1) {
             trace(
                 TRACE_WARNING, "sql",
                 "%s: the rebuilt state may not hold the same rows as the old version's, so the output to %.*s is drained",
                 runner->label, NAME_ARGUMENTS(plan->outputs[i].target));
         }
     }
-    status->checkpoint.mismatched = (uint16_t)outputs;
-    runner->checked_ms = outputs == 0 ? status->checkpoint.time_ms : 0;
-    runner->has_tried_recovery &= outputs == 0; /* after a crash, a drain needs a later position */
-    return outputs == 0 && !run->migration.is_dry_run;
+    checkpoint->mismatched = (uint16_t)drained;
+    runner->keeps_mismatch = drained != found.possible;
+    runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
+    runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
+    return drained == 0 && !run->migration.is_dry_run;
+}
+
+/* Without errors, a rebuilt copy can only differ because records have expired, which the kept one has. */
+void check_kept_windows(struct run *run)
+{
+    const struct migration *m = &run->migration;
+    const struct drain *drain = &run->runner->transition.drain;
+    const struct row_errors errors = errors_of(run);
+    if (!m->task || !m->reads_input ||
+        run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED ||
+        (!errors.in_rebuild && !errors.before_update) ||
+        mismatch_replace_kept(&m->diff, drain, false)) {
+        return;
+    }
+    run->runner->keeps_mismatch |= run_check_retained(run, &(struct weir_error){0}) != WEIR_OK ||
+                                   !mismatch_replace_kept(&m->diff, drain, true);
 }

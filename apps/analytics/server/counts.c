@@ -164,12 +164,18 @@ void tally_begin_left_out(struct run *run)
     }
 }
 
+static void start_warning(struct runner *runner)
+{
+    runner->news.status.has_left_out = true;
+    runner->left_out_until_ms = 0;
+    trace(TRACE_WARNING, "sql", "%s: %s", runner->label, runner->left_out);
+}
+
 /* It names no value, since those who may see it need no permission to read the input. */
 void tally_report_left_out(struct runner *runner, const struct left_out *left)
 {
     char cause[64] = "a record that does not fit an input";
-    runner->news.status.has_left_out = runner->news.status.checkpoint.lacks_rows = true;
-    runner->left_out_until_ms = 0;
+    runner->news.status.checkpoint.lacks_rows = true;
     if (left->line != 0) {
         (void)snprintf(cause, sizeof(cause), "%s in line %u", left->name, left->line);
     }
@@ -177,7 +183,7 @@ void tally_report_left_out(struct runner *runner, const struct left_out *left)
                    "the update has rebuilt state without %" PRIu64
                    " earlier %s in the new SQL (last error: %s)",
                    left->count, left->count == 1 ? "row that fails" : "rows that fail", cause);
-    trace(TRACE_WARNING, "sql", "%s: %s", runner->label, runner->left_out);
+    start_warning(runner);
 }
 
 static void end_left_out(struct run *run)
@@ -187,6 +193,12 @@ static void end_left_out(struct run *run)
     run->runner->news.status.checkpoint.lacks_rows &= run->migration.diff.kept > 0;
     if (run->left_out.count > 0) {
         tally_report_left_out(run->runner, &run->left_out);
+    }
+    if (run->runner->keeps_mismatch) {
+        (void)snprintf(
+            run->runner->left_out, sizeof(run->runner->left_out),
+            "windows that were open at the update may lack or repeat records: the versions may accept different rows, and no drain was possible");
+        start_warning(run->runner);
     }
     run->left_out = (struct left_out){0};
 }

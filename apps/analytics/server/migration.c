@@ -98,10 +98,7 @@ static void migration_finish(struct run *run)
     const struct migration *m = &run->migration;
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct drain *drain = &run->runner->transition.drain;
-    if (m->task && m->reads_input && checkpoint->from_ms != FROM_MS_DRAINED &&
-        !mismatch_replace_kept(&m->diff, drain)) {
-        repeats_report(run->runner, "rebuilt running results do not fit a window that is kept");
-    }
+    check_kept_windows(run);
     if (!migration_is_sound(run)) {
         return;
     }

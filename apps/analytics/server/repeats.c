@@ -69,19 +69,14 @@ bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
     return repeats_are_accepted(run, cause);
 }
 
-void repeats_report(struct runner *runner, const char *cause)
-{
-    trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions", runner->label,
-          cause);
-    runner->news.status.may_repeat = true;
-    runner->warns_until_ms = 0;
-}
-
 bool repeats_are_accepted(struct run *run, const char *cause)
 {
     struct runner *runner = run->runner;
     if (runner->accepts_repeats || input_may_expire(run)) {
-        repeats_report(runner, cause);
+        trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
+              runner->label, cause);
+        runner->news.status.may_repeat = true;
+        runner->warns_until_ms = 0;
         runner->hold[0] = '\0';
         return true;
     }

@@ -85,7 +85,8 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    int64_t checked_ms; /* the position at which check_finish() has found no mismatch */
+    int64_t checked_ms;  /* the position at which check_finish() has chosen no drain */
+    bool keeps_mismatch; /* one could not be drained, and is reported like rows that are left out */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */
@@ -119,6 +120,7 @@ struct migration {
     bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
     bool is_check;     /* it ends with check_finish() */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
+    uint32_t undrainable;   /* bits of the checked outputs whose drain would repeat records */
     uint32_t old_version;
     struct app_text old;
     struct plan_diff diff;
@@ -211,6 +213,9 @@ void run_snapshot(struct run *run);
 /* Whether a failure with this status may pass by itself. */
 bool run_is_transient(enum weir_status status);
 
+/* Callers leave a lasting error to the producer that opens the stream. */
+enum weir_status targets_look_up(const struct run *run, struct bytes target,
+                                 struct weir_error *error);
 /* False: an output stream is missing, or a lookup failed for now, with run.error. */
 bool targets_exist(struct run *run);
 /* For live_options.skipped_outputs: the missing streams that an update removes from this old version.
@@ -241,10 +246,14 @@ bool migration_is_sound(struct run *run);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
+/* After runner.transition is set: sets migration.undrainable. False: out of memory. */
+bool check_plan(struct run *run, struct handover_update update);
 /* Whether the migration must end with check_finish() before it writes a row. */
 bool check_is_due(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
+/* Before the snapshot: see mismatch_replace_kept(). */
+void check_kept_windows(struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
  * run.has_quiet_outputs. False: the run must end, with run.is_held. */
@@ -255,8 +264,6 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
-/* Logs the cause, and sets task_status.may_repeat. */
-void repeats_report(struct runner *runner, const char *cause);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

@@ -39,7 +39,7 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
         m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
         const struct handover_update update = migration_update(run, checkpoint->time_ms);
         if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0) ||
-            !handover_transition(&update, &run->runner->transition)) {
+            !handover_transition(&update, &run->runner->transition) || !check_plan(run, update)) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }

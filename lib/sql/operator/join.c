@@ -97,6 +97,9 @@ static void expire_row(struct join *join, unsigned side, const struct stored_row
     struct history *history = &join->histories[side];
     if (join->sides[side].keeps && stored->state == ROW_WAITING) {
         emit_alone(join, side, stored);
+    } else if (join->op.predecessor && join->sides[side].keeps &&
+               !was_closed(join, side, stored->time)) {
+        join_count_dropped(join, side, stored);
     }
     int64_t newest[2];
     spool_drop_found(&history->rows);
@@ -470,6 +473,8 @@ static void join_release(struct op *op)
     arena_release(&join->texts);
     map_release(&join->timers);
     free(join->batch_ends);
+    free(join->histories[0].dropped);
+    free(join->histories[1].dropped);
 }
 
 struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t key_count,

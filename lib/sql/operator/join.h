@@ -8,7 +8,8 @@
 struct history {
     struct spool rows; /* struct stored_row */
     int64_t end;       /* the last time at which the oldest row meets a partner; TIME_NEVER: none */
-    struct expiry expiry; /* of a side without a window */
+    struct expiry expiry;       /* of a side without a window */
+    struct row_counts *dropped; /* see join_count_dropped(); owned, and may be NULL */
 };
 
 struct join {
@@ -51,4 +52,6 @@ static inline struct stored_row found_row(const struct history *history)
     return stored;
 }
 
+/* For join_compare(): a rebuild drops a paired row that its predecessor's longer window still has. */
+void join_count_dropped(struct join *join, unsigned side, const struct stored_row *row);
 unsigned join_compare(struct op *op, struct op *old); /* see operator_kind */

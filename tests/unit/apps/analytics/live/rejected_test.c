@@ -191,3 +191,13 @@ TEST(records_that_all_versions_accept_count_once)
 {
     assert_int_equal(world_count_failures(is_exact, CHAINS), 0);
 }
+
+TEST(a_shorter_join_counts_the_pairs_that_it_has_dropped)
+{
+    assert_true(is_exact(102396, 3, true));
+}
+
+TEST(a_drained_session_stays_closed_in_a_branch_without_rows)
+{
+    assert_true(is_exact(104133, 3, true));
+}

@@ -185,7 +185,8 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     v->attempts += w->course.is_short;
     if (!w->course.is_short && !v->is_checked) {
         const struct row_errors errors = {left.count > 0, w->has_errors};
-        v->mismatched = mismatch_find(diff, transition->checks, transition->checked, errors);
+        v->mismatched =
+            mismatch_find(diff, transition->checks, transition->checked, errors).possible;
         v->is_checked = true;
     }
     if (is_done) {
