@@ -156,6 +156,49 @@ bool query_bind_order(struct query *query)
     return !query->select->order || query->select->within_ms == 0 || check_within(query);
 }
 
+/* What an expression over a SELECT's input would read from the rows that it projects. */
+enum reading { READS_SAME, READS_OTHER_VALUES, READS_NO_SUCH_COLUMN };
+
+static enum reading reading_of(const struct expression *e, struct expression *const *columns,
+                               size_t width)
+{
+    enum reading worst = READS_SAME;
+    if (!e->run && !e->own.cells && e->index >= COLUMN_FIRST) {
+        const struct expression *found = e->index < width ? columns[e->index] : NULL;
+        if (!found || found->type.kind != e->type.kind) {
+            return READS_NO_SUCH_COLUMN;
+        }
+        return !found->run && !found->own.cells && found->index == e->index ? READS_SAME
+                                                                            : READS_OTHER_VALUES;
+    }
+    for (size_t i = 0; e->run && i < e->argument_count; i++) {
+        enum reading own =
+            e->arguments[i] ? reading_of(e->arguments[i], columns, width) : READS_SAME;
+        worst = own > worst ? own : worst;
+    }
+    return worst;
+}
+
+/* Release 1.0 computed the first term again from the projected rows. That stays where it gives the same
+ * value, and under its rules wherever it gives a defined one. */
+static bool sort_reads_first_term(struct query *query, const struct terms *first,
+                                  struct expression *const *columns, size_t width)
+{
+    struct plan *plan = query->planner->plan;
+    bool is_unused =
+        query->select->within_ms > 0 || (first->kinds[0] == TERM_TIMED && !first->list[0]->run);
+    enum reading reading = is_unused ? READS_SAME : reading_of(first->list[0], columns, width);
+    if (reading != READS_OTHER_VALUES) {
+        return reading == READS_NO_SUCH_COLUMN;
+    }
+    if (plan->rules < SQL_RULES_3) {
+        plan->lacks_correction = true;
+        return false;
+    }
+    plan->corrected = query->select->order->value->place;
+    return true;
+}
+
 /* The terms are computed as further columns, behind those of the result. */
 static bool plan_order(struct query *query, struct expression **columns, struct type *types,
                        size_t width, size_t *out_count)
@@ -179,6 +222,9 @@ static bool plan_order(struct query *query, struct expression **columns, struct 
         }
         terms[count].value->line = order->value->place.line;
         terms[count].value->column = order->value->place.column;
+    }
+    if (sort_reads_first_term(query, first, columns, width + count)) {
+        first->list[0] = terms[0].value;
     }
     *out_count = count;
     struct op *op = sort_new(&planner->plan->arena, types, width, first, terms, count,
