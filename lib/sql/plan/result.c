@@ -46,6 +46,63 @@ const struct node *query_ordered_node(const struct query *query, const struct no
     return node;
 }
 
+/* As call_is_corrected(). */
+static bool order_is_corrected(const struct query *query)
+{
+    struct plan *plan = query->planner->plan;
+    if (plan->rules < SQL_RULES_3) {
+        plan->lacks_correction = true;
+        return false;
+    }
+    plan->corrected = query->select->order->value->place;
+    return true;
+}
+
+/* Whether the results of several windows may have the same value of this time. */
+static bool spans_windows(const struct query *query, const struct binder *rows,
+                          const struct node *node)
+{
+    static const char *const roundings[] = {"FLOOR", "CEIL", "CEILING",
+                                            "STEP",  "/",    "START OF QUARTER"};
+    const struct grouping *grouping = &query->grouping;
+    size_t timed = 0;
+    for (size_t i = 0; i < grouping->terms.count; i++) {
+        timed += grouping->terms.kinds[i] == TERM_TIMED;
+    }
+    for (; node; node = term_argument(node)) {
+        for (size_t i = 0; i < grouping->nodes.count; i++) {
+            if (node_same(rows, grouping->nodes.list[i], node)) {
+                return timed != 1 || query->select->stagger;
+            }
+        }
+        for (size_t i = 0; i < sizeof(roundings) / sizeof(roundings[0]); i++) {
+            if (is_call(node, roundings[i]) ||
+                (is_call(node, "CAST") && node->type.kind == TYPE_DATE)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* For results of windows that such a term sorts together: sets how it follows from their times. False: the
+ * results of each time are sorted by themselves. */
+static bool sorts_across_windows(struct query *query, const struct node *node, struct rising *out)
+{
+    const struct rising rising = rising_of(&query->binder, node);
+    if (rising.kind != TERM_TIMED || query->select->stagger || query->time_value) {
+        plan_warn(
+            query->planner->plan, node->place, "sort in an outer SELECT, by FLOOR(ROWTIME TO …)",
+            "this term does not follow the time of the results, so only results of the same time are sorted");
+        return false;
+    }
+    if (!order_is_corrected(query)) {
+        return false;
+    }
+    *out = rising;
+    return true;
+}
+
 /* Which rows are sorted together. */
 static bool first_term(struct query *query, const struct node *node, struct expression *value,
                        struct terms *out)
@@ -85,6 +142,10 @@ static bool first_term(struct query *query, const struct node *node, struct expr
     }
     out->keeps_time = kind == TERM_TIMED && (is_rowtime(&rows, node) || inner.is_time ||
                                              query->grouping.terms.count > 0 || query->window);
+    if (out->keeps_time && query->binder.grouping && spans_windows(query, &rows, node) &&
+        sorts_across_windows(query, node, &inner)) {
+        out->keeps_time = inner.is_time;
+    }
     out->includes_end = inner.lags;
     out->kinds[0] = out->keeps_time ? TERM_TIMED : kind;
     out->list[0] = value;
@@ -156,14 +217,15 @@ bool query_bind_order(struct query *query)
     return !query->select->order || query->select->within_ms == 0 || check_within(query);
 }
 
-/* What an expression over a SELECT's input would read from the rows that it projects. */
+/* What an expression over a SELECT's input would read from the rows that it projects. Only columns from
+ * the index `from` on count. */
 enum reading { READS_SAME, READS_OTHER_VALUES, READS_NO_SUCH_COLUMN };
 
 static enum reading reading_of(const struct expression *e, struct expression *const *columns,
-                               size_t width)
+                               size_t from, size_t width)
 {
     enum reading worst = READS_SAME;
-    if (!e->run && !e->own.cells && e->index >= COLUMN_FIRST) {
+    if (!e->run && !e->own.cells && e->index >= from) {
         const struct expression *found = e->index < width ? columns[e->index] : NULL;
         if (!found || found->type.kind != e->type.kind) {
             return READS_NO_SUCH_COLUMN;
@@ -173,7 +235,7 @@ static enum reading reading_of(const struct expression *e, struct expression *co
     }
     for (size_t i = 0; e->run && i < e->argument_count; i++) {
         enum reading own =
-            e->arguments[i] ? reading_of(e->arguments[i], columns, width) : READS_SAME;
+            e->arguments[i] ? reading_of(e->arguments[i], columns, from, width) : READS_SAME;
         worst = own > worst ? own : worst;
     }
     return worst;
@@ -184,19 +246,14 @@ static enum reading reading_of(const struct expression *e, struct expression *co
 static bool sort_reads_first_term(struct query *query, const struct terms *first,
                                   struct expression *const *columns, size_t width)
 {
-    struct plan *plan = query->planner->plan;
     bool is_unused =
         query->select->within_ms > 0 || (first->kinds[0] == TERM_TIMED && !first->list[0]->run);
-    enum reading reading = is_unused ? READS_SAME : reading_of(first->list[0], columns, width);
-    if (reading != READS_OTHER_VALUES) {
-        return reading == READS_NO_SUCH_COLUMN;
-    }
-    if (plan->rules < SQL_RULES_3) {
-        plan->lacks_correction = true;
-        return false;
-    }
-    plan->corrected = query->select->order->value->place;
-    return true;
+    size_t from =
+        first->kinds[0] == TERM_TIMED ? COLUMN_FIRST : 0; /* its probe reads the new time too */
+    enum reading reading =
+        is_unused ? READS_SAME : reading_of(first->list[0], columns, from, width);
+    return reading == READS_NO_SUCH_COLUMN ||
+           (reading == READS_OTHER_VALUES && order_is_corrected(query));
 }
 
 /* The terms are computed as further columns, behind those of the result. */

@@ -35,3 +35,35 @@ TEST(the_rules_of_1_0_keep_their_order_unless_it_was_undefined)
         replayed_with(&given, TABLE "SELECT v FROM e ORDER BY MONOTONIC(y), v", NULL, records),
         "2\n3\n1");
 }
+
+#define SPREAD \
+    RECORD(1, 3, "00:01") RECORD(2, 4, "00:22") RECORD(1, 2, "00:58") RECORD(2, 1, "01:03")
+#define SUMS TABLE "SELECT SUM(v) AS n FROM "
+#define STEP "INTERVAL '20' SECOND"
+
+TEST(a_coarser_term_sorts_the_results_of_several_windows)
+{
+    assert_has(replayed(SUMS "TABLE(TUMBLE(TABLE e, DESCRIPTOR(ts), " STEP
+                             ")) GROUP BY window_start, window_end"
+                             " ORDER BY FLOOR(window_start TO MINUTE), n",
+                        SPREAD),
+               "2\n3\n4\n1");
+    assert_has(replayed(SUMS "e GROUP BY FLOOR(ts TO MINUTE), STEP(ts BY " STEP
+                             ") ORDER BY FLOOR(ts TO MINUTE), n",
+                        SPREAD),
+               "2\n3\n4\n1");
+    assert_has(replayed(SUMS "TABLE(CUMULATE(TABLE e, DESCRIPTOR(ts), " STEP
+                             ", INTERVAL '1' MINUTE))"
+                             " GROUP BY window_start, window_end ORDER BY window_start, n DESC",
+                        SPREAD),
+               "9\n7\n3\n1");
+}
+
+TEST(the_first_term_may_read_a_key_that_the_select_replaces)
+{
+    assert_has(replayed(TABLE
+                        "SELECT v + 0 * COUNT(*) OVER (PARTITION BY x ROWS 1 PRECEDING) FROM e"
+                        " ORDER BY MONOTONIC(PARTITION_KEY), v",
+                        SPREAD),
+               "1\n2\n3\n4");
+}
