@@ -37,13 +37,18 @@ def test_an_output_that_moves_is_drained_into_its_former_stream(own_cluster):
     assert sum(app.sums() + app.sums("p")) == 5
 
 
-@pytest.mark.parametrize(("query", "old", "new", "is_reported"), [(SESSIONS, "BY k", "BY k, x", False), (STAGGERED, "(v)", "(v * w)", True)],
-                         ids=["keys", "error"])
-def test_nothing_is_drained_into_a_deleted_stream(own_cluster, query, old, new, is_reported):
+@pytest.mark.parametrize(("query", "old", "new"), [(SESSIONS, "BY k", "BY k, x"), (STAGGERED, "(v)", "(v * w)")], ids=["keys", "error"])
+def test_nothing_is_drained_into_a_deleted_stream(own_cluster, query, old, new):
     app = Application(own_cluster, WATERMARKED + output("s", query % "v"), row(1, k=2), bad(61), row(62), row(70, k=3))
     own_cluster.run("weirctl", "stream", "delete", "s")
     app.update(WATERMARKED + output("p", (query % "v").replace(old, new)), row(71, v=2), *END)
-    assert (app.sums("p"), bool(app.trouble())) == ([3], is_reported)
+    assert app.sums("p") == [3] and "may lack or repeat" in app.trouble()
+
+
+def test_sessions_that_move_and_change_their_keys_are_drained(own_cluster):
+    app = Application(own_cluster, WATERMARKED + output("s", SESSIONS % "v"), row(45), row(55, v=0), row(66, k=2))
+    app.update(WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v"), *END)
+    assert (app.sums(), app.sums("p")) == ([1], [])
 
 
 def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
@@ -83,6 +88,22 @@ def test_a_waiting_row_whose_partner_is_from_before_the_update_is_written(own_cl
     sql = WATERMARKED + output("s", OUTER_JOIN)
     app = Application(own_cluster, sql % 5, row(1), row(2, w=2), *(row(20, k=k) for k in range(2, 9)), tasks=tasks)
     app.update(sql % 0, *END)
+    assert app.sums() == [1]
+
+
+@pytest.mark.parametrize(("window", "bound"), [("", 1), ("", 4), (", STEP(j.ROWTIME BY INTERVAL '10' MINUTE)", 1)], ids=["total", "longer", "window"])
+def test_rebuilt_state_gets_the_unmatched_rows_of_a_join(own_cluster, window, bound):
+    sql = WATERMARKED + output("s", f"SELECT k, SUM(%s) AS n FROM ({OUTER_JOIN % 5}) AS j GROUP BY k{window}")
+    app = Application(own_cluster, sql % "v", row(1), row(200, v=2), row(210, k=3))
+    app.update(sql.replace("'1' MINUTE", f"'{bound}' MINUTE") % "v * v", *END)
+    assert app.sums()[-1] == 5
+
+
+def test_a_join_without_snapshots_keeps_its_waiting_row(own_cluster):
+    sql = TABLE + output("s", (OUTER_JOIN % 0).replace("w =", "x =").replace(".ts", ".ROWTIME").replace("'1' MINUTE", "'12' SECOND"))
+    app = Application(own_cluster, sql + STRICT, row(1, x=1), row(1, x=2, w="bad"))
+    app.update(sql + LENIENT, *END)
+    wait_for("the row", 20, app.sums)
     assert app.sums() == [1]
 
 

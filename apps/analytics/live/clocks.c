@@ -149,6 +149,11 @@ void clocks_advance(const struct plan *plan)
 {
     advance_linked(plan, true);
     advance_linked(plan, false);
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (plan->operators[i]->awaits_partners && plan->operators[i]->predecessor) {
+            join_meet_predecessor(plan->operators[i]);
+        }
+    }
 }
 
 /* Of the rows that the clock holds; TIME_NEVER: there are none. */

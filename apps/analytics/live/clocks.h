@@ -14,7 +14,7 @@ void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool f
  * may hold a window that they had closed. */
 void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain, bool lacks_rows);
 
-/* At the update: releases the rows that the clocks' predecessors had released. */
+/* At the update: releases the rows that the predecessors of clocks and joins had released. */
 void clocks_advance(const struct plan *plan);
 
 /* After that, if the old clocks may lack rows that an earlier rebuild could not read: the rebuilt ones

@@ -398,7 +398,8 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
             out->outputs[out->count++] =
                 (struct closed_output){.stream = stream, .until_ms = TIME_NEVER};
         }
-        if (p.is_same && ((drain->outputs >> i & 1) || (is_silent && p.a.has_row_driven))) {
+        bool may_tie = p.a.has_row_driven || (p.a.overtakes && p.timeline == TIMELINE_SAME);
+        if (p.is_same && ((drain->outputs >> i & 1) || (is_silent && may_tie))) {
             keep_marks(update, &p, i, &out->outputs[out->count - 1]);
         }
     }

@@ -117,8 +117,7 @@ static unsigned likeness(const struct checked_output *o, const struct op_diff *o
     const struct lineage *a = &o->diff->before.lineages[old->number];
     const struct lineage *b = &o->diff->after.lineages[own->op->number];
     if (o->before[old->number] == 0 || old->kind != own->op->kind || !depends_on_rows(old) ||
-        (own->other && own->other != old) ||
-        (o->check->has_moved && shape_is_session(old) && a->terms != b->terms)) {
+        (own->other && own->other != old)) {
         return 0;
     }
     return SAME_KIND | (operator_reach(old, 0) == operator_reach(own->op, 0) ? SAME_LENGTH : 0U) |

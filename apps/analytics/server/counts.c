@@ -210,7 +210,7 @@ const char *tally_left_out_warning(struct runner *runner)
     }
     return runner->left_out[0] != '\0'
                ? runner->left_out
-               : "the update has rebuilt state without earlier rows that fail in the new SQL; a worker's log has the cause";
+               : "the state that the update has rebuilt may lack or repeat earlier rows; a worker's log has the cause";
 }
 
 void tally_tend(struct run *run)

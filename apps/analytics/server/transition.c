@@ -74,6 +74,16 @@ static bool holds_results(const struct plan *plan)
     return holds;
 }
 
+/* Whether other rows would make it emit those that it holds at other times. */
+static bool depends_on_rows(const struct plan *plan)
+{
+    bool depends = false;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        depends |= plan->operators[i]->awaits_partners || plan->operators[i]->has_moving_ends;
+    }
+    return depends;
+}
+
 /* Whether the old version is yet to pass rows that it may have put beyond its checkpoint. A drain that has
  * begun fixes the position. */
 static bool must_catch_up(const struct runner *runner)
@@ -122,7 +132,7 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
     /* Else the new version would replay the records since the snapshot, and could fail on other ones. */
     const struct plan_diff *diff = &run->migration.diff;
     bool replays =
-        runner->transition.checked != 0 ||
+        runner->transition.checked != 0 || (diff->rebuilt > 0 && depends_on_rows(old->plan)) ||
         (diff->kept > 0 && (diff->rebuilt > 0 || inputs_differ(old->plan, run->text.plan)));
     if ((diff->dropped == 0 && !has_closed_results && !needs_snapshot && !replays) ||
         runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {

@@ -40,26 +40,30 @@ static int64_t grace_of(const struct join *join)
     return join->op.gets_stragglers ? longest_window(join) : 0;
 }
 
-static void emit_alone(struct join *join, unsigned side, const struct stored_row *stored)
-{
-    struct pairs *pairs = &join->pairs;
-    const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
-    put_stored(join, side, stored->row);
-    put_frame(pairs, stored->time + join->sides[side].extent_ms, key->cells[0], key->nulls[0]);
-    put_nulls(pairs, !side);
-    pairs->out->count = 1;
-    bool was_overdue = join->op.flow->is_overdue;
-    join->op.flow->is_overdue |= join->op.predecessor && join->sides[side].extent_ms != TIME_NEVER;
-    output_flush(&join->op, pairs->out);
-    join->op.flow->is_overdue = was_overdue;
-}
-
 /* Whether an earlier version had stopped waiting for the partners of a row of this time. */
 static bool was_closed(const struct join *join, unsigned side, int64_t time)
 {
     const struct join *old = (const struct join *)join->op.predecessor;
     return old && old->sides[side].extent_ms != TIME_NEVER &&
            time + old->sides[side].extent_ms < join->op.predecessor_ms;
+}
+
+static void emit_alone(struct join *join, unsigned side, const struct stored_row *stored)
+{
+    struct pairs *pairs = &join->pairs;
+    const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
+    bool is_closed = was_closed(join, side, stored->time);
+    int64_t end = stored->time + join->sides[side].extent_ms;
+    put_stored(join, side, stored->row);
+    put_frame(pairs, is_closed ? time_earlier(end, join->op.predecessor_ms) : end, key->cells[0],
+              key->nulls[0]);
+    put_nulls(pairs, !side);
+    pairs->out->count = 1;
+    bool was_overdue = join->op.flow->is_overdue;
+    join->op.flow->is_overdue |=
+        join->op.predecessor && !is_closed && join->sides[side].extent_ms != TIME_NEVER;
+    output_flush(&join->op, pairs->out);
+    join->op.flow->is_overdue = was_overdue;
 }
 
 static void set_timer(struct join *join, unsigned side, int64_t time, int64_t position)
@@ -280,8 +284,9 @@ static void join_row(struct join *join, unsigned side, const struct batch *batch
         distance = link_row(join, side, newest);
         is_matched = meet(join, side, batch, r, newest[!side]);
     }
-    is_matched |= (join->is_frozen && join->sides[side].extent_ms != TIME_NEVER) ||
-                  was_closed(join, side, batch_time(batch, r));
+    is_matched |= join->sides[side].extent_ms != TIME_NEVER
+                      ? join->is_frozen
+                      : was_closed(join, side, batch_time(batch, r));
     if (!is_matched) {
         set_timer(join, side, batch_time(batch, r), own->rows.end);
     }
@@ -342,21 +347,37 @@ static void join_finish(struct op *op)
     }
 }
 
-void join_freeze(struct op *op)
+/* Of all rows if it is frozen. Else of those that the predecessor has closed, which it emits. */
+static void end_waits(struct join *join)
 {
-    struct join *join = CONTAINER_OF(op, struct join, op);
-    join->is_frozen = true;
     for (unsigned side = 0; side < 2; side++) {
         struct spool *rows = &join->histories[side].rows;
         bool waits = join->sides[side].keeps && join->sides[side].extent_ms != TIME_NEVER;
         for (int64_t at = rows->first; waits && spool_read(rows, at);) {
             int64_t next = spool_after(rows, at);
-            if (found_row(&join->histories[side]).state == ROW_WAITING) {
+            const struct stored_row stored = found_row(&join->histories[side]);
+            if (stored.state == ROW_WAITING &&
+                (join->is_frozen || was_closed(join, side, stored.time))) {
+                if (!join->is_frozen) {
+                    emit_alone(join, side, &stored);
+                }
                 spool_patch(rows, at, bytes_of(&(uint8_t){ROW_MATCHED}, 1));
             }
             at = next;
         }
     }
+}
+
+void join_freeze(struct op *op)
+{
+    struct join *join = CONTAINER_OF(op, struct join, op);
+    join->is_frozen = true;
+    end_waits(join);
+}
+
+void join_meet_predecessor(struct op *op)
+{
+    end_waits(CONTAINER_OF(op, struct join, op));
 }
 
 static int64_t join_reach(struct op *op, int64_t time)

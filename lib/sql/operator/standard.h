@@ -42,6 +42,8 @@ void watermark_drain(struct op *op);
 /* Of a join of streams, until it is restored from a snapshot: time expires no row. Those that it has by then
  * still find partners, but are not emitted without one. */
 void join_freeze(struct op *op);
+/* At the end of a rebuild: emits the rows that wait only because the time bound has grown. */
+void join_meet_predecessor(struct op *op);
 
 /* When the row arrived that has waited longest; TIME_NEVER: none waits. */
 int64_t watermark_oldest_arrival(struct op *op);

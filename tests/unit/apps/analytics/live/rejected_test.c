@@ -201,3 +201,8 @@ TEST(a_drained_session_stays_closed_in_a_branch_without_rows)
 {
     assert_true(is_exact(104133, 3, true));
 }
+
+TEST(a_pair_of_the_old_version_hides_no_row_of_the_same_time)
+{
+    assert_true(is_exact(202239, 4, true));
+}
