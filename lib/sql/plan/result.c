@@ -90,6 +90,11 @@ static bool spans_windows(const struct query *query, const struct binder *rows,
 static bool sorts_across_windows(struct query *query, const struct node *node, struct rising *out)
 {
     const struct rising rising = rising_of(&query->binder, node);
+    const struct order *second = query->select->order->next;
+    if (second && !second->descending && rising.kind == TERM_TIMED && !query->select->stagger &&
+        rising_of(&query->binder, query->order_nodes[1]).is_time) {
+        return false; /* it orders them as they come, so they need not wait */
+    }
     if (rising.kind != TERM_TIMED || query->select->stagger || query->time_value) {
         plan_warn(
             query->planner->plan, node->place, "sort in an outer SELECT, by FLOOR(ROWTIME TO …)",

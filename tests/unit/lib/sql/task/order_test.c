@@ -67,3 +67,14 @@ TEST(the_first_term_may_read_a_key_that_the_select_replaces)
                         SPREAD),
                "1\n2\n3\n4");
 }
+
+TEST(results_do_not_wait_if_their_time_is_the_second_term)
+{
+    assert_has(
+        replayed(
+            TABLE
+            "SELECT ROWTIME FROM (SELECT SUM(v) AS n FROM TABLE(CUMULATE(TABLE e, DESCRIPTOR(ts), " STEP
+            ", INTERVAL '1' MINUTE)) GROUP BY window_start, window_end ORDER BY window_start, window_end)",
+            SPREAD),
+        "00:00:20");
+}
