@@ -210,7 +210,7 @@ const char *tally_left_out_warning(struct runner *runner)
     }
     return runner->left_out[0] != '\0'
                ? runner->left_out
-               : "the state that the update has rebuilt may lack or repeat earlier rows; a worker's log has the cause";
+               : "the update has rebuilt state without earlier rows that fail in the new SQL, or may have lost or repeated rows of open windows; a worker's log has the cause";
 }
 
 void tally_tend(struct run *run)
