@@ -108,6 +108,17 @@ static bool sorts_across_windows(struct query *query, const struct node *node, s
     return true;
 }
 
+/* Whether it is made of the input's ROWTIME, which the SELECT replaces by an unrelated time. */
+static bool reads_former_time(const struct query *query, const struct binder *rows,
+                              const struct node *node)
+{
+    while (term_argument(node)) {
+        node = term_argument(node);
+    }
+    return query->time_value && !query->binder.grouping && node->qualifier.size > 0 &&
+           is_rowtime(rows, node) && term_of(rows, query->time) != TERM_TIMED;
+}
+
 /* Which rows are sorted together. */
 static bool first_term(struct query *query, const struct node *node, struct expression *value,
                        struct terms *out)
@@ -130,6 +141,8 @@ static bool first_term(struct query *query, const struct node *node, struct expr
     if (kind == TERM_KEY) {
         inner = rising_of(&rows, node);
         kind = inner.kind;
+    } else if (reads_former_time(query, &rows, node) && order_is_corrected(query)) {
+        kind = TERM_RISING;
     }
     note_time_use(&rows, node);
     if (planner->is_standard && (kind == TERM_KEY || query->select->order->descending ||

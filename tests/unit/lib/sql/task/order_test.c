@@ -78,3 +78,13 @@ TEST(results_do_not_wait_if_their_time_is_the_second_term)
             SPREAD),
         "00:00:20");
 }
+
+TEST(the_first_term_may_read_a_time_that_the_select_replaces)
+{
+    assert_has(
+        replayed(
+            "CREATE TABLE e (v INT, ts TIMESTAMP(3)); SELECT v FROM (SELECT ts AS ROWTIME, v FROM e"
+            " ORDER BY FLOOR(e.ROWTIME TO MINUTE), v)",
+            SPREAD),
+        "1\n2\n3\n4");
+}
