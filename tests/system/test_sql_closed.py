@@ -423,6 +423,35 @@ def test_update_promises_no_drain_on_workers_of_1_0(bin_dir):
         assert describe(c)["version"] == 2
 
 
+def upgrade(c, bin_dir):
+    c.local("term", "analyst-1")
+    c.local("down")
+    c.bin = os.path.abspath(bin_dir)
+    c.local("up", "--bin", c.bin)
+    c.load_env()
+    wait_for("the snapshot of 1.0", 60, lambda: "restoring a snapshot" in c.log("analyst-1"))
+
+
+@pytest.mark.parametrize("columns", ["k, v", "v, k", "CAST(v AS BIGINT) AS v, k", "CAST(k AS DOUBLE) AS d, v"])
+def test_a_sort_of_1_0_keeps_its_rows(bin_dir, columns):
+    """That release has read the first term from the selected columns."""
+    sql = f"CREATE TABLE e (k INT, v INT); CREATE STREAM o WITH ('stream' = 'o') AS SELECT {columns} FROM e ORDER BY MONOTONIC(e.k), e.v;"
+    with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
+        def feed(*values):
+            c.run("weir", "put", "e", stdin=lines({"k": v // 10, "v": v} for v in values))
+
+        for name in "eo":
+            c.create(name, 1)
+        c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+        feed(11, 12, 21, 22)
+        wait_for("the first rows", 60, lambda: rows_of(c, "o"))
+        upgrade(c, bin_dir)
+        feed(23, 31)
+        wait_for("the held rows", 60, lambda: 23 in map(max, rows_of(c, "o")))
+        assert list(map(max, rows_of(c, "o"))) == [11, 12, 21, 22, 23]
+        assert "snapshot is lost" not in c.log("analyst-1")
+
+
 def test_an_open_session_of_1_0_loses_no_rows(bin_dir):
     """The new filter splits it."""
     sql = f"{TABLES}CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"
@@ -435,12 +464,7 @@ def test_an_open_session_of_1_0_loses_no_rows(bin_dir):
         c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
         feed((1, 0), (1, 100), (1, 101), (2, 115), (1, 120), (1, 140), (1, 141), (1, 142), (3, 155))
         wait_for("the closed sessions", 60, lambda: len(rows_of(c, "o")) == 2)
-        c.local("term", "analyst-1")
-        c.local("down")
-        c.bin = os.path.abspath(bin_dir)
-        c.local("up", "--bin", c.bin)
-        c.load_env()
-        wait_for("the snapshot of 1.0", 60, lambda: "restoring a snapshot" in c.log("analyst-1"))
+        upgrade(c, bin_dir)
         c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("v > 0", "w > 0"))
         wait_for("the migration", 60, lambda: "the update keeps" in c.log("analyst-1"))
         feed((4, 900))

@@ -44,13 +44,7 @@ struct expression *call_refuse(struct call *call, const char *hint, const char *
 
 bool call_is_corrected(const struct call *call)
 {
-    struct plan *plan = call->binder->planner->plan;
-    if (plan->rules < SQL_RULES_3) {
-        plan->lacks_correction = true;
-        return false;
-    }
-    plan->corrected = call->node->place;
-    return true;
+    return plan_corrects(call->binder->planner->plan, call->node->place);
 }
 
 /* All arguments; false: one had an error. */

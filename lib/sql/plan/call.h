@@ -45,8 +45,7 @@ bool call_check_format(struct call *call, enum time_dialect dialect);
 /* Warns if the first argument, which is taken as milliseconds since 1970, looks like seconds. */
 void call_check_milliseconds(struct call *call);
 
-/* For a call whose result was wrong in release 1.0: whether the plan's rules correct it. If so, the plan
- * keeps them. */
+/* plan_corrects() at the call. */
 bool call_is_corrected(const struct call *call);
 
 /* CREATE FUNCTION: its expression stands in place of the call. */

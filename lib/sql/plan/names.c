@@ -31,6 +31,16 @@ void plan_error(struct planner *planner, struct place place, const char *hint, c
     (void)add_once(planner->errors, place, hint, text);
 }
 
+bool plan_corrects(struct plan *plan, struct place place)
+{
+    if (plan->rules < SQL_RULES_3) {
+        plan->lacks_correction = true;
+        return false;
+    }
+    plan->corrected = place;
+    return true;
+}
+
 void plan_warn(struct plan *plan, struct place place, const char *hint, const char *format, ...)
 {
     char text[256] = "warning: ";

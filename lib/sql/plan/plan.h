@@ -91,7 +91,7 @@ struct plan {
     enum sql_rules rules;
     struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
-    struct place corrected;          /* likewise, a call whose result SQL_RULES_3 have changed */
+    struct place corrected;          /* likewise, a term whose result SQL_RULES_3 have changed */
     bool lacks_correction;           /* SQL_RULES_3 would correct its result, or reject it */
     bool has_star;                   /* a SELECT list has * */
     uint64_t steps;                  /* that planning has taken, also in trials */
@@ -145,6 +145,10 @@ void plan_free(struct plan *plan); /* NULL is fine */
 /* While it runs: whether the records that were read lack a column of a PRIMARY KEY. Only then it writes
  * a warning to `out`. */
 bool plan_lacks_key(const struct plan *plan, char *out, size_t size);
+
+/* For the planner, at a term whose result was wrong in release 1.0: whether the plan's rules correct it. If
+ * so, the plan keeps them. */
+bool plan_corrects(struct plan *plan, struct place place);
 
 /* For the planner: adds to the plan's warnings, unless the same place has this one already. The text
  * gets "warning: " in front. `hint` may be NULL. */

@@ -46,16 +46,9 @@ const struct node *query_ordered_node(const struct query *query, const struct no
     return node;
 }
 
-/* As call_is_corrected(). */
 static bool order_is_corrected(const struct query *query)
 {
-    struct plan *plan = query->planner->plan;
-    if (plan->rules < SQL_RULES_3) {
-        plan->lacks_correction = true;
-        return false;
-    }
-    plan->corrected = query->select->order->value->place;
-    return true;
+    return plan_corrects(query->planner->plan, query->select->order->value->place);
 }
 
 /* Whether the results of several windows may have the same value of this time. */
@@ -239,13 +232,19 @@ bool query_bind_order(struct query *query)
  * the index `from` on count. */
 enum reading { READS_SAME, READS_OTHER_VALUES, READS_NO_SUCH_COLUMN };
 
+static bool have_same_cells(struct type a, struct type b)
+{
+    return a.kind == b.kind || (type_is_integer(a) && type_is_integer(b)) ||
+           (type_is_text(a) && type_is_text(b));
+}
+
 static enum reading reading_of(const struct expression *e, struct expression *const *columns,
                                size_t from, size_t width)
 {
     enum reading worst = READS_SAME;
     if (!e->run && !e->own.cells && e->index >= from) {
         const struct expression *found = e->index < width ? columns[e->index] : NULL;
-        if (!found || found->type.kind != e->type.kind) {
+        if (!found || !have_same_cells(found->type, e->type)) {
             return READS_NO_SUCH_COLUMN;
         }
         return !found->run && !found->own.cells && found->index == e->index ? READS_SAME

@@ -31,6 +31,10 @@ TEST(the_rules_of_1_0_keep_their_order_unless_it_was_undefined)
     assert_has(
         replayed_with(&given, TABLE "SELECT v FROM e ORDER BY MONOTONIC(x), v", NULL, records),
         "3\n2\n1");
+    assert_has(replayed_with(&given,
+                             TABLE "SELECT CAST(v AS BIGINT) FROM e ORDER BY MONOTONIC(x), v", NULL,
+                             records),
+               "3\n2\n1");
     assert_has(
         replayed_with(&given, TABLE "SELECT v FROM e ORDER BY MONOTONIC(y), v", NULL, records),
         "2\n3\n1");
