@@ -2,6 +2,7 @@
 import os
 
 import pytest
+from test_sql_closed import describe, lose_snapshots
 from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, ROW_SESSIONS, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED,
                                     Application, bad, both_ways, output, row)
 
@@ -76,11 +77,60 @@ def test_a_stagger_window_that_such_a_record_opens_is_written_once(own_cluster, 
 
 
 @pytest.mark.parametrize(("old", "new"), [("SUM(v)", "SUM(1 / v)"), ("FROM f", "FROM f WHERE v > 0")], ids=["error", "filter"])
-def test_a_session_that_would_move_into_a_closed_window_is_written(own_cluster, old, new):
+@pytest.mark.parametrize("target", "sp")
+def test_a_session_that_would_move_into_a_closed_window_is_written(own_cluster, old, new, target):
     sql = WATERMARKED + output("s", OVER_SESSIONS % "v")
     app = Application(own_cluster, sql, row(10, k=2), row(45), row(55, v=0), row(80, k=2))
-    app.update(sql.replace(old, new), *END)
-    assert app.sums() == [1]
+    app.update(sql.replace(old, new).replace("'s'", f"'{target}'"), *END)
+    assert app.sums() + app.sums("p") == [1]
+
+
+@pytest.mark.parametrize(("old", "new"), [("> 5", "> 0"), ("w = 2", "w > 1")], ids=["condition", "filter"])
+def test_a_waiting_row_of_an_output_that_moves_is_written(own_cluster, old, new):
+    app = Application(own_cluster, WATERMARKED + output("s", OUTER_JOIN % 5), row(1), row(2, w=2), row(3, w=3, v=9), row(20, k=3))
+    app.update(WATERMARKED + output("s", OUTER_JOIN % 5).replace(old, new).replace("'s'", "'p'"), *END)
+    assert app.sums() + app.sums("p") == [1]
+
+
+def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
+    c, drained = own_cluster, output("u", RISING % "v")
+    app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
+    c.run("weirctl", "stream", "delete", "s")
+    c.local("term", "analyst-1")
+    sql = WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    c.local("start", "analyst-1")
+    wait_for("the drain", 90, lambda: "draining the old version" in c.log("analyst-1"))
+    for command in ("kill", "start"):
+        c.local(command, "analyst-1")
+    app.put(*END)
+    assert sum(app.sums("u")) == 3 and "open" in app.trouble()
+
+
+def test_a_rebuild_that_cannot_be_checked_is_reported(own_cluster):
+    """One of several compute tasks cannot recover the old version."""
+    join = "SELECT f.k FROM f LEFT JOIN u ON f.k = u.k AND u.v > %d AND u.ROWTIME BETWEEN f.ROWTIME AND f.ROWTIME + INTERVAL '9' MINUTE"
+    counts = "SELECT k, COUNT(*) AS n FROM {} AS t GROUP BY k, STEP(t.ROWTIME BY INTERVAL '9' MINUTE)"
+    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts.format(f"({join})")) + output("p", counts.format("f"))
+    app = Application(c, sql % 5, row(1), tasks="1+2")
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) >= 3)
+    app.put(*(row(2, k=k) for k in range(9)))
+    c.run("weirctl", "sql", "stop", "a")
+    wait_for("the stop", 60, lambda: describe(c)["state"] == "STOPPED")
+    lose_snapshots(c)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % 0)
+    c.local("start", "analyst-1")
+    c.run("weirctl", "sql", "start", "a")
+    app.put(*END)
+    wait_for("the report", 20, lambda: "open" in app.trouble())
+
+
+def test_an_output_that_moves_because_it_cannot_be_drained_does_not_wait(own_cluster):
+    sql = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
+    sql += output("s", "SELECT k, n FROM z") + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
+    app = Application(own_cluster, sql, row(62), row(70, k=3))
+    app.update(sql.replace("BY k,", "BY k, v,").replace("'s'", "'p'"), row(71), *END)
+    assert app.sums("p") == [2] and "may lack or repeat" in app.trouble()
 
 
 @pytest.mark.parametrize("tasks", ["1", "1+2"], ids=["one task", "by key"])

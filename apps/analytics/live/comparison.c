@@ -169,19 +169,35 @@ bool pair_continues_watermark(const struct comparison *c, const struct output_pa
     return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
 }
 
-size_t pair_replaced(const struct comparison *c, const struct output_pair *p)
+static bool writes_to(const struct plan *plan, struct bytes target)
+{
+    bool writes = false;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        writes |= bytes_equal(plan->outputs[i].target, target);
+    }
+    return writes;
+}
+
+size_t pair_replaced(const struct comparison *c, const struct output_pair *p,
+                     const struct plan_output *output)
 {
     const struct plan *old = c->before.plan, *plan = c->after.plan;
+    size_t found = p->old;
     for (size_t i = 0; p->old == SIZE_MAX && i < old->output_count; i++) {
         const struct shape a = shape_of(&c->before, &old->outputs[i]);
-        bool is_replaced = a.holders == p->b.holders && a.sources == p->b.sources &&
-                           a.clocks == p->b.clocks && a.gates == p->b.gates;
-        for (size_t k = 0; k < plan->output_count; k++) {
-            is_replaced &= !bytes_equal(plan->outputs[k].target, old->outputs[i].target);
+        if (writes_to(plan, old->outputs[i].target) || a.sources != p->b.sources ||
+            a.clocks != p->b.clocks) {
+            continue;
         }
-        if (is_replaced) {
+        bool has_name = bytes_equal(old->streams[old->outputs[i].stream].name,
+                                    plan->streams[output->stream].name);
+        /* The keys of a stagger window are part of `holders`. */
+        if (has_name && (a.holders == p->b.holders || (a.has_stagger && p->b.has_stagger))) {
             return i;
         }
+        if (found == SIZE_MAX && a.holders == p->b.holders && a.gates == p->b.gates) {
+            found = i;
+        }
     }
-    return p->old;
+    return found;
 }

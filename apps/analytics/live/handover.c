@@ -155,9 +155,11 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_mismatched = c->update->mismatched >> i & 1;
         bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
-        out->checks[i] = (struct output_check){.old = is_updating ? SIZE_MAX : pair_replaced(c, &p),
-                                               .has_moved = p.old == SIZE_MAX,
-                                               .rewinds = p.change.rewinds};
+        out->checks[i] = (struct output_check){
+            .old = is_updating ? SIZE_MAX : pair_replaced(c, &p, &plan->outputs[i]),
+            .has_moved = p.old == SIZE_MAX,
+            .rewinds = p.change.rewinds,
+            .follows_drain = c->update->follows_drain};
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = is_mismatched ? out->checks[i].old : p.old,

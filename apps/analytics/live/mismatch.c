@@ -91,7 +91,7 @@ static unsigned harmful_bits(const struct checked_output *o, const struct op_dif
         return 0;
     }
     if (o->check->has_moved) {
-        return MISMATCH_CLOSED;
+        return MISMATCH_CLOSED | MISMATCH_PAIRED | POSSIBLE;
     }
     if (!o->check->rewinds || moves_results(o, op)) {
         return KNOWN | POSSIBLE;
@@ -137,7 +137,8 @@ static unsigned best_likeness(const struct checked_output *o, const struct op_di
 }
 
 /* Returns the harmful bits. It must match all old operators that differ only in their values, or else one of
- * the most similar. Any two joins with other rows would match, so all of those count. */
+ * the most similar. Any two joins with other rows would match, so all of those count. So do the
+ * branches of a union that moves and changes its filters, since it does not rewind. */
 static unsigned check_operator(const struct checked_output *o, const struct op_diff *own,
                                struct row_errors errors)
 {
@@ -158,12 +159,12 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
             has_match |= bits == 0;
         }
     }
-    if (has_match && best != SAME_IN_ALL) {
+    if (has_match && best != SAME_IN_ALL && (!o->check->has_moved || (best & SAME_ROWS))) {
         found &= MISMATCH_PAIRED;
     }
     bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
-    return rows_may_differ && !o->check->has_moved && moves_results(o, own->op) ? found | POSSIBLE
-                                                                                : found;
+    bool is_hidden = moves_results(o, own->op) || (o->check->has_moved && o->check->follows_drain);
+    return rows_may_differ && is_hidden ? found | POSSIBLE : found;
 }
 
 /* Without `errors`, no state is compared, and each mismatch is possible. */

@@ -50,17 +50,19 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app)
 {
     const struct checkpoint *last = &app->tasks[0].status.checkpoint;
     int64_t from_ms = last->from_ms;
-    bool lacks_rows = last->lacks_rows;
+    bool lacks_rows = last->lacks_rows, keeps_mismatch = last->keeps_mismatch;
     for (uint32_t i = 1; i < app->layout.writers; i++) {
         const struct checkpoint *other = &app->tasks[i].status.checkpoint;
         last = other->time_ms < last->time_ms ? other : last;
         from_ms = other->from_ms < from_ms ? other->from_ms : from_ms;
         lacks_rows |= other->lacks_rows;
+        keeps_mismatch |= other->keeps_mismatch;
     }
     return (struct checkpoint){.time_ms = last->time_ms,
                                .from_ms = from_ms,
                                .text_sum = last->text_sum,
-                               .lacks_rows = lacks_rows};
+                               .lacks_rows = lacks_rows,
+                               .keeps_mismatch = keeps_mismatch};
 }
 
 static bool is_changing(const struct scheduled_app *app)
@@ -215,6 +217,8 @@ static bool switch_layout(struct scheduled_app *app)
                                  : last;
         if (app->next.version != app->layout.version) {
             status->checkpoint.mismatched = 0;
+            status->checkpoint.keeps_mismatch &=
+                status->checkpoint.text_sum == app->profile.text_sum;
         }
         status->time_ms = status->checkpoint.time_ms;
         status->interruptions = next_interruptions(app);

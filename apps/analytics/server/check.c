@@ -31,7 +31,8 @@ static struct row_errors errors_of(const struct run *run)
                                                 status->checkpoint.lacks_rows};
 }
 
-/* Clears the outputs that move from a deleted stream, where a drain would drop their rows. False: run.error. */
+/* Clears the outputs that move from a deleted stream, where a drain would drop their rows, and those that
+ * move because they cannot be drained. False: run.error. */
 static bool spare_moved(struct run *run, uint32_t *outputs)
 {
     for (size_t i = 0; i < run->text.plan->output_count; i++) {
@@ -46,7 +47,9 @@ static bool spare_moved(struct run *run, uint32_t *outputs)
             run->error = error;
             return false;
         }
-        *outputs &= ~((uint32_t)(status == WEIR_NOT_FOUND) << i);
+        if (status == WEIR_NOT_FOUND || (run->migration.undrainable >> i & 1)) {
+            *outputs &= ~(1U << i);
+        }
     }
     return true;
 }
@@ -72,7 +75,7 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    runner->keeps_mismatch = drained != found.possible;
+    checkpoint->keeps_mismatch = drained != found.possible;
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !run->migration.is_dry_run;
@@ -90,6 +93,7 @@ void check_kept_windows(struct run *run)
         mismatch_replace_kept(&m->diff, drain, false)) {
         return;
     }
-    run->runner->keeps_mismatch |= run_check_retained(run, &(struct weir_error){0}) != WEIR_OK ||
-                                   !mismatch_replace_kept(&m->diff, drain, true);
+    run->runner->news.status.checkpoint.keeps_mismatch |=
+        run_check_retained(run, &(struct weir_error){0}) != WEIR_OK ||
+        !mismatch_replace_kept(&m->diff, drain, true);
 }

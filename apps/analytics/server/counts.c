@@ -194,13 +194,18 @@ static void end_left_out(struct run *run)
     if (run->left_out.count > 0) {
         tally_report_left_out(run->runner, &run->left_out);
     }
-    if (run->runner->keeps_mismatch) {
-        (void)snprintf(
-            run->runner->left_out, sizeof(run->runner->left_out),
-            "windows that were open at the update may lack or repeat records: the versions may accept different rows, and no drain was possible");
-        start_warning(run->runner);
-    }
     run->left_out = (struct left_out){0};
+}
+
+static void report_mismatch(struct runner *runner)
+{
+    if (runner->news.status.checkpoint.keeps_mismatch) {
+        runner->news.status.checkpoint.keeps_mismatch = false;
+        (void)snprintf(
+            runner->left_out, sizeof(runner->left_out),
+            "windows that were open at the update may lack or repeat records: the versions may accept different rows, and no drain was possible");
+        start_warning(runner);
+    }
 }
 
 const char *tally_left_out_warning(struct runner *runner)
@@ -238,6 +243,9 @@ void tally_store(struct run *run, int64_t position_ms)
     add_drain_errors(run);
     if (run->left_out.until_ms != 0 && position_ms >= run->left_out.until_ms) {
         end_left_out(run);
+    }
+    if (run->left_out.until_ms == 0 && !run->migration.is_recovery) {
+        report_mismatch(run->runner);
     }
     if (run->course->options.sender) {
         run->last_error = sender_take_error(run->course->options.sender);

@@ -85,8 +85,7 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    int64_t checked_ms;  /* the position at which check_finish() has chosen no drain */
-    bool keeps_mismatch; /* one could not be drained, and is reported like rows that are left out */
+    int64_t checked_ms; /* the position at which check_finish() has chosen no drain */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */

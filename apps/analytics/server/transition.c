@@ -258,7 +258,7 @@ static bool drain_first(struct run *run)
 static bool end_old_version(struct run *run, bool rewinds, bool has_closed_results)
 {
     struct migration *m = &run->migration;
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
     const struct transition planned = *transition; /* either step may clear it */
@@ -270,6 +270,10 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
+    /* An output that cannot be checked may mismatch. */
+    checkpoint->keeps_mismatch |=
+        planned.checked != 0 && has_had_records(run->runner) &&
+        (transition->checked == 0 || checkpoint->snapshot_ms != checkpoint->time_ms);
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 || m->is_check ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));

@@ -57,6 +57,7 @@ struct text {
     size_t form;
     bool is_strict, has_more_keys, is_shorter;
     unsigned factor; /* another one rebuilds the state */
+    unsigned target; /* another one moves the output */
 };
 
 static bool fails_at(const struct text *t, enum site site)
@@ -89,13 +90,13 @@ static struct sql application_of(const struct text *t)
     const struct sql query = query_of(t);
     return sql_of("CREATE TABLE e (id STRING, k INT, d INT, w INT, x INT, ts TIMESTAMP(3)%s);"
                   "CREATE VIEW t AS SELECT %sid, k, d, x, %s AS v FROM e%s;"
-                  "CREATE STREAM o WITH ('stream' = 'o') AS %s;"
+                  "CREATE STREAM o WITH ('stream' = 'o%u') AS %s;"
                   "CREATE STREAM u WITH ('stream' = 'u') AS SELECT %s FROM e;",
                   t->clock == WATERMARK ? ", WATERMARK FOR ts AS ts - " SECONDS("5") : "",
                   t->clock == IN_ORDER || t->clock == SORTED ? "ts AS ROWTIME, " : "",
                   fails_at(t, VIEW) ? "0 / d" : "0 * d",
-                  t->clock == SORTED ? " ORDER BY ts WITHIN " SECONDS("5") : "", query.text,
-                  fails_at(t, INPUT) ? "w" : "k");
+                  t->clock == SORTED ? " ORDER BY ts WITHIN " SECONDS("5") : "", t->target,
+                  query.text, fails_at(t, INPUT) ? "w" : "k");
 }
 
 /* ---- chains ---- */
@@ -140,7 +141,8 @@ static void run_version(struct chain *c, const struct version *v)
     world_run(&c->world, v, c->count - 1);
 }
 
-static bool is_exact(uint64_t seed, size_t versions, bool reports)
+/* `moves`: each version writes to a new stream, which may repeat records of the former one. */
+static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
 {
     static struct chain c;
     struct world *w = &c.world;
@@ -158,12 +160,14 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
         t.is_strict = rng_once_in(&c.rng, 2);
         t.factor += !rng_once_in(&c.rng, 4);
         t.has_more_keys ^= rng_once_in(&c.rng, 5);
-        t.is_shorter |= rng_once_in(&c.rng, 6);
+        t.is_shorter |= rng_once_in(&c.rng, 6) && !moves;
+        t.target += moves;
+        memset(w->marks, 0, moves ? sizeof(w->marks) : 0);
         w->versions[i].sql = application_of(&t);
         if (i > 0) {
             world_update(w, &w->versions[i]);
             assert_true(w->versions[i].mismatched == 0 || c.has_bad_records || t.site == FILTER ||
-                        t.site == NOWHERE);
+                        t.site == NOWHERE || moves);
         }
         run_version(&c, &w->versions[i]);
     }
@@ -174,7 +178,7 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
     buf_release(&w->state);
     for (size_t id = c.count; id-- > 0;) {
         bool is_lost = c.is_good[id] && w->rows[id] == 0,
-             is_repeated = w->rows[id] > 1 && t.form != PAIRS;
+             is_repeated = w->rows[id] > 1 && t.form != PAIRS && !moves;
         lost += is_lost;
         repeated += is_repeated;
         first = is_lost || is_repeated ? id : first;
@@ -187,9 +191,29 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
     return lost + repeated == 0;
 }
 
+static bool is_exact(uint64_t seed, size_t versions, bool reports)
+{
+    return run_chain(seed, versions, reports, false);
+}
+
+static bool moves_without_loss(uint64_t seed, size_t versions, bool reports)
+{
+    return run_chain(seed, versions, reports, true);
+}
+
+TEST(an_output_that_moves_loses_no_record)
+{
+    assert_int_equal(world_count_failures(moves_without_loss, CHAINS), 0);
+}
+
 TEST(records_that_all_versions_accept_count_once)
 {
     assert_int_equal(world_count_failures(is_exact, CHAINS), 0);
+}
+
+TEST(an_output_that_moves_after_a_drain_keeps_its_sorted_rows)
+{
+    assert_true(moves_without_loss(2782, 4, true));
 }
 
 TEST(a_shorter_join_counts_the_pairs_that_it_has_dropped)
