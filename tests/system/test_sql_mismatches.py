@@ -16,6 +16,7 @@ STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k R
 OVER_SESSIONS = f"SELECT k, SUM(n) AS n FROM ({SESSIONS}) AS s GROUP BY k, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
 OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOIN (SELECT * FROM f WHERE w = 2) AS b
     ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
+SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
 BRANCHES = " UNION ALL ".join(ROW_MINUTES.replace("GROUP", f"WHERE k {sign} 1 GROUP") % "{0}" for sign in ["=", "<>"])
 
 
@@ -53,9 +54,8 @@ def test_sessions_that_move_and_change_their_keys_are_drained(own_cluster):
 
 
 def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
-    sql = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
     totals = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
-    sql += output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
+    sql = SHARED_SESSIONS + output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
     app = Application(own_cluster, sql, row(1), row(62), row(70, k=3))
     app.update(sql.replace("FROM f", "FROM f WHERE k <> 77"), row(71, v=2), *END)
     assert app.sums() == [1, 3] and "may lack or repeat" in app.trouble()
@@ -92,6 +92,25 @@ def test_a_waiting_row_of_an_output_that_moves_is_written(own_cluster, old, new)
     assert app.sums() + app.sums("p") == [1]
 
 
+@pytest.mark.parametrize("target", "uq")
+def test_the_drain_of_an_output_that_moves_leaves_other_windows_whole(own_cluster, target):
+    own_cluster.create("q", 1)
+    moving, other = WATERMARKED + output("s", OVER_SESSIONS % "v"), output("u", MINUTES % "v")
+    app = Application(own_cluster, moving + other, row(10), row(12), row(20, k=2))
+    app.update(moving.replace("'s'", "'p'").replace("FROM f", "FROM f WHERE w > 0") + other.replace("'u'", f"'{target}'"), row(30), *END)
+    assert (sum(app.sums() + app.sums("p")), app.sums(target)) == (3, [3])
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_an_output_that_moves_shares_the_drain_of_its_window(own_cluster, is_deleted):
+    sql = SHARED_SESSIONS + output("s", "SELECT k, n FROM z") + output("u", "SELECT k, n FROM z")
+    app = Application(own_cluster, sql, row(10), row(12), row(20, k=2))
+    if is_deleted:
+        own_cluster.run("weirctl", "stream", "delete", "u")
+    app.update(sql.replace("BY k,", "BY k, v,").replace("'u'", "'p'"), *END)
+    assert "may lack or repeat" in app.trouble() if is_deleted else app.sums("u") == [2]
+
+
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
     c, drained = own_cluster, output("u", RISING % "v")
     app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
@@ -126,8 +145,7 @@ def test_a_rebuild_that_cannot_be_checked_is_reported(own_cluster):
 
 
 def test_an_output_that_moves_because_it_cannot_be_drained_does_not_wait(own_cluster):
-    sql = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
-    sql += output("s", "SELECT k, n FROM z") + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
+    sql = SHARED_SESSIONS + output("s", "SELECT k, n FROM z") + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
     app = Application(own_cluster, sql, row(62), row(70, k=3))
     app.update(sql.replace("BY k,", "BY k, v,").replace("'s'", "'p'"), row(71), *END)
     assert app.sums("p") == [2] and "may lack or repeat" in app.trouble()

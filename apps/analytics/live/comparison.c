@@ -73,10 +73,10 @@ static bool has_new_keys(const struct comparison *c, const struct output_pair *p
     return difference != 0;
 }
 
-struct output_pair comparison_pair(const struct comparison *c, const struct plan_output *output)
+static struct output_pair pair_with(const struct comparison *c, const struct plan_output *output,
+                                    size_t old, bool is_same)
 {
-    struct output_pair p = {.b = shape_of(&c->after, output)};
-    p.old = find_before(c->update, output, &p.is_same);
+    struct output_pair p = {.b = shape_of(&c->after, output), .old = old, .is_same = is_same};
     if (p.old != SIZE_MAX) {
         p.a = shape_of(&c->before, &c->before.plan->outputs[p.old]);
         shape_align_keyed(&p.a, c->before.lineages, &p.b, c->after.lineages);
@@ -100,6 +100,13 @@ struct output_pair comparison_pair(const struct comparison *c, const struct plan
             c->before.lineages[x->number].terms == c->after.lineages[y->number].terms;
     }
     return p;
+}
+
+struct output_pair comparison_pair(const struct comparison *c, const struct plan_output *output)
+{
+    bool is_same;
+    size_t old = find_before(c->update, output, &is_same);
+    return pair_with(c, output, old, is_same);
 }
 
 bool pair_survives_fallback(const struct output_pair *p)
@@ -178,12 +185,12 @@ static bool writes_to(const struct plan *plan, struct bytes target)
     return writes;
 }
 
-size_t pair_replaced(const struct comparison *c, const struct output_pair *p,
-                     const struct plan_output *output)
+static size_t find_former(const struct comparison *c, const struct output_pair *p,
+                          const struct plan_output *output)
 {
     const struct plan *old = c->before.plan, *plan = c->after.plan;
-    size_t found = p->old;
-    for (size_t i = 0; p->old == SIZE_MAX && i < old->output_count; i++) {
+    size_t found = SIZE_MAX;
+    for (size_t i = 0; i < old->output_count; i++) {
         const struct shape a = shape_of(&c->before, &old->outputs[i]);
         if (writes_to(plan, old->outputs[i].target) || a.sources != p->b.sources ||
             a.clocks != p->b.clocks) {
@@ -200,4 +207,13 @@ size_t pair_replaced(const struct comparison *c, const struct output_pair *p,
         }
     }
     return found;
+}
+
+struct output_pair comparison_pair_moved(const struct comparison *c,
+                                         const struct plan_output *output)
+{
+    const struct output_pair p = comparison_pair(c, output);
+    return p.old != SIZE_MAX || c->after.plan->streams[output->stream].is_updating
+               ? p
+               : pair_with(c, output, find_former(c, &p, output), false);
 }

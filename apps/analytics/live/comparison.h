@@ -40,7 +40,7 @@ struct output_pair comparison_pair(const struct comparison *c, const struct plan
  * come again, and nothing else but rows that were late before. */
 bool pair_survives_fallback(const struct output_pair *p);
 bool pair_continues_watermark(const struct comparison *c, const struct output_pair *p);
-/* Its `old`, or else a removed output with the same windows, and the same name or filters: it has moved to
- * another stream. */
-size_t pair_replaced(const struct comparison *c, const struct output_pair *p,
-                     const struct plan_output *output);
+/* As comparison_pair(), but final results also pair with a removed output that has the same windows, and
+ * the same name or filters: they have moved to another stream. */
+struct output_pair comparison_pair_moved(const struct comparison *c,
+                                         const struct plan_output *output);

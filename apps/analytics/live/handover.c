@@ -137,6 +137,27 @@ static void route_drained_errors(const struct comparison *c, const struct error_
     }
 }
 
+/* An output that moves counts as new, unless the drain reaches it: its former stream then gets the rows. */
+static void plan_drain(const struct comparison *c, const struct plan_diff *diff,
+                       struct drain_output *outputs, struct drain *out)
+{
+    const struct plan *plan = c->update->after;
+    uint32_t paired = 0;
+    out->outputs = c->update->mismatched;
+    do {
+        paired |= out->outputs;
+        for (size_t i = 0; i < plan->output_count; i++) {
+            if ((paired >> i & 1) && outputs[i].old == SIZE_MAX) {
+                const struct output_pair p = comparison_pair_moved(c, &plan->outputs[i]);
+                outputs[i].old = p.old;
+                outputs[i].continues_watermark =
+                    pair_continues_watermark(c, &p) && !c->update->follows_drain;
+            }
+        }
+        drain_plan(diff, outputs, out);
+    } while (out->outputs & ~paired);
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -156,13 +177,13 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool is_mismatched = c->update->mismatched >> i & 1;
         bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
         out->checks[i] = (struct output_check){
-            .old = is_updating ? SIZE_MAX : pair_replaced(c, &p, &plan->outputs[i]),
+            .old = is_updating ? SIZE_MAX : comparison_pair_moved(c, &plan->outputs[i]).old,
             .has_moved = p.old == SIZE_MAX,
             .rewinds = p.change.rewinds,
             .follows_drain = c->update->follows_drain};
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
-            .old = is_mismatched ? out->checks[i].old : p.old,
+            .old = p.old,
             .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
             .continues_watermark = pair_continues_watermark(c, &p) && !c->update->follows_drain,
             .moves_results = moves_results,
@@ -190,7 +211,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
-        drain_plan(&diff, outputs, &out->drain);
+        plan_drain(c, &diff, outputs, &out->drain);
     }
     out->rewinds = (rewinding & ~out->drain.outputs) != 0;
     if (out->rewinds && !plan->has_state) {
@@ -211,7 +232,7 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
     static const char hint[] =
         "filters and joins that come after the SELECT that sets event time cannot move it";
     bool is_unbounded = p->timeline == TIMELINE_OTHER && p->change.rewinds && p->a.holds_open;
-    if (is_drained && p->old != SIZE_MAX) {
+    if (is_drained) {
         sql_error_add(
             warnings, place, p->change.has_new_front ? hint : NULL,
             "warning: the update drains this output: changed windows close early with the "
@@ -270,8 +291,9 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = comparison_pair(&c, &plan->outputs[i]);
         bool is_drained = transition->drain.outputs >> i & 1;
-        warn(&c, &p, is_drained, transition->repeating >> i & 1, plan->outputs[i].target_place,
-             warnings);
+        bool is_new = p.old == SIZE_MAX && transition->checks[i].old == SIZE_MAX;
+        warn(&c, &p, is_drained && !is_new, transition->repeating >> i & 1,
+             plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
@@ -337,16 +359,16 @@ static int64_t closed_until(const struct output_pair *p, int64_t last_ms)
     return time_before(last_ms, overlap_ms(p));
 }
 
-static struct closed_output close_drained(const struct comparison *c, const struct output_pair *p,
-                                          size_t output)
+static struct closed_output close_drained(const struct comparison *c, size_t output)
 {
     const struct handover_update *update = c->update;
+    const struct output_pair p = comparison_pair_moved(c, &update->after->outputs[output]);
     struct closed_output closed = {.stream = update->after->outputs[output].stream,
                                    .until_ms = TIME_NEVER,
                                    .is_drained = true};
-    if (pair_continues_watermark(c, p)) {
-        closed.clock = p->b.clock;
-        closed.clock_ms = link_predecessors(p, update->now_ms);
+    if (pair_continues_watermark(c, &p)) {
+        closed.clock = p.b.clock;
+        closed.clock_ms = link_predecessors(&p, update->now_ms);
     }
     return closed;
 }
@@ -377,7 +399,7 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
         /* It writes no row in another one's rewind. */
         bool is_silent = p.old != SIZE_MAX && !is_updating && !p.change.rewinds;
         if (drain->outputs >> i & 1) {
-            out->outputs[out->count++] = close_drained(&c, &p, i);
+            out->outputs[out->count++] = close_drained(&c, i);
         } else if (p.b.opener && c.may_skip) {
             p.b.opener->predecessor = p.a.opener;
             p.b.opener->predecessor_ms = update->now_ms;

@@ -49,6 +49,18 @@ bool targets_exist(struct run *run)
     return true;
 }
 
+/* Whether the drain has rows of a moved output for one of these outputs of the old plan. */
+static bool drops_moved_rows(const struct runner *runner, uint32_t skipped)
+{
+    const struct transition *transition = &runner->transition;
+    bool drops = false;
+    for (size_t i = 0; runner->drain_state == DRAIN_DUE && i < PLAN_INPUTS_MAX; i++) {
+        size_t old = transition->checks[i].old;
+        drops |= (transition->drain.outputs >> i & 1) && old != SIZE_MAX && (skipped >> old & 1);
+    }
+    return drops;
+}
+
 bool targets_to_skip(struct run *run, uint32_t *out)
 {
     const struct runner *runner = run->runner;
@@ -80,5 +92,6 @@ bool targets_to_skip(struct run *run, uint32_t *out)
         run->error = error;
         return false;
     }
+    run->runner->news.status.checkpoint.keeps_mismatch |= drops_moved_rows(runner, *out);
     return true;
 }

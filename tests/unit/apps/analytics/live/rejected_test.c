@@ -58,6 +58,7 @@ struct text {
     bool is_strict, has_more_keys, is_shorter;
     unsigned factor; /* another one rebuilds the state */
     unsigned target; /* another one moves the output */
+    bool is_shared;  /* with an output that does not move */
 };
 
 static bool fails_at(const struct text *t, enum site site)
@@ -85,18 +86,29 @@ static struct sql query_of(const struct text *t)
     return sql;
 }
 
-static struct sql application_of(const struct text *t)
+static struct sql outputs_of(const struct text *t)
 {
     const struct sql query = query_of(t);
+    if (!t->is_shared) {
+        return sql_of("CREATE STREAM o WITH ('stream' = 'o%u') AS %s;", t->target, query.text);
+    }
+    return sql_of("CREATE TABLE z (n BIGINT, id STRING); INSERT INTO z %s;"
+                  "CREATE STREAM o WITH ('stream' = 'o%u') AS SELECT n, id FROM z;"
+                  "CREATE STREAM c WITH ('stream' = 'c') AS SELECT n FROM z;",
+                  query.text, t->target);
+}
+
+static struct sql application_of(const struct text *t)
+{
+    const struct sql outputs = outputs_of(t);
     return sql_of("CREATE TABLE e (id STRING, k INT, d INT, w INT, x INT, ts TIMESTAMP(3)%s);"
-                  "CREATE VIEW t AS SELECT %sid, k, d, x, %s AS v FROM e%s;"
-                  "CREATE STREAM o WITH ('stream' = 'o%u') AS %s;"
+                  "CREATE VIEW t AS SELECT %sid, k, d, x, %s AS v FROM e%s; %s"
                   "CREATE STREAM u WITH ('stream' = 'u') AS SELECT %s FROM e;",
                   t->clock == WATERMARK ? ", WATERMARK FOR ts AS ts - " SECONDS("5") : "",
                   t->clock == IN_ORDER || t->clock == SORTED ? "ts AS ROWTIME, " : "",
                   fails_at(t, VIEW) ? "0 / d" : "0 * d",
-                  t->clock == SORTED ? " ORDER BY ts WITHIN " SECONDS("5") : "", t->target,
-                  query.text, fails_at(t, INPUT) ? "w" : "k");
+                  t->clock == SORTED ? " ORDER BY ts WITHIN " SECONDS("5") : "", outputs.text,
+                  fails_at(t, INPUT) ? "w" : "k");
 }
 
 /* ---- chains ---- */
@@ -148,7 +160,8 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
     struct world *w = &c.world;
     struct text t = {.clock = (enum clock)(seed % CLOCKS),
                      .site = (enum site)(seed / CLOCKS % SITES),
-                     .form = seed / CLOCKS / SITES % FORMS};
+                     .form = seed / CLOCKS / SITES % FORMS,
+                     .is_shared = moves && seed % 3 == 0};
     size_t lost = 0, repeated = 0, first = 0;
     memset(&c, 0, sizeof(c));
     rng_init(&c.rng, seed);
