@@ -111,6 +111,24 @@ def test_an_output_that_moves_shares_the_drain_of_its_window(own_cluster, is_del
     assert "may lack or repeat" in app.trouble() if is_deleted else app.sums("u") == [2]
 
 
+@pytest.mark.parametrize(("old", "new"), [("'5'", "'1'"), ("'12'", "'13'")], ids=["delay", "gap"])
+def test_an_output_that_moves_with_other_windows_shares_their_drain_or_warns(own_cluster, old, new):
+    other = output("s", "SELECT k, n FROM z")
+    sql = SHARED_SESSIONS + other + output("u", "SELECT k, n FROM z")
+    app = Application(own_cluster, sql, row(10), row(12), row(20, k=2))
+    sql = sql.replace("BY k,", "BY k, v,").replace("'u'", "'p'").replace(old, new)
+    assert "neither stream" in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql.replace(other, "")).stderr
+    app.update(sql, *END)
+    assert app.sums("u") == [2]
+
+
+def test_an_output_that_starts_anew_is_reported(own_cluster):
+    sql = WATERMARKED + output("s", MINUTES % "v")
+    app = Application(own_cluster, sql, row(1), row(40, v=2))
+    app.update(sql.replace("'s'", "'p'").replace("'1' MINUTE", "'10' SECOND"), *END)
+    assert app.sums("p") == [2] and "may lack or repeat" in app.trouble()
+
+
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
     c, drained = own_cluster, output("u", RISING % "v")
     app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))

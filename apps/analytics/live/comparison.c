@@ -185,25 +185,35 @@ static bool writes_to(const struct plan *plan, struct bytes target)
     return writes;
 }
 
+static bool hold_rows_alike(const struct shape *a, const struct shape *b)
+{
+    /* The keys of a stagger window are part of `holders`. */
+    return a->sources == b->sources && a->clocks == b->clocks &&
+           (a->holders == b->holders || (a->has_stagger && b->has_stagger));
+}
+
+bool pair_keeps_windows(const struct comparison *c, const struct output_pair *p, size_t old)
+{
+    const struct shape a = shape_of(&c->before, &c->before.plan->outputs[old]);
+    return hold_rows_alike(&a, &p->b);
+}
+
 static size_t find_former(const struct comparison *c, const struct output_pair *p,
                           const struct plan_output *output)
 {
     const struct plan *old = c->before.plan, *plan = c->after.plan;
     size_t found = SIZE_MAX;
+    unsigned best = 0;
     for (size_t i = 0; i < old->output_count; i++) {
+        const struct plan_stream *stream = &old->streams[old->outputs[i].stream];
         const struct shape a = shape_of(&c->before, &old->outputs[i]);
-        if (writes_to(plan, old->outputs[i].target) || a.sources != p->b.sources ||
-            a.clocks != p->b.clocks) {
-            continue;
-        }
-        bool has_name = bytes_equal(old->streams[old->outputs[i].stream].name,
-                                    plan->streams[output->stream].name);
-        /* The keys of a stagger window are part of `holders`. */
-        if (has_name && (a.holders == p->b.holders || (a.has_stagger && p->b.has_stagger))) {
-            return i;
-        }
-        if (found == SIZE_MAX && a.holders == p->b.holders && a.gates == p->b.gates) {
+        bool has_name = bytes_equal(stream->name, plan->streams[output->stream].name);
+        bool is_alike = hold_rows_alike(&a, &p->b) &&
+                        (has_name || (a.holders == p->b.holders && a.gates == p->b.gates));
+        unsigned rank = 2U * is_alike + (has_name && !stream->is_updating);
+        if (rank > best && !writes_to(plan, old->outputs[i].target)) {
             found = i;
+            best = rank;
         }
     }
     return found;

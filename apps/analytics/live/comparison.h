@@ -40,7 +40,9 @@ struct output_pair comparison_pair(const struct comparison *c, const struct plan
  * come again, and nothing else but rows that were late before. */
 bool pair_survives_fallback(const struct output_pair *p);
 bool pair_continues_watermark(const struct comparison *c, const struct output_pair *p);
-/* As comparison_pair(), but final results also pair with a removed output that has the same windows, and
- * the same name or filters: they have moved to another stream. */
+/* Whether the new output has the windows and event time of this one of the old plan. */
+bool pair_keeps_windows(const struct comparison *c, const struct output_pair *p, size_t old);
+/* As comparison_pair(), but final results also pair with a removed output that has the same name, or the
+ * same windows and filters: they have moved to another stream. */
 struct output_pair comparison_pair_moved(const struct comparison *c,
                                          const struct plan_output *output);

@@ -137,6 +137,19 @@ static void route_drained_errors(const struct comparison *c, const struct error_
     }
 }
 
+static struct output_check check_of(const struct comparison *c, const struct output_pair *p,
+                                    const struct plan_output *output)
+{
+    bool is_updating = c->update->after->streams[output->stream].is_updating;
+    size_t old = is_updating ? SIZE_MAX : comparison_pair_moved(c, output).old;
+    bool has_moved = p->old == SIZE_MAX && old != SIZE_MAX;
+    return (struct output_check){.old = old,
+                                 .has_moved = has_moved,
+                                 .starts_anew = has_moved && !pair_keeps_windows(c, p, old),
+                                 .rewinds = p->change.rewinds,
+                                 .follows_drain = c->update->follows_drain};
+}
+
 /* An output that moves counts as new, unless the drain reaches it: its former stream then gets the rows. */
 static void plan_drain(const struct comparison *c, const struct plan_diff *diff,
                        struct drain_output *outputs, struct drain *out)
@@ -158,6 +171,19 @@ static void plan_drain(const struct comparison *c, const struct plan_diff *diff,
     } while (out->outputs & ~paired);
 }
 
+static uint32_t find_dropping(const struct comparison *c, const struct transition *transition)
+{
+    uint32_t outputs = 0;
+    for (size_t i = 0; i < c->update->after->output_count; i++) {
+        const struct output_check *check = &transition->checks[i];
+        if (check->starts_anew) {
+            const struct shape old = shape_of(&c->before, &c->update->before->outputs[check->old]);
+            outputs |= (uint32_t)(old.windows > 0 || old.holds_open) << i;
+        }
+    }
+    return outputs & ~transition->drain.outputs;
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -176,11 +202,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_mismatched = c->update->mismatched >> i & 1;
         bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
-        out->checks[i] = (struct output_check){
-            .old = is_updating ? SIZE_MAX : comparison_pair_moved(c, &plan->outputs[i]).old,
-            .has_moved = p.old == SIZE_MAX,
-            .rewinds = p.change.rewinds,
-            .follows_drain = c->update->follows_drain};
+        out->checks[i] = check_of(c, &p, &plan->outputs[i]);
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = p.old,
@@ -221,6 +243,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);
     }
+    out->dropping = find_dropping(c, out);
     out->checked = is_traced ? mismatch_outputs(&diff, out->checks) & ~out->drain.outputs : 0;
     arena_release(&diff.arena);
     return is_traced;
@@ -291,9 +314,15 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = comparison_pair(&c, &plan->outputs[i]);
         bool is_drained = transition->drain.outputs >> i & 1;
-        bool is_new = p.old == SIZE_MAX && transition->checks[i].old == SIZE_MAX;
+        bool is_new = p.old == SIZE_MAX && !transition->checks[i].has_moved;
         warn(&c, &p, is_drained && !is_new, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
+        if (transition->dropping >> i & 1) {
+            sql_error_add(
+                warnings, plan->outputs[i].target_place,
+                "to keep them, change the stream in an update of its own",
+                "warning: this output changes both its stream and its windows or event time, so it starts anew; records of its open windows may be in neither stream");
+        }
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);

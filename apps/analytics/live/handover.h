@@ -31,12 +31,13 @@ struct handover_update {
 struct transition {
     /* Bits of the outputs that may repeat records without the old version's snapshot at the update. */
     uint32_t needs_snapshot;
-    bool rewinds;          /* an output that is not drained needs the time of handover_position() */
-    bool reroutes;         /* rows move between windows or outputs, even if all state is kept */
-    bool changes_marks;    /* an output gains or loses state: by shard, it changes its identity */
-    uint32_t repeating;    /* bits of the outputs that may have a record in both versions */
-    uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
-    uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
+    bool rewinds;        /* an output that is not drained needs the time of handover_position() */
+    bool reroutes;       /* rows move between windows or outputs, even if all state is kept */
+    bool changes_marks;  /* an output gains or loses state: by shard, it changes its identity */
+    uint32_t repeating;  /* bits of the outputs that may have a record in both versions */
+    uint32_t rejecting;  /* bits of the outputs whose buffered rows may be late without a drain */
+    uint32_t dropping;   /* bits of the outputs that move and start anew, without their held rows */
+    uint32_t unwindowed; /* bits of the outputs that get the records of their former windows */
     struct error_outputs { /* bits of the outputs that read the error stream */
         uint32_t all;
         uint32_t existing; /* they did so in the old version too */

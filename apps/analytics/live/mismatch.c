@@ -175,7 +175,7 @@ static struct mismatches find_outputs(const struct plan_diff *diff,
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     struct mismatches found = {0};
     for (size_t i = 0; i < plan->output_count; i++) {
-        if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX) {
+        if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX || checks[i].starts_anew) {
             continue;
         }
         struct checked_output o = {.diff = diff, .check = &checks[i]};

@@ -94,8 +94,7 @@ struct checkpoint {
     /* No entry's effect depends on these, since release 1.0 lacks them: */
     uint16_t mismatched; /* as in handover_update, so that every worker drains the same outputs */
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
-    bool
-        keeps_mismatch; /* the update must yet report one that it could not drain, or not rule out */
+    bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
 };
 
 /* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,

@@ -75,7 +75,7 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = drained != found.possible;
+    checkpoint->keeps_mismatch = drained != found.possible || runner->transition.dropping != 0;
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !run->migration.is_dry_run;

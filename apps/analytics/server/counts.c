@@ -203,7 +203,7 @@ static void report_mismatch(struct runner *runner)
         runner->news.status.checkpoint.keeps_mismatch = false;
         (void)snprintf(
             runner->left_out, sizeof(runner->left_out),
-            "windows that were open at the update may lack or repeat records: the versions may accept different rows, and no drain was possible");
+            "windows that were open at the update may lack or repeat records: the versions may hold different rows, and no drain was possible");
         start_warning(runner);
     }
 }

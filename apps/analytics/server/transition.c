@@ -270,10 +270,10 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
-    /* An output that cannot be checked may mismatch. */
+    bool lacks_check = planned.checked != 0 &&
+                       (transition->checked == 0 || checkpoint->snapshot_ms != checkpoint->time_ms);
     checkpoint->keeps_mismatch |=
-        planned.checked != 0 && has_had_records(run->runner) &&
-        (transition->checked == 0 || checkpoint->snapshot_ms != checkpoint->time_ms);
+        (lacks_check || planned.dropping != 0) && has_had_records(run->runner);
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 || m->is_check ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));
