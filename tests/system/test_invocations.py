@@ -228,9 +228,10 @@ def test_a_declined_message_does_not_block_its_fifo_group(admin, new_flow):
 
 @pytest.mark.parametrize("status", [500, 502, 503])
 def test_bad_messages_hold_up_no_good_one(new_flow, status):
-    flows = [new_flow(kind, lambda texts, _: status if "bad" in texts else 200).start().send(*["bad"] * 40, "good") for kind in ("topic", "queue")]
+    flows = [new_flow(kind, lambda texts, _: status if "bad" in texts else 200).start().send("first") for kind in ("topic", "queue")]
     for flow in flows:
-        flow.wait("good")
+        flow.wait("first")  # until the worker knows this test's target, every message meets an outage
+        flow.send(*["bad"] * 40, "good").wait("good")
 
 
 def test_dead_letters_count_as_rejected(cluster, new_flow):

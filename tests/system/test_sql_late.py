@@ -10,7 +10,7 @@ import subprocess
 import time
 
 import pytest
-from harness.base import wait_until
+from harness.base import CommandFailed, wait_until
 
 pytestmark = pytest.mark.cluster(analysts=1)
 main = pytest.mark.main
@@ -293,7 +293,10 @@ def test_a_sorted_file_gives_the_same_rows_in_any_shards_and_tasks(cluster, tmp_
 
     def blocks():
         names = [s["name"] for s in cluster.json("weirctl", "stream", "list", "--all")["streams"] if s["name"].startswith("_weir_sql_rows")]
-        ends = [shard["end"] for name in names for shard in cluster.shards(name)]
+        try:
+            ends = [shard["end"] for name in names for shard in cluster.shards(name)]
+        except CommandFailed:  # the stream of a former layout was just deleted
+            return float("nan")
         return float("nan") if None in ends else sum(ends)  # a new shard has no leader yet
 
     def is_resting():
