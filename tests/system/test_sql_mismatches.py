@@ -39,18 +39,11 @@ def test_an_output_that_moves_is_drained_into_its_former_stream(own_cluster):
     assert sum(app.sums() + app.sums("p")) == 5
 
 
-@pytest.mark.parametrize(("query", "old", "new"), [(SESSIONS, "BY k", "BY k, x"), (STAGGERED, "(v)", "(v * w)")], ids=["keys", "error"])
-def test_nothing_is_drained_into_a_deleted_stream(own_cluster, query, old, new):
-    app = Application(own_cluster, WATERMARKED + output("s", query % "v"), row(1, k=2), bad(61), row(62), row(70, k=3))
+def test_a_mismatch_is_not_drained_into_a_deleted_stream(own_cluster):
+    app = Application(own_cluster, WATERMARKED + output("s", STAGGERED % "v") + STRICT, row(1, v=0, w="bad"), row(20), row(31, k=2))
     own_cluster.run("weirctl", "stream", "delete", "s")
-    app.update(WATERMARKED + output("p", (query % "v").replace(old, new)), row(71, v=2), *END)
-    assert app.sums("p") == [3] and "may lack or repeat" in app.trouble()
-
-
-def test_sessions_that_move_and_change_their_keys_are_drained(own_cluster):
-    app = Application(own_cluster, WATERMARKED + output("s", SESSIONS % "v"), row(45), row(55, v=0), row(66, k=2))
-    app.update(WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v"), *END)
-    assert (app.sums(), app.sums("p")) == ([1], [])
+    app.update(WATERMARKED + output("s", STAGGERED % "v * v").replace("'s'", "'p'") + LENIENT, row(60, v=2), *END)
+    assert app.sums("p")[-1] == 4 and "may lack or repeat" in app.trouble()
 
 
 def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
@@ -101,40 +94,12 @@ def test_the_drain_of_an_output_that_moves_leaves_other_windows_whole(own_cluste
     assert (sum(app.sums() + app.sums("p")), app.sums(target)) == (3, [3])
 
 
-@pytest.mark.parametrize("is_deleted", [False, True])
-def test_an_output_that_moves_shares_the_drain_of_its_window(own_cluster, is_deleted):
-    sql = SHARED_SESSIONS + output("s", "SELECT k, n FROM z") + output("u", "SELECT k, n FROM z")
-    app = Application(own_cluster, sql, row(10), row(12), row(20, k=2))
-    if is_deleted:
-        own_cluster.run("weirctl", "stream", "delete", "u")
-    app.update(sql.replace("BY k,", "BY k, v,").replace("'u'", "'p'"), *END)
-    assert "may lack or repeat" in app.trouble() if is_deleted else app.sums("u") == [2]
-
-
-@pytest.mark.parametrize(("old", "new"), [("'5'", "'1'"), ("'12'", "'13'")], ids=["delay", "gap"])
-def test_an_output_that_moves_with_other_windows_shares_their_drain_or_warns(own_cluster, old, new):
-    other = output("s", "SELECT k, n FROM z")
-    sql = SHARED_SESSIONS + other + output("u", "SELECT k, n FROM z")
-    app = Application(own_cluster, sql, row(10), row(12), row(20, k=2))
-    sql = sql.replace("BY k,", "BY k, v,").replace("'u'", "'p'").replace(old, new)
-    assert "neither stream" in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql.replace(other, "")).stderr
-    app.update(sql, *END)
-    assert app.sums("u") == [2]
-
-
-def test_an_output_that_starts_anew_is_reported(own_cluster):
-    sql = WATERMARKED + output("s", MINUTES % "v")
-    app = Application(own_cluster, sql, row(1), row(40, v=2))
-    app.update(sql.replace("'s'", "'p'").replace("'1' MINUTE", "'10' SECOND"), *END)
-    assert app.sums("p") == [2] and "may lack or repeat" in app.trouble()
-
-
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
     c, drained = own_cluster, output("u", RISING % "v")
-    app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
+    app = Application(c, WATERMARKED + output("s", OVER_SESSIONS % "v") + drained, {"k": "bad"}, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
     c.run("weirctl", "stream", "delete", "s")
     c.local("term", "analyst-1")
-    sql = WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
+    sql = WATERMARKED + output("s", OVER_SESSIONS % "v * v").replace("'s'", "'p'") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
     c.local("start", "analyst-1")
     wait_for("the drain", 90, lambda: "draining the old version" in c.log("analyst-1"))
@@ -160,13 +125,6 @@ def test_a_rebuild_that_cannot_be_checked_is_reported(own_cluster):
     c.run("weirctl", "sql", "start", "a")
     app.put(*END)
     wait_for("the report", 20, lambda: "open" in app.trouble())
-
-
-def test_an_output_that_moves_because_it_cannot_be_drained_does_not_wait(own_cluster):
-    sql = SHARED_SESSIONS + output("s", "SELECT k, n FROM z") + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
-    app = Application(own_cluster, sql, row(62), row(70, k=3))
-    app.update(sql.replace("BY k,", "BY k, v,").replace("'s'", "'p'"), row(71), *END)
-    assert app.sums("p") == [2] and "may lack or repeat" in app.trouble()
 
 
 @pytest.mark.parametrize("tasks", ["1", "1+2"], ids=["one task", "by key"])

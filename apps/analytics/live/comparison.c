@@ -2,23 +2,6 @@
 
 #include "lib/sql/operator/lineage.h"
 
-/* The old output that has the identity of this one, or else its target. SIZE_MAX: there is none. */
-static size_t find_before(const struct handover_update *update, const struct plan_output *output,
-                          bool *out_is_same)
-{
-    const struct plan *before = update->before;
-    size_t found = SIZE_MAX;
-    *out_is_same = false;
-    for (size_t i = 0; i < before->output_count && !*out_is_same; i++) {
-        if (bytes_equal(before->outputs[i].target, output->target)) {
-            found = i;
-            *out_is_same = bytes_equal(before->streams[before->outputs[i].stream].name,
-                                       update->after->streams[output->stream].name);
-        }
-    }
-    return found;
-}
-
 /* Of a side of the watermark: its input and event time. 0: it is a table, or there is no such side. */
 static uint64_t source_hash(const struct shape_side *side, const struct op *watermark, unsigned i)
 {
@@ -73,10 +56,12 @@ static bool has_new_keys(const struct comparison *c, const struct output_pair *p
     return difference != 0;
 }
 
-static struct output_pair pair_with(const struct comparison *c, const struct plan_output *output,
-                                    size_t old, bool is_same)
+struct output_pair comparison_pair(const struct comparison *c, size_t output)
 {
-    struct output_pair p = {.b = shape_of(&c->after, output), .old = old, .is_same = is_same};
+    struct output_pair p = {.old = c->pairing.old[output],
+                            .is_same = c->pairing.same >> output & 1,
+                            .has_moved = c->pairing.moved >> output & 1,
+                            .b = shape_of(&c->after, &c->after.plan->outputs[output])};
     if (p.old != SIZE_MAX) {
         p.a = shape_of(&c->before, &c->before.plan->outputs[p.old]);
         shape_align_keyed(&p.a, c->before.lineages, &p.b, c->after.lineages);
@@ -100,13 +85,6 @@ static struct output_pair pair_with(const struct comparison *c, const struct pla
             c->before.lineages[x->number].terms == c->after.lineages[y->number].terms;
     }
     return p;
-}
-
-struct output_pair comparison_pair(const struct comparison *c, const struct plan_output *output)
-{
-    bool is_same;
-    size_t old = find_before(c->update, output, &is_same);
-    return pair_with(c, output, old, is_same);
 }
 
 bool pair_survives_fallback(const struct output_pair *p)
@@ -155,11 +133,15 @@ bool comparison_init(struct comparison *c, const struct handover_update *update,
     struct plan_diff diff = comparison_diff(c);
     bool is_traced = plan_diff(&diff, false);
     *arena = diff.arena;
+    if (!is_traced) {
+        return false;
+    }
     c->before.lineages = diff.before.lineages;
     c->after.lineages = diff.after.lineages;
+    c->pairing = pairing_find(&c->before, &c->after);
     const struct op *old_openers[PLAN_INPUTS_MAX], *new_openers[PLAN_INPUTS_MAX];
-    for (size_t i = 0; is_traced && i < update->after->output_count; i++) {
-        const struct output_pair p = comparison_pair(c, &update->after->outputs[i]);
+    for (size_t i = 0; i < update->after->output_count; i++) {
+        const struct output_pair p = comparison_pair(c, i);
         c->may_fall_back &= p.timeline != TIMELINE_WIDER || pair_survives_fallback(&p);
         c->may_skip &= !p.b.opener || can_skip(c, &p);
         old_openers[i] = p.a.opener;
@@ -168,62 +150,10 @@ bool comparison_init(struct comparison *c, const struct handover_update *update,
             c->may_skip &= new_openers[k] != p.b.opener || old_openers[k] == p.a.opener;
         }
     }
-    return is_traced;
+    return true;
 }
 
 bool pair_continues_watermark(const struct comparison *c, const struct output_pair *p)
 {
     return p->has_watermark && compare_watermarks(c, p) != TIMELINE_OTHER;
-}
-
-static bool writes_to(const struct plan *plan, struct bytes target)
-{
-    bool writes = false;
-    for (size_t i = 0; i < plan->output_count; i++) {
-        writes |= bytes_equal(plan->outputs[i].target, target);
-    }
-    return writes;
-}
-
-static bool hold_rows_alike(const struct shape *a, const struct shape *b)
-{
-    /* The keys of a stagger window are part of `holders`. */
-    return a->sources == b->sources && a->clocks == b->clocks &&
-           (a->holders == b->holders || (a->has_stagger && b->has_stagger));
-}
-
-bool pair_keeps_windows(const struct comparison *c, const struct output_pair *p, size_t old)
-{
-    const struct shape a = shape_of(&c->before, &c->before.plan->outputs[old]);
-    return hold_rows_alike(&a, &p->b);
-}
-
-static size_t find_former(const struct comparison *c, const struct output_pair *p,
-                          const struct plan_output *output)
-{
-    const struct plan *old = c->before.plan, *plan = c->after.plan;
-    size_t found = SIZE_MAX;
-    unsigned best = 0;
-    for (size_t i = 0; i < old->output_count; i++) {
-        const struct plan_stream *stream = &old->streams[old->outputs[i].stream];
-        const struct shape a = shape_of(&c->before, &old->outputs[i]);
-        bool has_name = bytes_equal(stream->name, plan->streams[output->stream].name);
-        bool is_alike = hold_rows_alike(&a, &p->b) &&
-                        (has_name || (a.holders == p->b.holders && a.gates == p->b.gates));
-        unsigned rank = 2U * is_alike + (has_name && !stream->is_updating);
-        if (rank > best && !writes_to(plan, old->outputs[i].target)) {
-            found = i;
-            best = rank;
-        }
-    }
-    return found;
-}
-
-struct output_pair comparison_pair_moved(const struct comparison *c,
-                                         const struct plan_output *output)
-{
-    const struct output_pair p = comparison_pair(c, output);
-    return p.old != SIZE_MAX || c->after.plan->streams[output->stream].is_updating
-               ? p
-               : pair_with(c, output, find_former(c, &p, output), false);
 }

@@ -7,6 +7,7 @@
 struct comparison {
     const struct handover_update *update;
     struct shape_side before, after;
+    struct pairing pairing;
     bool has_new_mapping;
     bool may_fall_back; /* the watermark, for an added input: see pair_survives_fallback() */
     bool
@@ -20,8 +21,8 @@ enum timeline {
 };
 
 struct output_pair {
-    size_t old; /* the old output with its identity, or else its target; SIZE_MAX: none */
-    bool is_same;
+    size_t old; /* as in struct pairing */
+    bool is_same, has_moved;
     struct shape a, b;
     struct shape_change change;
     enum timeline timeline;
@@ -34,15 +35,9 @@ struct output_pair {
 bool comparison_init(struct comparison *c, const struct handover_update *update,
                      struct arena *arena);
 struct plan_diff comparison_diff(const struct comparison *c); /* ready for plan_diff() */
-struct output_pair comparison_pair(const struct comparison *c, const struct plan_output *output);
+struct output_pair comparison_pair(const struct comparison *c, size_t output);
 
 /* An added input may set the watermark back. The marks of unchanged windows then hide the results that
  * come again, and nothing else but rows that were late before. */
 bool pair_survives_fallback(const struct output_pair *p);
 bool pair_continues_watermark(const struct comparison *c, const struct output_pair *p);
-/* Whether the new output has the windows and event time of this one of the old plan. */
-bool pair_keeps_windows(const struct comparison *c, const struct output_pair *p, size_t old);
-/* As comparison_pair(), but final results also pair with a removed output that has the same name, or the
- * same windows and filters: they have moved to another stream. */
-struct output_pair comparison_pair_moved(const struct comparison *c,
-                                         const struct plan_output *output);

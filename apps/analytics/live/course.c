@@ -55,7 +55,8 @@ static void unmark_closed_rows(struct course *course, size_t stream, size_t coun
 {
     const struct closed_results *closed = &course->closed;
     for (size_t i = 0; i < closed->count && !closed->is_passed; i++) {
-        if (course->options.plan->flow.is_overdue && !closed->outputs[i].is_drained) {
+        if (closed->outputs[i].writes_all ||
+            (course->options.plan->flow.is_overdue && !closed->outputs[i].is_drained)) {
             continue;
         }
         for (size_t row = 0; closed->outputs[i].stream == stream && row < count &&

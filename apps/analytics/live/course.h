@@ -50,6 +50,7 @@ struct closed_results {
         bool regroups;         /* its windows change, and then: */
         int64_t held_after_ms; /* only later rows have records that the old version still holds */
         bool is_drained;       /* all its rows before the update are left out */
+        bool writes_all;       /* none is, since `until_ms` is not exact */
         bool keeps_marks;      /* its next rows follow the last mark of `old_stream` */
         size_t old_stream;
     } outputs[PLAN_INPUTS_MAX];

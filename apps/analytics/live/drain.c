@@ -334,16 +334,18 @@ static bool shares_target(const struct plan *plan, struct bytes target)
     return count > 1;
 }
 
-bool drain_inherit_skips(struct plan *old, struct plan *plan)
+bool drain_inherit_skips(struct plan *old, struct plan *plan, const struct pairing *pairing)
 {
     struct skip_walk walk = {.is_exact = true};
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
         const struct plan_stream *stream = &plan->streams[output->stream];
+        const struct bytes former =
+            pairing->moved >> i & 1 ? old->outputs[pairing->old[i]].target : output->target;
         shape_mark_feeders(plan, output, (uint16_t)(1U << i), walk.feeds);
         walk.is_output[stream->op->number] = true;
-        walk.drained_ms[i] = stream->is_updating ? 0 : skipped_until(old, output->target);
-        if (walk.drained_ms[i] != 0 && shares_target(old, output->target)) {
+        walk.drained_ms[i] = stream->is_updating ? 0 : skipped_until(old, former);
+        if (walk.drained_ms[i] != 0 && shares_target(old, former)) {
             walk.drained_ms[i] = 0;
             walk.is_exact = false;
         }
@@ -369,7 +371,7 @@ static uint64_t kept_holders(const struct diff_side *side, const struct plan_out
     return sum;
 }
 
-bool drain_finds_rerouting(const struct plan_diff *diff)
+bool drain_finds_rerouting(const struct plan_diff *diff, const struct pairing *pairing)
 {
     const struct plan *old = diff->before.plan, *plan = diff->after.plan;
     for (size_t i = 0; i < plan->output_count; i++) {
@@ -377,7 +379,8 @@ bool drain_finds_rerouting(const struct plan_diff *diff)
         uint64_t holders = kept_holders(&diff->after, output);
         bool existed = false, is_same = false;
         for (size_t k = 0; k < old->output_count; k++) {
-            if (bytes_equal(old->outputs[k].target, output->target)) {
+            if (pairing->moved >> i & 1 ? k == pairing->old[i]
+                                        : bytes_equal(old->outputs[k].target, output->target)) {
                 existed = true;
                 is_same |= kept_holders(&diff->before, &old->outputs[k]) == holders;
             }
@@ -407,6 +410,16 @@ bool drain_errors_reach_kept_state(const struct plan_diff *diff)
         reach |= marks[i] && op_diff_continues(&diff->after.operators[i]);
     }
     return reach;
+}
+
+void drain_isolate(struct plan_diff *diff, const struct drain *drain)
+{
+    for (size_t i = 0; i < diff->after.plan->output_count; i++) {
+        if (drain->cancelled >> i & 1) {
+            diff->streams[diff->after.plan->outputs[i].stream] = SIZE_MAX;
+        }
+    }
+    plan_diff_isolate(diff);
 }
 
 static bool is_closed_by_time(const struct op *op)

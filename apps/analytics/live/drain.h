@@ -2,6 +2,7 @@
  * version emits what its changed operators hold, and the new version's start empty. Pure. */
 #pragma once
 
+#include "apps/analytics/live/pairing.h"
 #include "lib/sql/plan/diff.h"
 #include "lib/sql/task/task.h"
 
@@ -18,6 +19,7 @@ struct drain_output {
 struct drain {
     uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
+    uint32_t cancelled;   /* in place of `outputs`: they rewind, and leave no result out */
     bool defers_errors;   /* state must get them, so the new version emits them */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
@@ -31,14 +33,17 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
 
 /* Passes op.drained_ms from the restored `old` plan to the operators that now feed the same outputs.
  * False: other state needs those rows, so an output may get them again. */
-bool drain_inherit_skips(struct plan *old, struct plan *plan);
+bool drain_inherit_skips(struct plan *old, struct plan *plan, const struct pairing *pairing);
 
 /* Whether an existing output gains or loses an operator that holds results and keeps its state, as when
  * two outputs swap their windows. Running results do not count: they are written again. */
-bool drain_finds_rerouting(const struct plan_diff *diff);
+bool drain_finds_rerouting(const struct plan_diff *diff, const struct pairing *pairing);
 
 /* Whether the rows of the error stream reach an operator that keeps its state. */
 bool drain_errors_reach_kept_state(const struct plan_diff *diff);
+
+/* As plan_diff_isolate(), but outputs whose drain is cancelled get their rows even from state that is kept. */
+void drain_isolate(struct plan_diff *diff, const struct drain *drain);
 
 /* Whether a drain can close or empty the operator. */
 bool drain_applies_to(const struct op *op);

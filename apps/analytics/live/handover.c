@@ -137,53 +137,6 @@ static void route_drained_errors(const struct comparison *c, const struct error_
     }
 }
 
-static struct output_check check_of(const struct comparison *c, const struct output_pair *p,
-                                    const struct plan_output *output)
-{
-    bool is_updating = c->update->after->streams[output->stream].is_updating;
-    size_t old = is_updating ? SIZE_MAX : comparison_pair_moved(c, output).old;
-    bool has_moved = p->old == SIZE_MAX && old != SIZE_MAX;
-    return (struct output_check){.old = old,
-                                 .has_moved = has_moved,
-                                 .starts_anew = has_moved && !pair_keeps_windows(c, p, old),
-                                 .rewinds = p->change.rewinds,
-                                 .follows_drain = c->update->follows_drain};
-}
-
-/* An output that moves counts as new, unless the drain reaches it: its former stream then gets the rows. */
-static void plan_drain(const struct comparison *c, const struct plan_diff *diff,
-                       struct drain_output *outputs, struct drain *out)
-{
-    const struct plan *plan = c->update->after;
-    uint32_t paired = 0;
-    out->outputs = c->update->mismatched;
-    do {
-        paired |= out->outputs;
-        for (size_t i = 0; i < plan->output_count; i++) {
-            if ((paired >> i & 1) && outputs[i].old == SIZE_MAX) {
-                const struct output_pair p = comparison_pair_moved(c, &plan->outputs[i]);
-                outputs[i].old = p.old;
-                outputs[i].continues_watermark =
-                    pair_continues_watermark(c, &p) && !c->update->follows_drain;
-            }
-        }
-        drain_plan(diff, outputs, out);
-    } while (out->outputs & ~paired);
-}
-
-static uint32_t find_dropping(const struct comparison *c, const struct transition *transition)
-{
-    uint32_t outputs = 0;
-    for (size_t i = 0; i < c->update->after->output_count; i++) {
-        const struct output_check *check = &transition->checks[i];
-        if (check->starts_anew) {
-            const struct shape old = shape_of(&c->before, &c->update->before->outputs[check->old]);
-            outputs |= (uint32_t)(old.windows > 0 || old.holds_open) << i;
-        }
-    }
-    return outputs & ~transition->drain.outputs;
-}
-
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -191,10 +144,11 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     struct plan_diff diff = comparison_diff(c);
     uint32_t rewinding = 0, unmarked = 0, existing = 0, plain = 0, errors = 0;
     bool is_traced = plan_diff(&diff, true), may_reject = false;
-    *out = (struct transition){.reroutes = is_traced && drain_finds_rerouting(&diff)};
+    *out = (struct transition){.pairing = c->pairing,
+                               .reroutes = is_traced && drain_finds_rerouting(&diff, &c->pairing)};
     bool changes_state = diff.dropped + diff.rebuilt > 0 || out->reroutes;
     for (size_t i = 0; is_traced && i < plan->output_count; i++) {
-        const struct output_pair p = comparison_pair(c, &plan->outputs[i]);
+        const struct output_pair p = comparison_pair(c, i);
         bool is_updating = plan->streams[plan->outputs[i].stream].is_updating;
         bool moves_results = !is_updating && shape_moves_results(&p.a, &p.b);
         bool overlaps = old->has_state ? may_repeat(c, &p) : p.old != SIZE_MAX && p.b.delays_rows;
@@ -202,7 +156,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_mismatched = c->update->mismatched >> i & 1;
         bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
-        out->checks[i] = check_of(c, &p, &plan->outputs[i]);
+        out->checks[i] = (struct output_check){is_updating ? SIZE_MAX : p.old, p.change.rewinds};
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
         outputs[i] = (struct drain_output){
             .old = p.old,
@@ -233,18 +187,20 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     out->needs_snapshot |= out->needs_snapshot != 0 || (may_reject && changes_state) ? errors : 0;
     out->needs_snapshot |= rewinding != 0 && changes_state ? unmarked : 0;
     if (out->needs_snapshot && c->update->has_snapshots) {
-        plan_drain(c, &diff, outputs, &out->drain);
+        drain_plan(&diff, outputs, &out->drain);
     }
     out->rewinds = (rewinding & ~out->drain.outputs) != 0;
     if (out->rewinds && !plan->has_state) {
         out->drain = (struct drain){0};
     }
-    out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
+    /* The overlap of an output that moves is in two streams, so neither has a record twice. */
+    out->repeating =
+        (out->repeating & ~out->drain.outputs) | (out->drain.overlapping & ~c->pairing.moved);
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);
     }
-    out->dropping = find_dropping(c, out);
-    out->checked = is_traced ? mismatch_outputs(&diff, out->checks) & ~out->drain.outputs : 0;
+    out->checkable = is_traced ? mismatch_outputs(&diff, out->checks) : 0;
+    out->checked = out->checkable & ~out->drain.outputs;
     arena_release(&diff.arena);
     return is_traced;
 }
@@ -258,8 +214,9 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
     if (is_drained) {
         sql_error_add(
             warnings, place, p->change.has_new_front ? hint : NULL,
-            "warning: the update drains this output: changed windows close early with the "
+            "warning: the update drains this output%s: changed windows close early with the "
             "records that they have, %s",
+            p->has_moved ? " into its former stream" : "",
             repeats ? "but those in shared or kept state may be in rows of both versions"
                     : "and the new ones start empty");
     } else if (repeats || (may_repeat(c, p) && !is_exact(c, p))) {
@@ -312,17 +269,11 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        const struct output_pair p = comparison_pair(&c, &plan->outputs[i]);
+        const struct output_pair p = comparison_pair(&c, i);
         bool is_drained = transition->drain.outputs >> i & 1;
-        bool is_new = p.old == SIZE_MAX && !transition->checks[i].has_moved;
-        warn(&c, &p, is_drained && !is_new, transition->repeating >> i & 1,
+        warn(&c, &p, is_drained && p.old != SIZE_MAX,
+             (transition->repeating | transition->drain.overlapping) >> i & 1,
              plan->outputs[i].target_place, warnings);
-        if (transition->dropping >> i & 1) {
-            sql_error_add(
-                warnings, plan->outputs[i].target_place,
-                "to keep them, change the stream in an update of its own",
-                "warning: this output changes both its stream and its windows or event time, so it starts anew; records of its open windows may be in neither stream");
-        }
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
@@ -354,6 +305,16 @@ bool handover_transition(const struct handover_update *update, struct transition
     AUTO(arena_release) struct arena arena = {0};
     struct comparison c;
     return comparison_init(&c, update, &arena) && find_transition(&c, out);
+}
+
+bool handover_cancel_drain(struct transition *transition)
+{
+    uint32_t cancelled = 0, checkable = transition->checkable;
+    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        cancelled |= transition->drain.outputs & (uint32_t)transition->checks[i].rewinds << i;
+    }
+    *transition = (struct transition){.pairing = transition->pairing, .drain.cancelled = cancelled};
+    return (checkable & ~cancelled) != 0;
 }
 
 /* Returns the time that the old clock had reached. */
@@ -391,7 +352,7 @@ static int64_t closed_until(const struct output_pair *p, int64_t last_ms)
 static struct closed_output close_drained(const struct comparison *c, size_t output)
 {
     const struct handover_update *update = c->update;
-    const struct output_pair p = comparison_pair_moved(c, &update->after->outputs[output]);
+    const struct output_pair p = comparison_pair(c, output);
     struct closed_output closed = {.stream = update->after->outputs[output].stream,
                                    .until_ms = TIME_NEVER,
                                    .is_drained = true};
@@ -423,7 +384,7 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
     }
     for (size_t i = 0; i < update->after->output_count; i++) {
         size_t stream = update->after->outputs[i].stream;
-        const struct output_pair p = comparison_pair(&c, &update->after->outputs[i]);
+        const struct output_pair p = comparison_pair(&c, i);
         bool is_updating = update->after->streams[stream].is_updating;
         /* It writes no row in another one's rewind. */
         bool is_silent = p.old != SIZE_MAX && !is_updating && !p.change.rewinds;
@@ -445,6 +406,7 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
                                 : closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms),
+                .writes_all = drain->cancelled >> i & 1,
                 .regroups = p.a.holders != p.b.holders,
                 .held_after_ms = time_before(shape_open_since(&p.a), overlap_ms(&p))};
         } else if (is_silent) {

@@ -29,15 +29,15 @@ struct handover_update {
 
 /* How a worker avoids repeated records. */
 struct transition {
+    struct pairing pairing;
     /* Bits of the outputs that may repeat records without the old version's snapshot at the update. */
     uint32_t needs_snapshot;
-    bool rewinds;        /* an output that is not drained needs the time of handover_position() */
-    bool reroutes;       /* rows move between windows or outputs, even if all state is kept */
-    bool changes_marks;  /* an output gains or loses state: by shard, it changes its identity */
-    uint32_t repeating;  /* bits of the outputs that may have a record in both versions */
-    uint32_t rejecting;  /* bits of the outputs whose buffered rows may be late without a drain */
-    uint32_t dropping;   /* bits of the outputs that move and start anew, without their held rows */
-    uint32_t unwindowed; /* bits of the outputs that get the records of their former windows */
+    bool rewinds;          /* an output that is not drained needs the time of handover_position() */
+    bool reroutes;         /* rows move between windows or outputs, even if all state is kept */
+    bool changes_marks;    /* an output gains or loses state: by shard, it changes its identity */
+    uint32_t repeating;    /* bits of the outputs that may have a record in both versions */
+    uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
+    uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
     struct error_outputs { /* bits of the outputs that read the error stream */
         uint32_t all;
         uint32_t existing; /* they did so in the old version too */
@@ -46,11 +46,15 @@ struct transition {
     } errors;
     struct drain drain;
     uint32_t checked; /* bits of the outputs for which only mismatch_find() can rule out a drain */
+    uint32_t checkable; /* the same, with those that are drained anyway */
     struct output_check checks[PLAN_INPUTS_MAX];
 };
 
 /* False: out of memory. */
 bool handover_transition(const struct handover_update *update, struct transition *out);
+
+/* For a worker that cannot or need not drain. Returns whether a mismatch could then go unnoticed. */
+bool handover_cancel_drain(struct transition *transition);
 
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.
  * What is drained or may come twice is added to `warnings`. Sets `transition` as above.

@@ -90,9 +90,6 @@ static unsigned harmful_bits(const struct checked_output *o, const struct op_dif
         (own->other && !followers_of(o->diff, op, o->after).rebuilds_holder)) {
         return 0;
     }
-    if (o->check->has_moved) {
-        return MISMATCH_CLOSED | MISMATCH_PAIRED | POSSIBLE;
-    }
     if (!o->check->rewinds || moves_results(o, op)) {
         return KNOWN | POSSIBLE;
     }
@@ -137,8 +134,7 @@ static unsigned best_likeness(const struct checked_output *o, const struct op_di
 }
 
 /* Returns the harmful bits. It must match all old operators that differ only in their values, or else one of
- * the most similar. Any two joins with other rows would match, so all of those count. So do the
- * branches of a union that moves and changes its filters, since it does not rewind. */
+ * the most similar. Any two joins with other rows would match, so all of those count. */
 static unsigned check_operator(const struct checked_output *o, const struct op_diff *own,
                                struct row_errors errors)
 {
@@ -159,12 +155,11 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
             has_match |= bits == 0;
         }
     }
-    if (has_match && best != SAME_IN_ALL && (!o->check->has_moved || (best & SAME_ROWS))) {
+    if (has_match && best != SAME_IN_ALL) {
         found &= MISMATCH_PAIRED;
     }
     bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
-    bool is_hidden = moves_results(o, own->op) || (o->check->has_moved && o->check->follows_drain);
-    return rows_may_differ && is_hidden ? found | POSSIBLE : found;
+    return rows_may_differ && moves_results(o, own->op) ? found | POSSIBLE : found;
 }
 
 /* Without `errors`, no state is compared, and each mismatch is possible. */
@@ -175,7 +170,7 @@ static struct mismatches find_outputs(const struct plan_diff *diff,
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     struct mismatches found = {0};
     for (size_t i = 0; i < plan->output_count; i++) {
-        if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX || checks[i].starts_anew) {
+        if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX) {
             continue;
         }
         struct checked_output o = {.diff = diff, .check = &checks[i]};

@@ -7,11 +7,8 @@
 
 /* Of an output of the new plan. */
 struct output_check {
-    size_t old;         /* the old plan's output that it continues; SIZE_MAX: it is not checked */
-    bool has_moved;     /* to another stream, which has no rows that could be repeated */
-    bool starts_anew;   /* it has moved and has other windows, so it is not checked either */
-    bool rewinds;       /* the rebuild writes the results that the old version has not closed */
-    bool follows_drain; /* then a rebuilt sort need not end at the old one's time */
+    size_t old;   /* the old plan's output that it continues; SIZE_MAX: it is not checked */
+    bool rewinds; /* the rebuild writes the results that the old version has not closed */
 };
 
 /* Why the rebuild may have had other rows than the old version. */

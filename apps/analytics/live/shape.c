@@ -445,8 +445,11 @@ struct shape_change shape_change_of(const struct shape *a, const struct shape *b
     change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
                      (a->windows > 0 &&
                       (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));
+    /* Held records may then be in results that are earlier than the last written one. */
+    bool reorders = overtakes || shape_regroups(a, b) || a->has_rising_term ||
+                    (a->windows > 0 && a->windows != b->windows);
     change.renews = goes_back || (b->has_window_starts && (is_longer || shape_regroups(a, b))) ||
-                    (change.rewinds && (overtakes || (a->windows > 0 && a->windows != b->windows)));
+                    (change.rewinds && reorders);
     change.repeats =
         shape_regroups(a, b) || b->within_ms > a->within_ms ||
         (change.rewinds && (change.renews || gates || (holders && a->has_window_starts)));

@@ -31,23 +31,22 @@ static struct row_errors errors_of(const struct run *run)
                                                 status->checkpoint.lacks_rows};
 }
 
-/* Clears the outputs that move from a deleted stream, where a drain would drop their rows, and those that
- * move because they cannot be drained. False: run.error. */
+/* Clears the outputs that move from a deleted stream, where a drain would drop their rows. False: run.error. */
 static bool spare_moved(struct run *run, uint32_t *outputs)
 {
+    const struct pairing *pairing = &run->runner->transition.pairing;
     for (size_t i = 0; i < run->text.plan->output_count; i++) {
-        const struct output_check *check = &run->runner->transition.checks[i];
         struct weir_error error = {0};
-        if (!(*outputs >> i & 1) || !check->has_moved) {
+        if (!((*outputs & pairing->moved) >> i & 1)) {
             continue;
         }
         enum weir_status status =
-            targets_look_up(run, run->migration.old.plan->outputs[check->old].target, &error);
+            targets_look_up(run, run->migration.old.plan->outputs[pairing->old[i]].target, &error);
         if (run_is_transient(status)) {
             run->error = error;
             return false;
         }
-        if (status == WEIR_NOT_FOUND || (run->migration.undrainable >> i & 1)) {
+        if (status == WEIR_NOT_FOUND) {
             *outputs &= ~(1U << i);
         }
     }
@@ -75,7 +74,7 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = drained != found.possible || runner->transition.dropping != 0;
+    checkpoint->keeps_mismatch = drained != found.possible;
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !run->migration.is_dry_run;

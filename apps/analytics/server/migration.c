@@ -159,7 +159,7 @@ bool migration_start(struct run *run)
             return false;
         }
         if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
-            !drain_inherit_skips(m->old.plan, run->text.plan) &&
+            !drain_inherit_skips(m->old.plan, run->text.plan, &run->runner->transition.pairing) &&
             !repeats_allowed(run, "shared state needs records that were drained before")) {
             return false;
         }
@@ -170,7 +170,7 @@ bool migration_start(struct run *run)
         plan_diff_inherit(&m->diff);
     }
     if (m->reads_input) {
-        plan_diff_isolate(&m->diff);
+        drain_isolate(&m->diff, &run->runner->transition.drain);
     } else {
         migration_finish(run);
     }

@@ -49,16 +49,16 @@ bool targets_exist(struct run *run)
     return true;
 }
 
-/* Whether the drain has rows of a moved output for one of these outputs of the old plan. */
-static bool drops_moved_rows(const struct runner *runner, uint32_t skipped)
+/* Bits of the old plan's outputs that this run drains because they move. It must fail without their streams,
+ * since the new version would not write those rows. */
+static uint32_t drained_to_move(const struct runner *runner)
 {
     const struct transition *transition = &runner->transition;
-    bool drops = false;
+    uint32_t moved = transition->drain.outputs & transition->pairing.moved, outputs = 0;
     for (size_t i = 0; runner->drain_state == DRAIN_DUE && i < PLAN_INPUTS_MAX; i++) {
-        size_t old = transition->checks[i].old;
-        drops |= (transition->drain.outputs >> i & 1) && old != SIZE_MAX && (skipped >> old & 1);
+        outputs |= moved >> i & 1 ? 1U << transition->pairing.old[i] : 0;
     }
-    return drops;
+    return outputs;
 }
 
 bool targets_to_skip(struct run *run, uint32_t *out)
@@ -79,7 +79,7 @@ bool targets_to_skip(struct run *run, uint32_t *out)
         text_fetch(&next, runner->client, runner->task->name, runner->task->app, version, &error);
     /* An added stream may replace the missing one, and then needs all rows from the checkpoint on. */
     if (status == WEIR_OK && (!advances || outputs_only_in(next.plan, plan) == 0)) {
-        dropped = outputs_only_in(plan, next.plan);
+        dropped = outputs_only_in(plan, next.plan) & ~drained_to_move(runner);
     }
     text_release(&next);
     for (size_t i = 0; i < plan->output_count && !run_is_transient(status); i++) {
@@ -92,6 +92,5 @@ bool targets_to_skip(struct run *run, uint32_t *out)
         run->error = error;
         return false;
     }
-    run->runner->news.status.checkpoint.keeps_mismatch |= drops_moved_rows(runner, *out);
     return true;
 }

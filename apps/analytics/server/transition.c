@@ -191,6 +191,12 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
                : NULL;
 }
 
+static void cancel_drain(struct runner *runner)
+{
+    runner->news.status.checkpoint.keeps_mismatch |=
+        handover_cancel_drain(&runner->transition) && has_had_records(runner);
+}
+
 /* False: as repeats_allowed(). */
 static bool check_repeats(struct run *run)
 {
@@ -203,7 +209,7 @@ static bool check_repeats(struct run *run)
         return false;
     }
     if (cause && run->has_quiet_outputs) { /* only a drain could repeat results */
-        run->runner->transition = (struct transition){0};
+        cancel_drain(run->runner);
     }
     return true;
 }
@@ -237,7 +243,7 @@ static bool drain_first(struct run *run)
     const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        runner->transition = (struct transition){0};
+        cancel_drain(runner);
         return true;
     }
     if (checkpoint->from_ms != FROM_MS_DRAINED) {
@@ -270,10 +276,8 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
-    bool lacks_check = planned.checked != 0 &&
-                       (transition->checked == 0 || checkpoint->snapshot_ms != checkpoint->time_ms);
-    checkpoint->keeps_mismatch |=
-        (lacks_check || planned.dropping != 0) && has_had_records(run->runner);
+    bool lacks_check = transition->checked != 0 && checkpoint->snapshot_ms != checkpoint->time_ms;
+    checkpoint->keeps_mismatch |= lacks_check && has_had_records(run->runner);
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 || m->is_check ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));

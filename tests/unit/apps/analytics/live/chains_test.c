@@ -72,13 +72,13 @@ static struct sql query_of(const struct text *t)
     return sql_of("SELECT id FROM e WHERE TRUE");
 }
 
-static struct sql application_of(const struct text *t)
+static struct sql application_of(const struct text *t, size_t target)
 {
     const struct sql query = query_of(t);
     return sql_of("CREATE TABLE e (id STRING, k INT, w INT, ts TIMESTAMP(3),"
                   " WATERMARK FOR ts AS ts - INTERVAL '%d' SECOND);"
-                  "CREATE STREAM o WITH ('stream' = 'o') AS %s;",
-                  t->delay, query.text);
+                  "CREATE STREAM o WITH ('stream' = 'o%zu') AS %s;",
+                  t->delay, target, query.text);
 }
 
 /* Each property is chosen anew once in `odds` times. */
@@ -139,15 +139,17 @@ static void make_records(struct world *w, struct rng *rng, size_t count, size_t 
     }
 }
 
-/* Runs the chain's first versions. */
-static bool is_exact(uint64_t seed, size_t versions, bool reports)
+/* Runs the chain's first versions. In some chains, each writes to a new stream. */
+static bool run_chain(uint64_t seed, size_t versions, bool reports, bool cancels)
 {
+    const bool moves = seed % 3 == 0;
     enum { CLOSING = 4 };
     static struct world w;
     struct rng rng;
     struct text texts[VERSIONS] = {0};
     size_t ends[VERSIONS], lost = 0, repeated = 0, first = 0, refilled = 0;
     memset(&w, 0, sizeof(w));
+    w.cancels_drains = cancels;
     rng_init(&rng, seed);
     enum kind least = seed % 4 == 0 ? FRAME : ROWS; /* these seldom hold a row at an update */
     vary(&texts[0], &rng, 1, least);
@@ -158,12 +160,14 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
     }
     size_t count = ends[versions - 1];
     make_records(&w, &rng, count, count + CLOSING);
-    w.versions[0].sql = application_of(&texts[0]);
+    w.versions[0].sql = application_of(&texts[0], 0);
     for (size_t i = 1; i < versions; i++) {
-        w.versions[i].sql = application_of(&texts[i]);
+        w.versions[i].sql = application_of(&texts[i], moves ? i : 0);
         world_run(&w, &w.versions[i - 1], ends[i - 1]);
+        memset(w.marks, 0, moves ? sizeof(w.marks) : 0);
         world_update(&w, &w.versions[i]);
-        if (!w.versions[i].drains && refills(&texts[i - 1], &texts[i])) {
+        bool is_new = moves && texts[i - 1].kind == ROWS;
+        if (is_new || (!w.versions[i].drains && refills(&texts[i - 1], &texts[i]))) {
             refilled = w.count;
         }
     }
@@ -171,7 +175,7 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
     buf_release(&w.state);
     for (size_t id = count; id-- > 0;) {
         lost += w.rows[id] == 0;
-        bool is_repeated = w.rows[id] > 1 && id >= refilled;
+        bool is_repeated = w.rows[id] > 1 && id >= refilled && !cancels;
         repeated += is_repeated;
         first = w.rows[id] == 0 || is_repeated ? id : first;
     }
@@ -181,6 +185,26 @@ static bool is_exact(uint64_t seed, size_t versions, bool reports)
         world_print(&w, versions);
     }
     return lost + repeated == 0;
+}
+
+static bool is_exact(uint64_t seed, size_t versions, bool reports)
+{
+    return run_chain(seed, versions, reports, false);
+}
+
+static bool rewinds_without_loss(uint64_t seed, size_t versions, bool reports)
+{
+    return run_chain(seed, versions, reports, true);
+}
+
+TEST(a_cancelled_drain_loses_no_record)
+{
+    assert_int_equal(world_count_failures(rewinds_without_loss, CHAINS / 3), 0);
+}
+
+TEST(kept_windows_rewind_for_a_cancelled_drain)
+{
+    assert_true(rewinds_without_loss(785, VERSIONS, true));
 }
 
 TEST(random_chains_count_each_record_once)

@@ -153,8 +153,8 @@ static void run_version(struct chain *c, const struct version *v)
     world_run(&c->world, v, c->count - 1);
 }
 
-/* `moves`: each version writes to a new stream, which may repeat records of the former one. */
-static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
+/* `moves`: each version writes to a new stream. `cancels`: as world.cancels_drains, which may repeat records. */
+static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves, bool cancels)
 {
     static struct chain c;
     struct world *w = &c.world;
@@ -164,6 +164,7 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
                      .is_shared = moves && seed % 3 == 0};
     size_t lost = 0, repeated = 0, first = 0;
     memset(&c, 0, sizeof(c));
+    w->cancels_drains = cancels;
     rng_init(&c.rng, seed);
     c.has_bad_records = !rng_once_in(&c.rng, 5);
     c.second_ms = t.clock != ARRIVAL && rng_once_in(&c.rng, 2) ? MS_MINUTE : MS_SECOND;
@@ -173,14 +174,14 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
         t.is_strict = rng_once_in(&c.rng, 2);
         t.factor += !rng_once_in(&c.rng, 4);
         t.has_more_keys ^= rng_once_in(&c.rng, 5);
-        t.is_shorter |= rng_once_in(&c.rng, 6) && !moves;
+        t.is_shorter |= rng_once_in(&c.rng, 6);
         t.target += moves;
         memset(w->marks, 0, moves ? sizeof(w->marks) : 0);
         w->versions[i].sql = application_of(&t);
         if (i > 0) {
             world_update(w, &w->versions[i]);
             assert_true(w->versions[i].mismatched == 0 || c.has_bad_records || t.site == FILTER ||
-                        t.site == NOWHERE || moves);
+                        t.site == NOWHERE || cancels);
         }
         run_version(&c, &w->versions[i]);
     }
@@ -191,7 +192,7 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
     buf_release(&w->state);
     for (size_t id = c.count; id-- > 0;) {
         bool is_lost = c.is_good[id] && w->rows[id] == 0,
-             is_repeated = w->rows[id] > 1 && t.form != PAIRS && !moves;
+             is_repeated = w->rows[id] > 1 && t.form != PAIRS && !cancels;
         lost += is_lost;
         repeated += is_repeated;
         first = is_lost || is_repeated ? id : first;
@@ -206,17 +207,27 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves)
 
 static bool is_exact(uint64_t seed, size_t versions, bool reports)
 {
-    return run_chain(seed, versions, reports, false);
+    return run_chain(seed, versions, reports, false, false);
 }
 
-static bool moves_without_loss(uint64_t seed, size_t versions, bool reports)
+static bool moves_exactly(uint64_t seed, size_t versions, bool reports)
 {
-    return run_chain(seed, versions, reports, true);
+    return run_chain(seed, versions, reports, true, false);
 }
 
-TEST(an_output_that_moves_loses_no_record)
+static bool rewinds_without_loss(uint64_t seed, size_t versions, bool reports)
 {
-    assert_int_equal(world_count_failures(moves_without_loss, CHAINS), 0);
+    return run_chain(seed, versions, reports, seed % 7 < 2, true);
+}
+
+TEST(a_cancelled_drain_loses_no_record)
+{
+    assert_int_equal(world_count_failures(rewinds_without_loss, CHAINS), 0);
+}
+
+TEST(an_output_that_moves_counts_each_record_once)
+{
+    assert_int_equal(world_count_failures(moves_exactly, CHAINS), 0);
 }
 
 TEST(records_that_all_versions_accept_count_once)
@@ -226,7 +237,7 @@ TEST(records_that_all_versions_accept_count_once)
 
 TEST(an_output_that_moves_after_a_drain_keeps_its_sorted_rows)
 {
-    assert_true(moves_without_loss(2782, 4, true));
+    assert_true(moves_exactly(2782, 4, true));
 }
 
 TEST(a_shorter_join_counts_the_pairs_that_it_has_dropped)

@@ -173,11 +173,12 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     if (!v->follows_drain && w->position.time_ms >= change->now_ms) {
         clocks_hold_windows(diff, drain, w->lacks_rows);
     }
-    assert_true(!v->follows_drain || drain_inherit_skips(change->before, change->after));
+    assert_true(!v->follows_drain ||
+                drain_inherit_skips(change->before, change->after, &transition->pairing));
     plan_diff_inherit(diff);
     left_out_plan(&left, diff, drain, &v[-1].body.handover, change->now_ms);
     if (reads_input) {
-        plan_diff_isolate(diff);
+        drain_isolate(diff, drain);
         (void)left_out_start(&left, change->after, task_errors(w->course.task));
         feed(w, first_needed(w), w->count);
     }
@@ -227,13 +228,18 @@ static bool attempt(struct world *w, struct version *v)
     bool is_done = true;
     assert_true(handover_transition(&change, &transition) && plan_diff(&diff, true));
     assert_int_equal(transition.repeating, 0);
+    struct transition undrained = transition;
+    const bool reroutes = transition.reroutes;
+    if (w->cancels_drains && transition.drain.outputs != 0 && !handover_cancel_drain(&undrained)) {
+        transition = undrained;
+    }
     v->is_checked |= transition.checked == 0;
     if (v->is_checked && !v->drains && transition.drain.outputs != 0 &&
         (change.after->has_state || handover->rewind_ms != 0)) {
         v->drains = true;
         drain_old(w, v - 1, &transition.drain);
     }
-    if (diff.kept == 0 || diff.rebuilt + diff.dropped > 0 || transition.reroutes) {
+    if (diff.kept == 0 || diff.rebuilt + diff.dropped > 0 || reroutes) {
         w->position = handover_position(handover, w->position);
     }
     if (diff.rebuilt > 0 && w->lacks_rows && !v->follows_drain) {

@@ -1,0 +1,89 @@
+"""An output that gets another stream writes each record of key 1 to one of the two."""
+import pytest
+from test_sql_closed import describe
+from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
+from test_sql_update_errors import replace
+from test_sql_update_inputs import END, MINUTES, SESSIONS, WATERMARKED, Application, bad, output, row
+
+from harness import wait_for
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+SHORTER = MINUTES.replace("'1' MINUTE", "'10' SECOND")
+SHARED = SHARED_SESSIONS + output("s", "SELECT k, n FROM z")
+HALF = MINUTES.replace("GROUP", "WHERE w = {0} GROUP") % "v" + " UNION ALL SELECT k, CAST(v AS BIGINT) FROM f WHERE w <> {0}"
+
+
+def moved(sql):
+    return sql.replace("'s'", "'p'")
+
+
+@pytest.mark.parametrize(("update", "tasks"), [(Application.update, "1"), (Application.update, "1+2"), (Application.update_after_crash, "1")],
+                         ids=["running", "by key", "crashed"])
+def test_shorter_windows_get_the_records_of_the_open_one(own_cluster, update, tasks):
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2), tasks=tasks)
+    update(app, WATERMARKED + moved(output("s", SHORTER % "v")), *END)
+    assert (app.sums(), app.sums("p"), app.trouble()) == ([4], [1, 2], "")
+
+
+@pytest.mark.parametrize("query", ["SELECT k, v FROM f", SESSIONS % "v", HALF.format(2)], ids=["no state", "sessions", "union"])
+def test_another_query_counts_each_record_once(own_cluster, query):
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2))
+    app.update(WATERMARKED + moved(output("s", query)), row(101, v=8), *END)
+    assert (sum(app.sums() + app.sums("p")), app.trouble()) == (15, "")
+
+
+@pytest.mark.parametrize(("first", "then"), ["sp", "ps"], ids=["leaves", "joins"])
+def test_an_output_that_shares_a_stream_keeps_its_records(own_cluster, first, then):
+    sql = WATERMARKED + output("o", "{1}").replace("'o'", "'{0}'") + output("s", "SELECT k, v FROM f WHERE k > 1")
+    app = Application(own_cluster, sql.format(first, MINUTES % "v"), row(1), row(40, v=2))
+    app.update(sql.format(then, SHORTER % "v"), *END)
+    assert (app.sums(first), app.sums(then)) == ([], [1, 2])
+
+
+def test_sessions_that_change_their_keys_are_drained(own_cluster):
+    app = Application(own_cluster, WATERMARKED + output("s", SESSIONS % "v"), row(45), row(55, v=0), row(66, k=2))
+    sql = WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v")
+    assert "into its former stream" in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql).stderr
+    app.update(sql, *END)
+    assert (app.sums(), app.sums("p")) == ([1], [])
+
+
+@pytest.mark.parametrize(("old", "new"), [("", ""), ("'5'", "'1'"), ("'12'", "'13'")], ids=["keys", "delay", "gap"])
+def test_a_shared_window_is_drained_for_both_outputs(own_cluster, old, new):
+    sql = SHARED + output("u", "SELECT k, n FROM z")
+    app = Application(own_cluster, sql, row(10), row(12), row(20, k=2))
+    app.update(moved(sql).replace("BY k,", "BY k, v,").replace(old, new), *END)
+    assert (app.sums(), app.sums("u"), app.sums("p")) == ([2], [2], [])
+
+
+def test_shared_state_that_cannot_start_empty_needs_no_consent(own_cluster):
+    sql = SHARED + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
+    app = Application(own_cluster, sql, row(1, v=4), row(62), row(70, k=3))
+    app.update(moved(sql).replace("BY k,", "BY k, v,"), row(71), *END)
+    assert (app.sums(), app.sums("p"), app.sums("u")[-1], app.trouble()) == ([4, 1], [2], 6, "")
+
+
+@pytest.mark.parametrize(("before", "after"), [
+    (SESSIONS % "v", SESSIONS.replace("BY k", "BY k, x") % "v"), (STAGGERED % "v", STAGGERED % "v * w"), (HALF.format(1), HALF.format(2)),
+    (MINUTES % "v", "SELECT k, v FROM f")], ids=["keys", "error", "union", "no state"])
+def test_the_new_stream_gets_the_open_windows_of_a_deleted_one(own_cluster, before, after):
+    app = Application(own_cluster, WATERMARKED + output("s", before), row(1, k=2), bad(61), row(62), row(70, k=3))
+    own_cluster.run("weirctl", "stream", "delete", "s")
+    app.update(WATERMARKED + moved(output("s", after)), row(71, v=2), *END)
+    assert sum(app.sums("p")) == 3 and "may lack" not in app.trouble()
+
+
+@pytest.mark.parametrize("consents", [False, True])
+def test_a_drain_of_several_outputs_waits_for_the_deleted_stream(own_cluster, consents):
+    c, sql = own_cluster, WATERMARKED + output("s", HALF) + output("u", HALF)
+    app = Application(c, sql.format(1), row(10), row(12, v=2), row(20, k=2, w=2), row(30, k=2))
+    c.run("weirctl", "stream", "delete", "s")
+    replace(c, moved(sql.format(2)))
+    wait_for("the wait", 60, lambda: describe(c)["state"] == "BLOCKED")
+    if consents:
+        c.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=moved(sql.format(2)))
+    else:
+        c.create("s", 1)
+    app.put(*END)
+    assert app.sums("p" if consents else "s") == app.sums("u") == ([1, 2] if consents else [3])
