@@ -3,12 +3,13 @@ import pytest
 from test_sql_closed import describe
 from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, MINUTES, SESSIONS, WATERMARKED, Application, bad, output, row
+from test_sql_update_inputs import END, MINUTES, SESSIONS, TABLE, WATERMARKED, Application, bad, output, row
 
 from harness import wait_for
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+ARRIVED, TIMED = "SELECT k, v FROM f", "SELECT ts AS ROWTIME, k, v FROM f"
 SHORTER = MINUTES.replace("'1' MINUTE", "'10' SECOND")
 SHARED = SHARED_SESSIONS + output("s", "SELECT k, n FROM z")
 HALF = MINUTES.replace("GROUP", "WHERE w = {0} GROUP") % "v" + " UNION ALL SELECT k, CAST(v AS BIGINT) FROM f WHERE w <> {0}"
@@ -26,7 +27,7 @@ def test_shorter_windows_get_the_records_of_the_open_one(own_cluster, update, ta
     assert (app.sums(), app.sums("p"), app.trouble()) == ([4], [1, 2], "")
 
 
-@pytest.mark.parametrize("query", ["SELECT k, v FROM f", SESSIONS % "v", HALF.format(2)], ids=["no state", "sessions", "union"])
+@pytest.mark.parametrize("query", [ARRIVED, SESSIONS % "v", HALF.format(2)], ids=["no state", "sessions", "union"])
 def test_another_query_counts_each_record_once(own_cluster, query):
     app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2))
     app.update(WATERMARKED + moved(output("s", query)), row(101, v=8), *END)
@@ -66,7 +67,7 @@ def test_shared_state_that_cannot_start_empty_needs_no_consent(own_cluster):
 
 @pytest.mark.parametrize(("before", "after"), [
     (SESSIONS % "v", SESSIONS.replace("BY k", "BY k, x") % "v"), (STAGGERED % "v", STAGGERED % "v * w"), (HALF.format(1), HALF.format(2)),
-    (MINUTES % "v", "SELECT k, v FROM f")], ids=["keys", "error", "union", "no state"])
+    (MINUTES % "v", ARRIVED)], ids=["keys", "error", "union", "no state"])
 def test_the_new_stream_gets_the_open_windows_of_a_deleted_one(own_cluster, before, after):
     app = Application(own_cluster, WATERMARKED + output("s", before), row(1, k=2), bad(61), row(62), row(70, k=3))
     own_cluster.run("weirctl", "stream", "delete", "s")
@@ -87,3 +88,25 @@ def test_a_drain_of_several_outputs_waits_for_the_deleted_stream(own_cluster, co
         c.create("s", 1)
     app.put(*END)
     assert app.sums("p" if consents else "s") == app.sums("u") == ([1, 2] if consents else [3])
+
+
+@pytest.mark.parametrize("query", [ARRIVED, TIMED], ids=["arrival time", "event time"])
+def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query):
+    app = Application(own_cluster, TABLE + output("s", TIMED), row(1, ts="2099-01-01 00:00:00"))
+    app.update(TABLE + output("p", ARRIVED), row(2, v=2))
+    app.update(TABLE + output("s", query), row(3, v=3))
+    assert (app.sums(), app.sums("p")) == ([1, 3], [2])
+
+
+@pytest.mark.parametrize(("query", "sums"), [(MINUTES, [4, 3]), (SHORTER, [4, 1, 2])], ids=["same", "shorter"])
+@pytest.mark.parametrize("mistake", [MINUTES, SHORTER], ids=["same", "shorter"])
+def test_a_move_to_a_missing_stream_can_be_undone(own_cluster, mistake, query, sums):
+    c = own_cluster
+    app = Application(c, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2))
+    c.local("term", "analyst-1")
+    c.run("weirctl", "sql", "update", "a", "-", stdin=WATERMARKED + moved(output("s", mistake % "v")))
+    c.run("weirctl", "stream", "delete", "p")
+    c.local("start", "analyst-1")
+    wait_for("the failure", 60, app.trouble)
+    app.update(WATERMARKED + output("s", query % "v"), *END)
+    assert app.sums() == sums

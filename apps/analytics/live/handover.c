@@ -232,6 +232,15 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
     }
 }
 
+static bool uses_event_time(const struct plan *plan)
+{
+    bool uses = false;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        uses |= plan->operators[i]->sets_time;
+    }
+    return uses;
+}
+
 /* Returns the output's generation. */
 static uint32_t plan_output(const struct comparison *c, const struct output_pair *p, size_t output,
                             struct handover *handover)
@@ -249,7 +258,7 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
         handover->held_ms = p->a.held_ms > handover->held_ms ? p->a.held_ms : handover->held_ms;
         handover->holds_open |= p->a.holds_open;
     }
-    return !p->is_same ? 0
+    return !p->is_same ? (uint32_t)handover->first_generation
            : renews    ? update->version
                        : handover_generation(handover->generations, p->old);
 }
@@ -267,6 +276,10 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     if (!generations || !text || !comparison_init(&c, update, &arena) ||
         !find_transition(&c, transition)) {
         return false;
+    }
+    /* An output may return to a stream that still has its marks. Only arrival time is sure to be past them. */
+    if (uses_event_time(update->before) || uses_event_time(plan)) {
+        handover->first_generation = update->version;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = comparison_pair(&c, i);
