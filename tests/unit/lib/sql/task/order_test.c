@@ -92,3 +92,25 @@ TEST(the_first_term_may_read_a_time_that_the_select_replaces)
             SPREAD),
         "1\n2\n3\n4");
 }
+
+TEST(the_rules_of_1_0_keep_their_order_across_text_types)
+{
+    assert_has(replayed_with(&(struct plan_given){.rules = SQL_RULES_2},
+                             "CREATE TABLE e (x CHAR(1), v VARCHAR(4));"
+                             "SELECT v FROM e ORDER BY MONOTONIC(x), v",
+                             NULL, bytes_of_string(RECORDS)),
+               "3\n2\n1");
+}
+
+TEST(a_term_that_cannot_order_stagger_windows_gets_a_warning)
+{
+    struct plan *plan =
+        plan_new(bytes_of_string(
+                     SUMS "e WINDOWED BY STAGGER (PARTITION BY x, FLOOR(ts TO MINUTE) RANGE " STEP
+                          ") ORDER BY FLOOR(ts TO MINUTE), n"),
+                 NULL, &(struct sql_errors){0});
+    assert_non_null(plan);
+    assert_int_equal(plan->warnings.count, 1);
+    assert_has(plan->warnings.list[0].text, "only results of the same time are sorted");
+    plan_free(plan);
+}
