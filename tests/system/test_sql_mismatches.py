@@ -39,11 +39,11 @@ def test_an_output_that_moves_is_drained_into_its_former_stream(own_cluster):
     assert sum(app.sums() + app.sums("p")) == 5
 
 
-def test_a_mismatch_is_not_drained_into_a_deleted_stream(own_cluster):
+def test_an_output_that_moves_from_a_deleted_stream_rewinds(own_cluster):
     app = Application(own_cluster, WATERMARKED + output("s", STAGGERED % "v") + STRICT, row(1, v=0, w="bad"), row(20), row(31, k=2))
     own_cluster.run("weirctl", "stream", "delete", "s")
     app.update(WATERMARKED + output("s", STAGGERED % "v * v").replace("'s'", "'p'") + LENIENT, row(60, v=2), *END)
-    assert app.sums("p")[-1] == 4 and "may lack or repeat" in app.trouble()
+    assert app.sums("p") == [1, 4] and drains(app) and not app.trouble()
 
 
 def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
@@ -95,11 +95,11 @@ def test_the_drain_of_an_output_that_moves_leaves_other_windows_whole(own_cluste
 
 
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
-    c, drained = own_cluster, output("u", RISING % "v")
-    app = Application(c, WATERMARKED + output("s", OVER_SESSIONS % "v") + drained, {"k": "bad"}, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
-    c.run("weirctl", "stream", "delete", "s")
+    c, drained, totals = own_cluster, output("u", RISING % "v"), "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+    shared = SHARED_SESSIONS + output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
+    app = Application(c, shared + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
     c.local("term", "analyst-1")
-    sql = WATERMARKED + output("s", OVER_SESSIONS % "v * v").replace("'s'", "'p'") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
+    sql = shared.replace("FROM f", "FROM f WHERE k <> 77") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
     c.local("start", "analyst-1")
     wait_for("the drain", 90, lambda: "draining the old version" in c.log("analyst-1"))

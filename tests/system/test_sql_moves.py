@@ -3,7 +3,7 @@ import pytest
 from test_sql_closed import describe
 from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, MINUTES, SESSIONS, TABLE, WATERMARKED, Application, bad, output, row
+from test_sql_update_inputs import END, MINUTES, SESSIONS, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
 
 from harness import wait_for
 
@@ -11,6 +11,8 @@ pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 ARRIVED, TIMED = "SELECT k, v FROM f", "SELECT ts AS ROWTIME, k, v FROM f"
 SHORTER = MINUTES.replace("'1' MINUTE", "'10' SECOND")
+HOURS = TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' HOUR)"
+ROWS = [row(1, v=4), row(61), row(100, v=2)]
 SHARED = SHARED_SESSIONS + output("s", "SELECT k, n FROM z")
 HALF = MINUTES.replace("GROUP", "WHERE w = {0} GROUP") % "v" + " UNION ALL SELECT k, CAST(v AS BIGINT) FROM f WHERE w <> {0}"
 
@@ -22,14 +24,14 @@ def moved(sql):
 @pytest.mark.parametrize(("update", "tasks"), [(Application.update, "1"), (Application.update, "1+2"), (Application.update_after_crash, "1")],
                          ids=["running", "by key", "crashed"])
 def test_shorter_windows_get_the_records_of_the_open_one(own_cluster, update, tasks):
-    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2), tasks=tasks)
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), *ROWS, tasks=tasks)
     update(app, WATERMARKED + moved(output("s", SHORTER % "v")), *END)
     assert (app.sums(), app.sums("p"), app.trouble()) == ([4], [1, 2], "")
 
 
 @pytest.mark.parametrize("query", [ARRIVED, SESSIONS % "v", HALF.format(2)], ids=["no state", "sessions", "union"])
 def test_another_query_counts_each_record_once(own_cluster, query):
-    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2))
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), *ROWS)
     app.update(WATERMARKED + moved(output("s", query)), row(101, v=8), *END)
     assert (sum(app.sums() + app.sums("p")), app.trouble()) == (15, "")
 
@@ -45,7 +47,7 @@ def test_an_output_that_shares_a_stream_keeps_its_records(own_cluster, first, th
 def test_sessions_that_change_their_keys_are_drained(own_cluster):
     app = Application(own_cluster, WATERMARKED + output("s", SESSIONS % "v"), row(45), row(55, v=0), row(66, k=2))
     sql = WATERMARKED + output("p", SESSIONS.replace("BY k", "BY k, v") % "v")
-    assert "into its former stream" in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql).stderr
+    assert "into the stream s:" in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql).stderr
     app.update(sql, *END)
     assert (app.sums(), app.sums("p")) == ([1], [])
 
@@ -58,20 +60,25 @@ def test_a_shared_window_is_drained_for_both_outputs(own_cluster, old, new):
     assert (app.sums(), app.sums("u"), app.sums("p")) == ([2], [2], [])
 
 
-def test_shared_state_that_cannot_start_empty_needs_no_consent(own_cluster):
-    sql = SHARED + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k")
-    app = Application(own_cluster, sql, row(1, v=4), row(62), row(70, k=3))
-    app.update(moved(sql).replace("BY k,", "BY k, v,"), row(71), *END)
-    assert (app.sums(), app.sums("p"), app.sums("u")[-1], app.trouble()) == ([4, 1], [2], 6, "")
+def test_shared_state_that_cannot_start_empty_rewinds_into_an_empty_stream(own_cluster):
+    own_cluster.create("q", 1)
+    old = SHARED + output("u", "SELECT k, SUM(n) AS n FROM z GROUP BY k") + output("q", SESSIONS % "2 * v")
+    new = old.replace("BY k,", "BY k, v,")
+    app = Application(own_cluster, old, row(1, v=4), row(62), row(70, k=3))
+    app.update(moved(new), row(71))
+    assert "--accept-repeats" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=old, check=False).stderr
+    app.update(new, *END)
+    assert (app.sums(), app.sums("q"), app.sums("u")[-1], app.trouble()) == ([4, 2], [8, 2, 2], 6, "")
 
 
 @pytest.mark.parametrize(("before", "after"), [
     (SESSIONS % "v", SESSIONS.replace("BY k", "BY k, x") % "v"), (STAGGERED % "v", STAGGERED % "v * w"), (HALF.format(1), HALF.format(2)),
     (MINUTES % "v", ARRIVED)], ids=["keys", "error", "union", "no state"])
 def test_the_new_stream_gets_the_open_windows_of_a_deleted_one(own_cluster, before, after):
-    app = Application(own_cluster, WATERMARKED + output("s", before), row(1, k=2), bad(61), row(62), row(70, k=3))
+    errors = WATERMARKED + (output("u", "SELECT error_name FROM error_stream") if after != ARRIVED else "")
+    app = Application(own_cluster, errors + output("s", before), {"k": "bad"}, row(1, k=2), bad(61), row(62), row(70, k=3))
     own_cluster.run("weirctl", "stream", "delete", "s")
-    app.update(WATERMARKED + moved(output("s", after)), row(71, v=2), *END)
+    app.update(errors + moved(output("s", after)), row(71, v=2), *END)
     assert sum(app.sums("p")) == 3 and "may lack" not in app.trouble()
 
 
@@ -90,7 +97,7 @@ def test_a_drain_of_several_outputs_waits_for_the_deleted_stream(own_cluster, co
     assert app.sums("p" if consents else "s") == app.sums("u") == ([1, 2] if consents else [3])
 
 
-@pytest.mark.parametrize("query", [ARRIVED, TIMED], ids=["arrival time", "event time"])
+@pytest.mark.parametrize("query", [ARRIVED, TIMED + " WHERE v > 1"], ids=["arrival time", "event time"])
 def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query):
     app = Application(own_cluster, TABLE + output("s", TIMED), row(1, ts="2099-01-01 00:00:00"))
     app.update(TABLE + output("p", ARRIVED), row(2, v=2))
@@ -102,7 +109,7 @@ def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query
 @pytest.mark.parametrize("mistake", [MINUTES, SHORTER], ids=["same", "shorter"])
 def test_a_move_to_a_missing_stream_can_be_undone(own_cluster, mistake, query, sums):
     c = own_cluster
-    app = Application(c, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(100, v=2))
+    app = Application(c, WATERMARKED + output("s", MINUTES % "v"), *ROWS)
     c.local("term", "analyst-1")
     c.run("weirctl", "sql", "update", "a", "-", stdin=WATERMARKED + moved(output("s", mistake % "v")))
     c.run("weirctl", "stream", "delete", "p")
@@ -110,3 +117,39 @@ def test_a_move_to_a_missing_stream_can_be_undone(own_cluster, mistake, query, s
     wait_for("the failure", 60, app.trouble)
     app.update(WATERMARKED + output("s", query % "v"), *END)
     assert app.sums() == sums
+
+
+@pytest.mark.parametrize(("first", "then"), [(SESSIONS % "v", SESSIONS.replace("'12'", "'13'") % "v"), (SHORTER % "v", MINUTES % "v"), (ARRIVED, HOURS)],
+                         ids=["sessions", "windows", "no state"])
+def test_an_output_that_returns_in_a_rewind_repeats_no_row(own_cluster, first, then):
+    sql = WATERMARKED + output("s", first) + output("u", ARRIVED)
+    app = Application(own_cluster, sql, *ROWS)
+    app.update(WATERMARKED + output("s", then), row(101, k=5))
+    app.update(sql, *END)
+    assert app.sums("u") == [4, 1, 2]
+
+
+@pytest.mark.parametrize(("first", "skipped", "last"), [
+    (TABLE + output("s", TIMED), TABLE + output("s", HOURS), TABLE + output("s", TIMED + " WHERE k > 0")),
+    (WATERMARKED + output("s", MINUTES % "v"), TABLE + output("u", ARRIVED), WATERMARKED + output("s", SHORTER % "v"))], ids=["needless", "needed"])
+def test_a_version_that_never_ran_does_not_decide_the_rewind(own_cluster, first, skipped, last):
+    app = Application(own_cluster, first, *ROWS)
+    own_cluster.local("term", "analyst-1")
+    for sql in (skipped, last):
+        own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    own_cluster.local("start", "analyst-1")
+    app.put(*END)
+    assert app.sums() == [4, 1, 2]
+
+
+def test_a_rewind_without_state_waits_for_an_output_with_new_marks(own_cluster):
+    c, sql, other = own_cluster, WATERMARKED + output("s", MINUTES % "v"), output("u", ARRIVED + " WHERE k = 1")
+    app = Application(c, sql + other, *ROWS)
+    other = other.replace("STREAM u", "STREAM renamed")
+    app.update(sql + other, row(101, k=5))
+    c.run("weirctl", "stream", "delete", "s")
+    replace(c, TABLE + moved(output("s", ARRIVED)) + other)
+    wait_for("the wait", 60, lambda: describe(c)["state"] == "BLOCKED")
+    c.create("s", 1)
+    app.put(*END)
+    assert (app.sums(), app.sums("u")) == ([3], [4, 1, 2])

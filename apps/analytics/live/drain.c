@@ -221,7 +221,8 @@ static void skip_held_rows(const struct drain_side *before, const struct drain_s
     }
 }
 
-void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs, struct drain *out)
+static void plan_without(uint32_t cancelled, const struct plan_diff *diff,
+                         const struct drain_output *outputs, struct drain *out)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     struct drain_side before = {.diff = &diff->before}, after = {.diff = &diff->after};
@@ -246,7 +247,7 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
         after.changes[i] &= is_taken_over ? (uint16_t)existing : UINT16_MAX;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
-        if (!outputs[i].is_inexact) {
+        if (!outputs[i].is_inexact || (cancelled >> i & 1)) {
             continue;
         }
         struct drain wider = *out;
@@ -271,6 +272,19 @@ void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs
             drain_applies_to(own->op) && (after.feeds[i] != 0 ? out->empties[i] : !own->other);
     }
     skip_held_rows(&before, &after, out);
+}
+
+void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs, struct drain *out)
+{
+    uint32_t cancelled = 0;
+    plan_without(0, diff, outputs, out);
+    for (size_t i = 0; i < diff->after.plan->output_count; i++) {
+        cancelled |= out->overlapping & (uint32_t)outputs[i].may_rewind << i;
+    }
+    if (cancelled != 0) {
+        plan_without(cancelled, diff, outputs, out);
+        out->cancelled = cancelled & ~out->outputs;
+    }
 }
 
 /* A walk from the new watermark to its first windows and outputs. */

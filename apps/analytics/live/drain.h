@@ -12,6 +12,7 @@ struct drain_output {
     bool is_inexact;          /* a rebuild would repeat records */
     bool continues_watermark; /* the new watermark buffers the same records as the old one */
     bool moves_results;   /* see shape_moves_results(): even its kept windows count as changed */
+    bool may_rewind;      /* in place of an overlap, since it writes to another stream */
     bool must_stay_whole; /* a split window would make its results wrong for good */
 };
 
@@ -27,7 +28,8 @@ struct drain {
 };
 
 /* `diff` may keep state. `outputs`: one for each of the new plan's. Every inexact output is drained. It
- * overlaps if emptying its operators would make running results or kept state wrong. */
+ * overlaps if emptying its operators would make running results or kept state wrong, or is then
+ * cancelled if it may rewind. */
 void drain_plan(const struct plan_diff *diff, const struct drain_output *outputs,
                 struct drain *out);
 

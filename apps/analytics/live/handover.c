@@ -78,7 +78,7 @@ static bool loses_marks(const struct comparison *c, const struct output_pair *p)
 static bool may_repeat(const struct comparison *c, const struct output_pair *p)
 {
     return p->old != SIZE_MAX &&
-           (p->change.repeats || (p->change.rewinds && (!p->is_same || loses_marks(c, p))));
+           (p->change.repeats || (p->change.rewinds && (p->is_unmarked || loses_marks(c, p))));
 }
 
 /* Whether a rebuild may give a window or watermark the records that an earlier drain has emitted. */
@@ -112,11 +112,22 @@ static bool adds_late_rows(const struct comparison *c, const struct output_pair 
              p->timeline != TIMELINE_OTHER);
 }
 
-/* Whether the output needs no rewind, and has no marks that would hide the rows of another one's. */
-static bool repeats_in_rewind(const struct output_pair *p, bool is_updating)
+/* Whether it writes no row in another output's rewind. Even a new one may have written them in an earlier
+ * version, but it needs the errors of the update. */
+static bool ignores_rewind(const struct output_pair *p, bool is_updating)
 {
-    return p->old != SIZE_MAX && !is_updating && !p->change.rewinds &&
-           (!p->is_same || p->change.renews);
+    return !is_updating && !p->change.rewinds && (p->old != SIZE_MAX || !p->b.has_errors);
+}
+
+/* Earlier needs stay, since no worker may have taken the last update yet. */
+static void add_needs(struct handover *handover, const struct output_pair *p, int64_t now_ms)
+{
+    handover->reread_ms = p->change.rereads ? now_ms : handover->reread_ms;
+    if (p->change.rewinds) {
+        handover->rewind_ms = now_ms;
+        handover->held_ms = p->a.held_ms > handover->held_ms ? p->a.held_ms : handover->held_ms;
+        handover->holds_open |= p->a.holds_open;
+    }
 }
 
 static bool is_plain(const struct shape *s)
@@ -163,6 +174,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
             .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
             .continues_watermark = pair_continues_watermark(c, &p) && !c->update->follows_drain,
             .moves_results = moves_results,
+            .may_rewind = p.has_moved && p.change.rewinds,
             .must_stay_whole = is_updating && p.b.windows > 0};
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
@@ -174,9 +186,11 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
         rewinding |= (uint32_t)p.change.rewinds << i;
+        add_needs(&out->needs, &p, c->update->now_ms);
         may_reject |= may_reject_held(&p);
         out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
-        unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
+        unmarked |=
+            (uint32_t)(ignores_rewind(&p, is_updating) && (p.is_unmarked || p.change.renews)) << i;
         out->unwindowed |= (uint32_t)(p.a.windows > 0 && p.b.windows == 0 && !is_updating) << i;
         plain |= (uint32_t)(is_plain(&p.a) && is_plain(&p.b)) << i;
         existing |= (uint32_t)p.a.has_errors << i;
@@ -193,14 +207,12 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->rewinds && !plan->has_state) {
         out->drain = (struct drain){0};
     }
-    /* The overlap of an output that moves is in two streams, so neither has a record twice. */
-    out->repeating =
-        (out->repeating & ~out->drain.outputs) | (out->drain.overlapping & ~c->pairing.moved);
+    out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);
     }
     out->checkable = is_traced ? mismatch_outputs(&diff, out->checks) : 0;
-    out->checked = out->checkable & ~out->drain.outputs;
+    out->checked = out->checkable & ~(out->drain.outputs | out->drain.cancelled);
     arena_release(&diff.arena);
     return is_traced;
 }
@@ -212,11 +224,13 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
         "filters and joins that come after the SELECT that sets event time cannot move it";
     bool is_unbounded = p->timeline == TIMELINE_OTHER && p->change.rewinds && p->a.holds_open;
     if (is_drained) {
+        const struct bytes former =
+            p->has_moved ? c->update->before->outputs[p->old].target : bytes_of("", 0);
         sql_error_add(
             warnings, place, p->change.has_new_front ? hint : NULL,
-            "warning: the update drains this output%s: changed windows close early with the "
+            "warning: the update drains this output%s%.*s: changed windows close early with the "
             "records that they have, %s",
-            p->has_moved ? " into its former stream" : "",
+            p->has_moved ? " into the stream " : "", NAME_ARGUMENTS(former),
             repeats ? "but those in shared or kept state may be in rows of both versions"
                     : "and the new ones start empty");
     } else if (repeats || (may_repeat(c, p) && !is_exact(c, p))) {
@@ -232,15 +246,6 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
     }
 }
 
-static bool uses_event_time(const struct plan *plan)
-{
-    bool uses = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        uses |= plan->operators[i]->sets_time;
-    }
-    return uses;
-}
-
 /* Returns the output's generation. */
 static uint32_t plan_output(const struct comparison *c, const struct output_pair *p, size_t output,
                             struct handover *handover)
@@ -248,15 +253,9 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
     const struct handover_update *update = c->update;
     bool renews = (p->change.renews && !(p->timeline == TIMELINE_WIDER && c->may_fall_back)) ||
                   (update->restated >> output & 1);
-    handover->reread_ms = p->change.rereads ? update->now_ms : handover->reread_ms;
+    add_needs(handover, p, update->now_ms);
     if (p->old != SIZE_MAX && p->change.adds_late_rows) {
         handover->mixed_ms = update->now_ms;
-    }
-    if (p->change
-            .rewinds) { /* no worker may have taken the last update yet: that one's need stays */
-        handover->rewind_ms = update->now_ms;
-        handover->held_ms = p->a.held_ms > handover->held_ms ? p->a.held_ms : handover->held_ms;
-        handover->holds_open |= p->a.holds_open;
     }
     return !p->is_same ? (uint32_t)handover->first_generation
            : renews    ? update->version
@@ -277,15 +276,14 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         !find_transition(&c, transition)) {
         return false;
     }
-    /* An output may return to a stream that still has its marks. Only arrival time is sure to be past them. */
-    if (uses_event_time(update->before) || uses_event_time(plan)) {
+    /* An output may return to a stream that still has its marks. Only without state are its rows sure to be later. */
+    if (update->before->has_state || plan->has_state) {
         handover->first_generation = update->version;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = comparison_pair(&c, i);
         bool is_drained = transition->drain.outputs >> i & 1;
-        warn(&c, &p, is_drained && p.old != SIZE_MAX,
-             (transition->repeating | transition->drain.overlapping) >> i & 1,
+        warn(&c, &p, is_drained && p.old != SIZE_MAX, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, handover);
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
@@ -322,7 +320,7 @@ bool handover_transition(const struct handover_update *update, struct transition
 
 bool handover_cancel_drain(struct transition *transition)
 {
-    uint32_t cancelled = 0, checkable = transition->checkable;
+    uint32_t cancelled = transition->drain.cancelled, checkable = transition->checkable;
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
         cancelled |= transition->drain.outputs & (uint32_t)transition->checks[i].rewinds << i;
     }
@@ -399,8 +397,7 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
         size_t stream = update->after->outputs[i].stream;
         const struct output_pair p = comparison_pair(&c, i);
         bool is_updating = update->after->streams[stream].is_updating;
-        /* It writes no row in another one's rewind. */
-        bool is_silent = p.old != SIZE_MAX && !is_updating && !p.change.rewinds;
+        bool is_silent = ignores_rewind(&p, is_updating);
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, i);
         } else if (p.b.opener && c.may_skip) {

@@ -22,6 +22,7 @@ struct handover_update {
     const struct definition_body *body_before, *body_after;
     uint32_t restated;   /* as in plan/diff.h: these outputs start with new marks */
     uint32_t mismatched; /* by mismatch_find(): these outputs are drained */
+    uint32_t lose_marks; /* as in common_outputs, also through versions in between */
     bool follows_drain;  /* windows that an earlier update drained may still be open */
     bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
     bool lacks_starts;   /* some session in the snapshot has not stored its start */
@@ -30,6 +31,7 @@ struct handover_update {
 /* How a worker avoids repeated records. */
 struct transition {
     struct pairing pairing;
+    struct handover needs; /* of these two texts alone, and only for handover_position() */
     /* Bits of the outputs that may repeat records without the old version's snapshot at the update. */
     uint32_t needs_snapshot;
     bool rewinds;          /* an output that is not drained needs the time of handover_position() */
@@ -52,6 +54,10 @@ struct transition {
 
 /* False: out of memory. */
 bool handover_transition(const struct handover_update *update, struct transition *out);
+
+/* For a worker that has the old text. The stored rewind may stem from other pairs of versions, so the
+ * transition's replaces it. */
+void handover_adopt(struct handover *handover, const struct transition *transition);
 
 /* For a worker that cannot or need not drain. Returns whether a mismatch could then go unnoticed. */
 bool handover_cancel_drain(struct transition *transition);

@@ -20,6 +20,19 @@ struct position handover_position(const struct handover *handover, struct positi
     return position;
 }
 
+void handover_adopt(struct handover *handover, const struct transition *transition)
+{
+    const struct handover *needs = &transition->needs;
+    if (needs->reread_ms > handover->reread_ms) {
+        handover->reread_ms = needs->reread_ms;
+    }
+    if (needs->rewind_ms == 0 || needs->rewind_ms > handover->rewind_ms) {
+        handover->rewind_ms = needs->rewind_ms;
+    }
+    handover->held_ms = needs->held_ms;
+    handover->holds_open = needs->holds_open;
+}
+
 int64_t handover_mixed_until(const struct handover *handover)
 {
     return handover->mixed_ms != 0 ? handover->mixed_ms + NOTICE_MS : 0;

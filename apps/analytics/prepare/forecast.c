@@ -380,7 +380,8 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
     return from_ms > 0 ? from_ms : 0;
 }
 
-static bool is_quiet(const struct preparation *p, const struct weir_stream *stream, int64_t from_ms)
+static bool is_quiet(const struct preparation *p, const struct weir_stream *stream, int64_t from_ms,
+                     int64_t until_ms)
 {
     int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
     bool is_recent =
@@ -394,14 +395,17 @@ static bool is_quiet(const struct preparation *p, const struct weir_stream *stre
             stream->shards[i].status_known && (is_recent || stream->shards[i].log_start == 0);
         struct weir_records *records =
             is_whole ? read_oldest(p, stream->name, i, from_ms - SKEW_MS) : NULL;
-        is_empty = records && records->count == 0 && (records->at_tip || records->ended) &&
+        is_empty = records &&
+                   (records->count > 0 ? (int64_t)records->records[0].position.arrival_ms > until_ms
+                                       : records->at_tip || records->ended) &&
                    !records->skipped && !records->lost;
         weir_records_free(records);
     }
     return is_empty;
 }
 
-bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms)
+bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
+                                int64_t until_ms)
 {
     bool are_quiet = true;
     for (size_t i = 0; are_quiet && i < p->plan->output_count; i++) {
@@ -414,7 +418,7 @@ bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, i
         (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(p->plan->outputs[i].target));
         are_quiet = weir_stream_describe(p->client, name, true, p->timeout_ms, &stream,
                                          &(struct weir_error){0}) == WEIR_OK &&
-                    is_quiet(p, stream, rows->deletion ? 0 : from_ms);
+                    is_quiet(p, stream, rows->deletion ? 0 : from_ms, until_ms);
         weir_stream_free(stream);
     }
     return are_quiet;
@@ -424,7 +428,7 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
                                 struct weir_error *error)
 {
     if (forecast->repeats != 0 && !p->accepts_repeats &&
-        !forecast_outputs_are_quiet(p, forecast->repeats, forecast->repeats_from_ms)) {
+        !forecast_outputs_are_quiet(p, forecast->repeats, forecast->repeats_from_ms, TIME_NEVER)) {
         *error = (struct weir_error){
             .status = WEIR_INVALID,
             .text =

@@ -176,7 +176,8 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
         bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
         out->keeps_all &= !transition.reroutes;
         if (transition.repeating != 0 && has_new_workers && out->is_running) {
-            out->repeats = transition.repeating | transition.drain.outputs;
+            bool cancels_all = (transition.repeating & ~transition.drain.cancelled) != 0;
+            out->repeats = transition.repeating | (cancels_all ? transition.drain.outputs : 0);
             out->repeats_from_ms = forecast_repeats_from(after, &body->handover,
                                                          (struct position){.time_ms = p->now_ms});
         }

@@ -58,9 +58,10 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
 int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
                               struct position stored);
 
-/* Whether these outputs of p->plan, a bit for each, have had no record since `from_ms` (0: ever). Running
- * results without deletions do not count, since they replace each other. In doubt, false. */
-bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms);
+/* Whether these outputs of p->plan, a bit for each, have had no record from `from_ms` (0: ever) to
+ * `until_ms`. Running results without deletions do not count, since they replace each other. In doubt, false. */
+bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
+                                int64_t until_ms);
 
 /* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,

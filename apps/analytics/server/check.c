@@ -31,28 +31,6 @@ static struct row_errors errors_of(const struct run *run)
                                                 status->checkpoint.lacks_rows};
 }
 
-/* Clears the outputs that move from a deleted stream, where a drain would drop their rows. False: run.error. */
-static bool spare_moved(struct run *run, uint32_t *outputs)
-{
-    const struct pairing *pairing = &run->runner->transition.pairing;
-    for (size_t i = 0; i < run->text.plan->output_count; i++) {
-        struct weir_error error = {0};
-        if (!((*outputs & pairing->moved) >> i & 1)) {
-            continue;
-        }
-        enum weir_status status =
-            targets_look_up(run, run->migration.old.plan->outputs[pairing->old[i]].target, &error);
-        if (run_is_transient(status)) {
-            run->error = error;
-            return false;
-        }
-        if (status == WEIR_NOT_FOUND) {
-            *outputs &= ~(1U << i);
-        }
-    }
-    return true;
-}
-
 /* A drain that would surely repeat records is worse than a mismatch that is only possible. */
 bool check_finish(struct run *run)
 {
@@ -62,7 +40,7 @@ bool check_finish(struct run *run)
     const struct mismatches found = mismatch_find(&run->migration.diff, runner->transition.checks,
                                                   runner->transition.checked, errors_of(run));
     uint32_t drained = found.known | (found.possible & ~run->migration.undrainable);
-    if (!migration_is_sound(run) || !spare_moved(run, &drained)) {
+    if (!migration_is_sound(run)) {
         return false;
     }
     for (size_t i = 0; i < plan->output_count; i++) {

@@ -25,19 +25,20 @@ static bool input_may_expire(const struct run *run)
     return may_expire;
 }
 
-static bool are_quiet(const struct run *run, uint32_t outputs, int64_t from_ms)
+static bool are_quiet(const struct run *run, uint32_t outputs, int64_t from_ms, int64_t until_ms)
 {
     const struct preparation p = {.client = run->runner->client,
                                   .timeout_ms = RUN_CALL_MS,
                                   .plan = run->text.plan,
                                   .now_ms = run->runner->view.now_ms};
-    return forecast_outputs_are_quiet(&p, outputs, from_ms);
+    return forecast_outputs_are_quiet(&p, outputs, from_ms, until_ms);
 }
 
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
 {
     struct runner *runner = run->runner;
-    if (!are_quiet(run, outputs & ~runner->quiet_outputs, runner->news.status.checkpoint.time_ms)) {
+    if (!are_quiet(run, outputs & ~runner->quiet_outputs, runner->news.status.checkpoint.time_ms,
+                   TIME_NEVER)) {
         return true;
     }
     runner->quiet_outputs |= outputs;
@@ -48,8 +49,12 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    return are_quiet(run, outputs,
-                     forecast_repeats_from(run->text.plan, &run->text.body.handover, stored));
+    const struct handover *handover = &run->text.body.handover;
+    const int64_t from_ms = forecast_repeats_from(run->text.plan, handover, stored);
+    /* Since the update, another task or attempt of this version may have written to a new stream. */
+    const uint32_t moved = handover->rewind_ms != 0 ? run->runner->transition.pairing.moved : 0;
+    return are_quiet(run, outputs & ~moved, from_ms, TIME_NEVER) &&
+           are_quiet(run, outputs & moved, from_ms, handover->rewind_ms);
 }
 
 bool repeats_allowed(struct run *run, const char *cause)

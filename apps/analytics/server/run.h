@@ -212,9 +212,6 @@ void run_snapshot(struct run *run);
 /* Whether a failure with this status may pass by itself. */
 bool run_is_transient(enum weir_status status);
 
-/* Callers leave a lasting error to the producer that opens the stream. */
-enum weir_status targets_look_up(const struct run *run, struct bytes target,
-                                 struct weir_error *error);
 /* False: an output stream is missing, or a lookup failed for now, with run.error. */
 bool targets_exist(struct run *run);
 /* For live_options.skipped_outputs: the missing streams that an update removes from this old version.

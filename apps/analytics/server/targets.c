@@ -10,8 +10,9 @@ bool run_is_transient(enum weir_status status)
            status != WEIR_DENIED && status != WEIR_TOO_LARGE;
 }
 
-enum weir_status targets_look_up(const struct run *run, struct bytes target,
-                                 struct weir_error *error)
+/* Callers leave a lasting error to the producer that opens the stream. */
+static enum weir_status look_up_target(const struct run *run, struct bytes target,
+                                       struct weir_error *error)
 {
     char name[WEIR_STREAM_NAME_BYTES];
     struct weir_stream *stream = NULL;
@@ -40,7 +41,7 @@ bool targets_exist(struct run *run)
 {
     for (size_t i = 0; i < run->text.plan->output_count; i++) {
         struct weir_error error = {0};
-        enum weir_status status = targets_look_up(run, run->text.plan->outputs[i].target, &error);
+        enum weir_status status = look_up_target(run, run->text.plan->outputs[i].target, &error);
         if (status == WEIR_NOT_FOUND || run_is_transient(status)) {
             run->error = error;
             return false;
@@ -84,7 +85,7 @@ bool targets_to_skip(struct run *run, uint32_t *out)
     text_release(&next);
     for (size_t i = 0; i < plan->output_count && !run_is_transient(status); i++) {
         if (dropped >> i & 1) {
-            status = targets_look_up(run, plan->outputs[i].target, &error);
+            status = look_up_target(run, plan->outputs[i].target, &error);
             *out |= status == WEIR_NOT_FOUND ? 1U << i : 0;
         }
     }

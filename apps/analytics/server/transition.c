@@ -5,14 +5,27 @@
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
-/* Whether an output has got new marks after that version. */
-static bool renews_after(const struct app_text *text, uint32_t version)
+static const char SHARES_STATE[] =
+    "an output shares state that cannot be drained; or write it to a new stream";
+
+/* Bits of the outputs that have got new marks after that version. */
+static uint32_t renews_after(const struct app_text *text, uint32_t version)
 {
-    bool renews = false;
+    uint32_t outputs = 0;
     for (size_t i = 0; i < text->plan->output_count; i++) {
-        renews |= handover_generation(text->body.handover.generations, i) > version;
+        outputs |= (uint32_t)(handover_generation(text->body.handover.generations, i) > version)
+                   << i;
     }
-    return renews;
+    return outputs;
+}
+
+/* Without the old text, any output may be common. */
+static struct common_outputs common_outputs_of(const struct run *run)
+{
+    const struct app_text *old = &run->migration.old;
+    return old->plan ? live_compare_outputs(old->plan, old->body.handover.generations,
+                                            run->text.plan, run->text.body.handover.generations)
+                     : (struct common_outputs){.exist = true};
 }
 
 struct handover_update migration_update(const struct run *run, int64_t time_ms)
@@ -23,6 +36,7 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
                                     .body_before = &run->migration.old.body,
                                     .body_after = &run->text.body,
                                     .mismatched = run->runner->news.status.checkpoint.mismatched,
+                                    .lose_marks = common_outputs_of(run).lose_marks,
                                     .has_snapshots = true,
                                     .follows_drain = run->runner->news.status.checkpoint.from_ms ==
                                                      FROM_MS_DRAINED,
@@ -43,6 +57,7 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
+        handover_adopt(&run->text.body.handover, &run->runner->transition);
         return true;
     }
     if (status != WEIR_NOT_FOUND) {
@@ -91,15 +106,6 @@ static bool must_catch_up(const struct runner *runner)
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     return runner->view.app.crashed_ms > checkpoint->time_ms && !runner->stops_at_checkpoint &&
            checkpoint->from_ms != FROM_MS_DRAINING;
-}
-
-/* Without the old text, any output may be common. */
-static struct common_outputs common_outputs_of(const struct run *run)
-{
-    const struct app_text *old = &run->migration.old;
-    return old->plan ? live_compare_outputs(old->plan, old->body.handover.generations,
-                                            run->text.plan, run->text.body.handover.generations)
-                     : (struct common_outputs){.exist = true};
 }
 
 /* Bits of the outputs in which the new version would not recognise such rows. */
@@ -173,8 +179,14 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
     bool needs_snapshot = run->migration.old.plan && transition->needs_snapshot;
     *outputs = (needs_snapshot ? transition->needs_snapshot : 0) | transition->drain.outputs |
                loses_marks(run);
-    if ((runner->stops_at_checkpoint && repeats_may_be_ahead(run, *outputs)) ||
-        runner->drain_state == DRAIN_FAILED) {
+    if (runner->stops_at_checkpoint && repeats_may_be_ahead(run, *outputs)) {
+        return runner->old_trouble;
+    }
+    /* Without a migration all outputs rewind, and new marks may hide nothing yet. */
+    bool migrates = run->text.plan->has_state && checkpoint->snapshot_ms == checkpoint->time_ms;
+    *outputs |= !migrates && transition->needs.rewind_ms != 0 ? renews_after(&run->text, 0) : 0;
+    if (runner->drain_state == DRAIN_FAILED) {
+        *outputs = migrates ? transition->drain.outputs : *outputs;
         return runner->old_trouble;
     }
     if (!has_had_records(runner)) {
@@ -186,9 +198,7 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
                                               : "the old version has no current snapshot";
     }
     *outputs = transition->repeating | transition->drain.outputs;
-    return transition->repeating != 0
-               ? "an output shares state that cannot be drained; or write it to a new stream"
-               : NULL;
+    return (transition->repeating & ~transition->drain.cancelled) != 0 ? SHARES_STATE : NULL;
 }
 
 static void cancel_drain(struct runner *runner)
@@ -200,9 +210,15 @@ static void cancel_drain(struct runner *runner)
 /* False: as repeats_allowed(). */
 static bool check_repeats(struct run *run)
 {
+    const struct transition *transition = &run->runner->transition;
+    if (transition->drain.cancelled != 0 && has_had_records(run->runner) &&
+        !repeats_allowed_in(run, transition->drain.cancelled, SHARES_STATE)) {
+        return false;
+    }
     uint32_t outputs = 0;
     const char *cause = find_repeat_cause(run, &outputs);
-    if (cause && run->runner->news.status.checkpoint.mismatched != 0) {
+    if (cause &&
+        (run->runner->news.status.checkpoint.mismatched & ~transition->pairing.moved) != 0) {
         return repeats_are_accepted(run, cause); /* even an empty output needs its drain */
     }
     if (cause && !repeats_allowed_in(run, outputs, cause)) {
@@ -295,8 +311,7 @@ bool migration_plan(struct run *run, struct position *position)
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     struct transition *transition = &run->runner->transition;
     bool needs_old = run->text.plan->has_state || run->runner->news.status.defers_errors;
-    bool may_drain =
-        run->text.body.handover.rewind_ms != 0 && layout_tasks(&run->runner->view.app.layout) <= 1;
+    bool may_drain = layout_tasks(&run->runner->view.app.layout) <= 1;
     bool may_be_ahead = run->runner->view.app.crashed_ms > checkpoint->time_ms ||
                         run->runner->news.status.interruptions != 0;
     /* Tasks that read by shard can put rows before any checkpoint names their text. */

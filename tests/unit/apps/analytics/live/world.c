@@ -222,25 +222,25 @@ static struct handover_update change_of(const struct world *w, const struct vers
 static bool attempt(struct world *w, struct version *v)
 {
     const struct handover_update change = change_of(w, v);
-    const struct handover *handover = &v->body.handover;
+    struct handover handover = v->body.handover;
     struct plan_diff diff = {.before.plan = change.before, .after.plan = change.after};
     struct transition transition;
     bool is_done = true;
     assert_true(handover_transition(&change, &transition) && plan_diff(&diff, true));
     assert_int_equal(transition.repeating, 0);
+    handover_adopt(&handover, &transition);
     struct transition undrained = transition;
     const bool reroutes = transition.reroutes;
     if (w->cancels_drains && transition.drain.outputs != 0 && !handover_cancel_drain(&undrained)) {
         transition = undrained;
     }
     v->is_checked |= transition.checked == 0;
-    if (v->is_checked && !v->drains && transition.drain.outputs != 0 &&
-        (change.after->has_state || handover->rewind_ms != 0)) {
+    if (v->is_checked && !v->drains && transition.drain.outputs != 0) {
         v->drains = true;
         drain_old(w, v - 1, &transition.drain);
     }
     if (diff.kept == 0 || diff.rebuilt + diff.dropped > 0 || reroutes) {
-        w->position = handover_position(handover, w->position);
+        w->position = handover_position(&handover, w->position);
     }
     if (diff.rebuilt > 0 && w->lacks_rows && !v->follows_drain) {
         w->position.from_ms = 0;
