@@ -22,7 +22,7 @@ enum timeline {
 
 struct output_pair {
     size_t old; /* as in struct pairing */
-    bool is_same, has_moved;
+    bool is_same, has_moved, is_returning;
     bool is_unmarked; /* its marks hide no row that the old version has written */
     struct shape a, b;
     struct shape_change change;

@@ -112,11 +112,17 @@ static bool adds_late_rows(const struct comparison *c, const struct output_pair 
              p->timeline != TIMELINE_OTHER);
 }
 
-/* Whether it writes no row in another output's rewind. Even a new one may have written them in an earlier
- * version, but it needs the errors of the update. */
+/* Whether it writes no row in another output's rewind. An added output of errors needs those of the update. */
 static bool ignores_rewind(const struct output_pair *p, bool is_updating)
 {
-    return !is_updating && !p->change.rewinds && (p->old != SIZE_MAX || !p->b.has_errors);
+    return !is_updating && !p->change.rewinds &&
+           (p->old != SIZE_MAX || (p->is_returning && !p->b.has_errors));
+}
+
+/* Whether it has no marks that would hide those rows. */
+static bool repeats_in_rewind(const struct output_pair *p, bool is_updating)
+{
+    return ignores_rewind(p, is_updating) && (p->is_unmarked || p->change.renews);
 }
 
 /* Earlier needs stay, since no worker may have taken the last update yet. */
@@ -189,8 +195,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         add_needs(&out->needs, &p, c->update->now_ms);
         may_reject |= may_reject_held(&p);
         out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
-        unmarked |=
-            (uint32_t)(ignores_rewind(&p, is_updating) && (p.is_unmarked || p.change.renews)) << i;
+        unmarked |= (uint32_t)repeats_in_rewind(&p, is_updating) << i;
         out->unwindowed |= (uint32_t)(p.a.windows > 0 && p.b.windows == 0 && !is_updating) << i;
         plain |= (uint32_t)(is_plain(&p.a) && is_plain(&p.b)) << i;
         existing |= (uint32_t)p.a.has_errors << i;

@@ -23,6 +23,7 @@ struct handover_update {
     uint32_t restated;   /* as in plan/diff.h: these outputs start with new marks */
     uint32_t mismatched; /* by mismatch_find(): these outputs are drained */
     uint32_t lose_marks; /* as in common_outputs, also through versions in between */
+    uint32_t returning;  /* added outputs whose streams may have rows of an earlier version */
     bool follows_drain;  /* windows that an earlier update drained may still be open */
     bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
     bool lacks_starts;   /* some session in the snapshot has not stored its start */

@@ -50,6 +50,7 @@ static void pair_matches(struct pairing_search *s, unsigned match, bool may_shar
             if (s->matches[i][k] == match && is_free) {
                 s->taken[k] = match;
                 s->found.old[i] = k;
+                s->found.added &= ~(1U << i);
                 s->found.same |= (uint32_t)(match == MATCH_IDENTITY) << i;
                 s->found.moved |= (uint32_t)moves << i;
             }
@@ -63,6 +64,7 @@ struct pairing pairing_find(const struct shape_side *before, const struct shape_
                                .old_count = before->plan->output_count};
     for (size_t i = 0; i < s.count; i++) {
         s.found.old[i] = SIZE_MAX;
+        s.found.added |= 1U << i;
         for (size_t k = 0; k < s.old_count; k++) {
             s.matches[i][k] =
                 match_outputs(before, &before->plan->outputs[k], after, &after->plan->outputs[i]);

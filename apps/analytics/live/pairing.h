@@ -8,6 +8,7 @@ struct pairing {
     size_t old[PLAN_INPUTS_MAX]; /* its index in the old plan; SIZE_MAX: it is new */
     uint32_t same;               /* bits of the outputs that keep their name and their stream */
     uint32_t moved;              /* bits of those that get another stream */
+    uint32_t added;              /* bits of the new ones */
 };
 
 /* Both sides need their lineages. Several outputs may continue the same one. */

@@ -52,9 +52,10 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
     const struct handover *handover = &run->text.body.handover;
     const int64_t from_ms = forecast_repeats_from(run->text.plan, handover, stored);
     /* Since the update, another task or attempt of this version may have written to a new stream. */
-    const uint32_t moved = handover->rewind_ms != 0 ? run->runner->transition.pairing.moved : 0;
-    return are_quiet(run, outputs & ~moved, from_ms, TIME_NEVER) &&
-           are_quiet(run, outputs & moved, from_ms, handover->rewind_ms);
+    const struct pairing *pairing = &run->runner->transition.pairing;
+    const uint32_t fresh = handover->rewind_ms != 0 ? pairing->moved | pairing->added : 0;
+    return are_quiet(run, outputs & ~fresh, from_ms, TIME_NEVER) &&
+           are_quiet(run, outputs & fresh, from_ms, handover->rewind_ms);
 }
 
 bool repeats_allowed(struct run *run, const char *cause)

@@ -119,6 +119,7 @@ struct migration {
     bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
     bool is_check;     /* it ends with check_finish() */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
+    uint32_t returning;     /* as in handover_update */
     uint32_t undrainable;   /* bits of the checked outputs whose drain would repeat records */
     uint32_t old_version;
     struct app_text old;

@@ -37,10 +37,30 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
                                     .body_after = &run->text.body,
                                     .mismatched = run->runner->news.status.checkpoint.mismatched,
                                     .lose_marks = common_outputs_of(run).lose_marks,
+                                    .returning = run->migration.returning,
                                     .has_snapshots = true,
                                     .follows_drain = run->runner->news.status.checkpoint.from_ms ==
                                                      FROM_MS_DRAINED,
                                     .lacks_starts = run->runner->lacks_starts};
+}
+
+/* False: out of memory. */
+static bool plan_transition(struct run *run, int64_t time_ms)
+{
+    struct transition *transition = &run->runner->transition;
+    struct handover_update update = migration_update(run, time_ms);
+    if (!handover_transition(&update, transition)) {
+        return false;
+    }
+    handover_adopt(&run->text.body.handover, transition);
+    for (size_t i = 0; transition->needs.rewind_ms != 0 && i < PLAN_INPUTS_MAX; i++) {
+        if ((transition->pairing.added >> i & 1) && !repeats_are_ruled_out(run, 1U << i)) {
+            update.returning |= 1U << i;
+        }
+    }
+    run->migration.returning = update.returning;
+    return (update.returning == 0 || handover_transition(&update, transition)) &&
+           check_plan(run, update);
 }
 
 static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
@@ -51,13 +71,11 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     if (status == WEIR_OK) {
         m->diff.before = definition_diff_side(&m->old.body, m->old.plan);
         m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
-        const struct handover_update update = migration_update(run, checkpoint->time_ms);
         if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0) ||
-            !handover_transition(&update, &run->runner->transition) || !check_plan(run, update)) {
+            !plan_transition(run, checkpoint->time_ms)) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
-        handover_adopt(&run->text.body.handover, &run->runner->transition);
         return true;
     }
     if (status != WEIR_NOT_FOUND) {
