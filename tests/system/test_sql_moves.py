@@ -97,10 +97,12 @@ def test_a_drain_of_several_outputs_waits_for_the_deleted_stream(own_cluster, co
     assert app.sums("p" if consents else "s") == app.sums("u") == ([1, 2] if consents else [3])
 
 
-@pytest.mark.parametrize("query", [ARRIVED, TIMED + " WHERE v > 1"], ids=["arrival time", "event time"])
-def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query):
+@pytest.mark.parametrize(("query", "renames"), [(ARRIVED, 0), (TIMED + " WHERE v > 1", 0), (ARRIVED, 4)], ids=["arrival time", "event time", "forgotten"])
+def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query, renames):
     app = Application(own_cluster, TABLE + output("s", TIMED), row(1, ts="2099-01-01 00:00:00"))
     app.update(TABLE + output("p", ARRIVED), row(2, v=2))
+    for i in range(renames):
+        app.update(TABLE + "".join(output("p", ARRIVED + " WHERE k = 1").replace("STREAM p", f"STREAM p{i}_{n}") for n in range(12)), row(2, k=2))
     app.update(TABLE + output("s", query), row(3, v=3))
     assert (app.sums(), app.sums("p")) == ([1, 3], [2])
 
@@ -122,10 +124,24 @@ def test_a_move_to_a_missing_stream_can_be_undone(own_cluster, mistake, query, s
 @pytest.mark.parametrize(("first", "then"), [(SESSIONS % "v", SESSIONS.replace("'12'", "'13'") % "v"), (SHORTER % "v", MINUTES % "v"), (ARRIVED, HOURS)],
                          ids=["sessions", "windows", "no state"])
 def test_an_output_that_returns_in_a_rewind_repeats_no_row(own_cluster, first, then):
+    own_cluster.create("q", 1)
     sql = WATERMARKED + output("s", first) + output("u", ARRIVED)
-    app = Application(own_cluster, sql, *ROWS)
+    if first != ARRIVED:
+        sql += output("p", MINUTES % "2 * v") + output("q", "SELECT 1 AS k, error_name FROM error_stream")
+    app = Application(own_cluster, sql, {"k": "bad"}, *ROWS)
     app.update(WATERMARKED + output("s", then), row(101, k=5))
     app.update(sql, *END)
+    assert app.sums("u") == [4, 1, 2]
+    assert first == ARRIVED or (app.sums("p"), app.sums("q")) == ([8, 6], ["COERCION"])
+
+
+@pytest.mark.parametrize("name", ["u", "renamed"])
+def test_a_later_rewind_without_snapshots_repeats_no_row(own_cluster, name):
+    window, other = TABLE + output("s", HOURS.replace("'1' HOUR", "'25' SECOND")), output("u", ARRIVED + " WHERE k = 1")
+    app = Application(own_cluster, window + other, *ROWS)
+    other = other.replace("STREAM u", f"STREAM {name}")
+    for sql in [window] * (name == "u") + [window + other, window.replace("'25'", "'1'") + other]:
+        app.update(sql, row(101, k=5))
     assert app.sums("u") == [4, 1, 2]
 
 

@@ -48,7 +48,7 @@ struct handover {
     int64_t held_ms;          /* for how long it held them, by arrival time */
     bool holds_open;          /* and from the position's from_ms on */
     struct bytes generations; /* for each output a number and a comma */
-    int64_t first_generation; /* of an output that is added, renamed or moved */
+    struct bytes retired;     /* in the same form: see live/retired.h */
 };
 
 /* How many tasks the user wants. All zero: as many as the load needs. */

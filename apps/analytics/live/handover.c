@@ -4,6 +4,7 @@
 
 #include "apps/analytics/live/comparison.h"
 #include "apps/analytics/live/inputs.h"
+#include "apps/analytics/live/retired.h"
 #include "base/cleanup.h"
 #include "lib/sql/operator/lineage.h"
 
@@ -112,11 +113,10 @@ static bool adds_late_rows(const struct comparison *c, const struct output_pair 
              p->timeline != TIMELINE_OTHER);
 }
 
-/* Whether it writes no row in another output's rewind. An added output of errors needs those of the update. */
+/* Whether it writes no row in another output's rewind. */
 static bool ignores_rewind(const struct output_pair *p, bool is_updating)
 {
-    return !is_updating && !p->change.rewinds &&
-           (p->old != SIZE_MAX || (p->is_returning && !p->b.has_errors));
+    return !is_updating && !p->change.rewinds && (p->old != SIZE_MAX || p->is_returning);
 }
 
 /* Whether it has no marks that would hide those rows. */
@@ -262,7 +262,7 @@ static uint32_t plan_output(const struct comparison *c, const struct output_pair
     if (p->old != SIZE_MAX && p->change.adds_late_rows) {
         handover->mixed_ms = update->now_ms;
     }
-    return !p->is_same ? (uint32_t)handover->first_generation
+    return !p->is_same ? retired_generation(c, handover, output)
            : renews    ? update->version
                        : handover_generation(handover->generations, p->old);
 }
@@ -280,10 +280,6 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
     if (!generations || !text || !comparison_init(&c, update, &arena) ||
         !find_transition(&c, transition)) {
         return false;
-    }
-    /* An output may return to a stream that still has its marks. Only without state are its rows sure to be later. */
-    if (update->before->has_state || plan->has_state) {
-        handover->first_generation = update->version;
     }
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct output_pair p = comparison_pair(&c, i);
@@ -310,8 +306,9 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         size += (size_t)snprintf(text + size, GENERATION_BYTES, "%u,", generations[i]);
     }
     handover->mixed_ms = inputs_differ(update->before, plan) ? update->now_ms : handover->mixed_ms;
+    handover->retired = retired_update(&c, handover);
     handover->generations = bytes_of(text, size);
-    return true;
+    return !plan->arena.failed;
 }
 
 /* ---- for workers ---- */

@@ -171,8 +171,9 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
         runner->transition.drain.outputs == 0 && checkpoint->snapshot_ms == checkpoint->time_ms) {
         return checkpoint->time_ms + 1; /* it emits them, since its snapshot may not be used */
     }
+    bool may_lack_marks = runner->transition.errors.all != 0 || renews_after(&run->text, 0);
     needs_snapshot |=
-        has_closed_results && ((rewinds && runner->transition.errors.all != 0) ||
+        has_closed_results && ((rewinds && may_lack_marks) ||
                                task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
     return (needs_snapshot || replays) && checkpoint->snapshot_ms < checkpoint->time_ms
                ? checkpoint->time_ms

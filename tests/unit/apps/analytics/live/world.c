@@ -270,6 +270,7 @@ void world_update(struct world *w, struct version *v)
     assert_true(handover_plan(&change, handover, &(struct transition){0}, &(struct sql_errors){0}));
     memcpy(v->generations, handover->generations.data, handover->generations.size);
     handover->generations = bytes_of_string(v->generations);
+    handover->retired = (struct bytes){0}; /* no output returns */
     plan_free(change.before);
     plan_free(change.after);
     while (!attempt(w, v)) {

@@ -1,0 +1,12 @@
+/* A stream keeps the marks of an output that was removed, renamed or moved. If that returns, they prevent
+ * repeats, but would also hide new rows with earlier times. So `handover.retired` lists the latest such
+ * outputs, each as a checksum and the generation with which it may return. Pure. */
+#pragma once
+
+#include "apps/analytics/live/comparison.h"
+
+/* For an output of the new plan whose name or stream is not the old one's. */
+uint32_t retired_generation(const struct comparison *c, const struct handover *old, size_t output);
+
+/* The list after the update, in the new plan's arena. Without memory, that arena has failed. */
+struct bytes retired_update(const struct comparison *c, const struct handover *old);
