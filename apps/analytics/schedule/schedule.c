@@ -113,7 +113,8 @@ bool app_is_settled(const struct scheduled_app *app)
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         const struct task_status *status = &app->tasks[i].status;
         int64_t snapshot_ms = status->checkpoint.snapshot_ms;
-        is_settled &= status->wanted_ms == 0 && (snapshot_ms == 0 || snapshot_ms >= app->limit_ms);
+        bool needs_none = snapshot_ms == 0 && status->start_ms != 0; /* only its run can tell */
+        is_settled &= status->wanted_ms == 0 && (needs_none || snapshot_ms >= app->limit_ms);
     }
     return is_settled;
 }

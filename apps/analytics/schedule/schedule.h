@@ -256,7 +256,7 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
 /* Whether the tasks of a stopped application run on. Writers for groups of keys stop together at the
  * limit if they can, or else an update that moves keys would have to resume the old version. */
 bool app_is_finishing(const struct scheduled_app *app);
-/* Whether all writers rest at the limit, with current snapshots if they have any. Their checkpoints
+/* Whether all writers rest at the limit, with current snapshots if they need any. Their checkpoints
  * then cover every row that was put, whoever has crashed. */
 bool app_is_settled(const struct scheduled_app *app);
 

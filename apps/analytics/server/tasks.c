@@ -163,6 +163,10 @@ static int64_t wanted_limit(const struct run *run)
     int64_t next_ms = course_available(run->course), resume_ms = run->course->options.resume_ms;
     next_ms = next_ms > resume_ms ? next_ms : resume_ms;
     int64_t behind_ms = view->now_ms > next_ms ? view->now_ms - next_ms : 0;
+    if (view->is_settling && run->needs_snapshots &&
+        run->runner->news.status.checkpoint.snapshot_ms == 0) {
+        return view->app.limit_ms; /* it does not rest before it has one */
+    }
     if (view->is_paused || view->is_settling || app_has_fallback(&view->app)) {
         return 0;
     }

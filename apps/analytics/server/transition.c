@@ -180,11 +180,13 @@ static int64_t recovery_position(const struct run *run, bool has_closed_results,
                : 0;
 }
 
-/* One of several writers has never had a snapshot if it has had no records. */
+/* One of several writers has had none if it has never had a snapshot, unless it has taken keys over. */
 static bool has_had_records(const struct runner *runner)
 {
+    const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    return checkpoint->time_ms != 0 && (runner->view.app.layout.writers == 1 ||
+    bool has_taken_keys = layout_is_by_key(&app->layout) && app->epoch_ms != 0;
+    return checkpoint->time_ms != 0 && (app->layout.writers == 1 || has_taken_keys ||
                                         snapshot_ref_decode(checkpoint->snapshot).generation != 0);
 }
 

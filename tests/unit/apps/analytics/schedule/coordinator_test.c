@@ -20,7 +20,7 @@ static struct scene {
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms, reread_ms;
     bool is_draining, is_drained, has_advice, has_error;
-    bool has_no_exchange, is_stuck, never_settles;
+    bool has_no_exchange, is_stuck, never_settles, is_starting;
 } s;
 
 static void apply(struct entries *entries)
@@ -66,7 +66,7 @@ static void report(const struct scheduled_app *app, uint32_t i)
         .checkpoint = {time_ms, from_ms, .text_sum = 1, .snapshot_ms = s.snapshot_ms},
         .time_ms = s.reread_ms != 0 ? s.reread_ms : time_ms,
         .wanted_ms = s.apps->is_paused || settles ? 0 : time_ms + 3000,
-        .start_ms = 1,
+        .start_ms = !s.is_starting,
         .millicores = used < 1000 ? used : 1000,
         .is_stuck = s.is_stuck,
         .interruptions = task.status.interruptions};
@@ -278,6 +278,20 @@ TEST(an_update_waits_for_current_snapshots_but_not_for_ever)
         pass(is_1_0 ? 40 : 5);
         assert_int_equal(s.schedule.apps->layout.version, 2);
     }
+}
+
+TEST(an_update_waits_for_writers_that_have_yet_to_run)
+{
+    begin(1, 2, DIVISION_BY_KEY);
+    s.profile.parallelism.tasks = 8;
+    s.is_starting = true;
+    pass(20);
+    s.apps[0].version++;
+    pass(30);
+    assert_int_equal(s.schedule.apps->layout.version, 1);
+    s.is_starting = false;
+    pass(5);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
 TEST(an_update_waits_for_the_migration_after_a_drain)
