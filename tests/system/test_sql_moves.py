@@ -135,14 +135,18 @@ def test_an_output_that_returns_in_a_rewind_repeats_no_row(own_cluster, first, t
     assert first == ARRIVED or (app.sums("p"), app.sums("q")) == ([8, 6], ["COERCION"])
 
 
-@pytest.mark.parametrize("name", ["u", "renamed"])
-def test_a_later_rewind_without_snapshots_repeats_no_row(own_cluster, name):
+@pytest.mark.parametrize("names", ["u-u", "ur", "u-r", "uru"])
+def test_a_later_rewind_without_snapshots_repeats_no_row(own_cluster, names):
+    """Each version has its name for the output. That gets no row under the last one."""
     window, other = TABLE + output("s", HOURS.replace("'1' HOUR", "'25' SECOND")), output("u", ARRIVED + " WHERE k = 1")
-    app = Application(own_cluster, window + other, *ROWS)
-    other = other.replace("STREAM u", f"STREAM {name}")
-    for sql in [window] * (name == "u") + [window + other, window.replace("'25'", "'1'") + other]:
+    first, *between, last = (window + ("" if name == "-" else other.replace("STREAM u", f"STREAM {name}")) for name in names)
+    app = Application(own_cluster, first, *ROWS)
+    for sql in between:
+        app.update(sql, row(101, k=5 if sql == window else 1))
+    written = app.sums("u")
+    for sql in (last, last.replace("'25'", "'1'")):
         app.update(sql, row(101, k=5))
-    assert app.sums("u") == [4, 1, 2]
+    assert written[:3] == [4, 1, 2] and app.sums("u") == written
 
 
 @pytest.mark.parametrize(("first", "skipped", "last"), [

@@ -1,28 +1,37 @@
 #include "apps/analytics/live/retired.h"
 
-#include "apps/analytics/live/live.h"
+#include "base/crc32c.h"
 
 enum { RETIRED_MAX = 2 * PLAN_INPUTS_MAX };
+/* The numbers of an entry. The newest entry comes first. */
+enum { RETIRED_TARGET, RETIRED_NAME, RETIRED_GENERATION, RETIRED_FIELDS };
 
-/* Of its name and stream. Never 0, which ends the list. */
-static uint32_t retired_sum(const struct plan *plan, size_t output)
+/* Never 0, which ends the list. */
+static uint32_t retired_sum(struct bytes text)
 {
-    return live_output_sum(plan, bytes_of("", 0), output);
+    return crc32c(0, text.data, text.size) | 1;
 }
 
 uint32_t retired_generation(const struct comparison *c, const struct handover *old, size_t output)
 {
     const struct output_pair p = comparison_pair(c, output);
-    const uint32_t own = retired_sum(c->after.plan, output), unused = c->update->version;
-    bool is_renamed = p.old != SIZE_MAX && !p.has_moved;
+    const struct plan_output *own = &c->after.plan->outputs[output];
+    const uint32_t name = retired_sum(c->after.plan->streams[own->stream].name),
+                   unused = c->update->version;
+    if (p.old != SIZE_MAX && !p.has_moved) {
+        return unused; /* it is renamed */
+    }
     bool may_be_earlier = p.b.clock || p.b.windows > 0 || p.change.rewinds;
-    for (size_t i = 0; i < RETIRED_MAX; i++) {
-        uint32_t sum = handover_generation(old->retired, 2 * i);
-        if (sum == own) {
-            return may_be_earlier ? unused : handover_generation(old->retired, 2 * i + 1);
+    for (size_t at = 0; at / RETIRED_FIELDS < RETIRED_MAX; at += RETIRED_FIELDS) {
+        uint32_t target = handover_generation(old->retired, at + RETIRED_TARGET);
+        if (target == retired_sum(own->target)) {
+            bool wrote_last = handover_generation(old->retired, at + RETIRED_NAME) == name;
+            return wrote_last && !may_be_earlier
+                       ? handover_generation(old->retired, at + RETIRED_GENERATION)
+                       : unused;
         }
-        if (sum == 0) {
-            return is_renamed ? unused : 0; /* 0 tells workers that the marks cover all its rows */
+        if (target == 0) {
+            return 0; /* which tells workers that its marks cover all its rows */
         }
     }
     return unused; /* it may have dropped out of the list */
@@ -39,14 +48,15 @@ struct bytes retired_update(const struct comparison *c, const struct handover *o
     for (size_t i = 0; i < before->output_count; i++) {
         if (!(staying >> i & 1)) {
             bool may_be_ahead = shape_of(&c->before, &before->outputs[i]).clock != NULL;
-            list = arena_format(&c->after.plan->arena, "%u,%u,%.*s", retired_sum(before, i),
-                                may_be_ahead ? c->update->version
-                                             : handover_generation(old->generations, i),
-                                (int)list.size, (const char *)list.data);
+            list = arena_format(
+                &c->after.plan->arena, "%u,%u,%u,%.*s", retired_sum(before->outputs[i].target),
+                retired_sum(before->streams[before->outputs[i].stream].name),
+                may_be_ahead ? c->update->version : handover_generation(old->generations, i),
+                (int)list.size, (const char *)list.data);
         }
     }
     size_t size = 0;
-    for (size_t numbers = 0; size < list.size && numbers / 2 < RETIRED_MAX; size++) {
+    for (size_t numbers = 0; size < list.size && numbers / RETIRED_FIELDS < RETIRED_MAX; size++) {
         numbers += list.data[size] == ',';
     }
     return arena_copy(&c->after.plan->arena, bytes_of(list.data, size));

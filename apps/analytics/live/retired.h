@@ -1,6 +1,6 @@
 /* A stream keeps the marks of an output that was removed, renamed or moved. If that returns, they prevent
  * repeats, but would also hide new rows with earlier times. So `handover.retired` lists the latest such
- * outputs, each as a checksum and the generation with which it may return. Pure. */
+ * outputs, each with the generation under which it may return. Pure. */
 #pragma once
 
 #include "apps/analytics/live/comparison.h"
