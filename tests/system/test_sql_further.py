@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from test_sql_closed import DRAINS, OTHER_TIME, TABLES, describe, health, lines, lose_snapshots, minutes, stamp, sums_of
 from test_sql_failing import WINDOWS, accept_repeats, beside, feed, start, wait_for_hold
+from test_sql_update_errors import checkpointed
 
 from harness import wait_for
 
@@ -75,7 +76,7 @@ def test_the_errors_of_a_drain_count_once(own_cluster):
     for command in ("kill", "start"):
         c.local(command, "analyst-1")
     feed(c, [9000])
-    wait_for("the counts", 90, lambda: describe(c)["counts"]["read"] == 91)
+    wait_for("the counts", 90, lambda: checkpointed(c) == 91)
     assert describe(c)["counts"]["rejected"] == 1
 
 
@@ -138,7 +139,7 @@ def test_a_replay_restores_the_watermark_of_another_delay(own_cluster, delays):
     for delay in delays[1:]:
         feed(c, [i ^ 3 for i in range(end, end + 128)])  # a delay of one second would make some late
         end += 128
-        wait_for("the records", 60, lambda end=end: describe(c)["counts"]["read"] == end)
+        wait_for("the records", 60, lambda end=end: checkpointed(c) == end)
         (drain if end == 128 else update)(c, sql.replace("TUMBLE", "SESSION", 1) % delay)
     restart_without_snapshots(c)
     expect_each_once(c, "opq", end)
@@ -154,7 +155,7 @@ def test_too_many_drains_for_a_replay_need_consent_and_are_reported_across_resta
         sql = sql.replace("TUMBLE", "SESSION", 1)
         drain(c, sql)
         feed(c, [90 + i])
-        wait_for("the record", 60, lambda i=i: describe(c)["counts"]["read"] == 91 + i)
+        wait_for("the record", 60, lambda i=i: checkpointed(c) == 91 + i)
     lose_snapshots(c)
     c.local("start", "analyst-1")
     wait_for_hold(c, "for lack of a snapshot")
@@ -254,7 +255,7 @@ def test_keys_change_after_a_drain_in_which_a_compute_task_had_no_records(own_cl
     c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1+2", stdin=sql % "'60' MINUTE")
     wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) == 3)
     feed(c, [0])
-    wait_for("the record", 60, lambda: describe(c)["counts"]["read"] == 1)
+    wait_for("the record", 60, lambda: checkpointed(c) == 1)
     drain(c, sql % "'40' MINUTE")
     update(c, sql.replace("BY k,", "BY k + 0,").replace("SELECT k,", "SELECT MIN(k) AS id,") % "'1' SECOND")
     expect_each_once(c, "o", 1)
