@@ -103,6 +103,8 @@ def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query
     app.update(TABLE + output("p", ARRIVED), row(2, v=2))
     for i in range(renames):
         app.update(TABLE + "".join(output("p", ARRIVED + " WHERE k = 1").replace("STREAM p", f"STREAM p{i}_{n}") for n in range(12)), row(2, k=2))
+    warnings = own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=TABLE + output("s", query)).stderr
+    assert ("results of an earlier version" in warnings) == (query != ARRIVED)
     app.update(TABLE + output("s", query), row(3, v=3))
     assert (app.sums(), app.sums("p")) == ([1, 3], [2])
 

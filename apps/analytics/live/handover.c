@@ -287,6 +287,11 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         warn(&c, &p, is_drained && p.old != SIZE_MAX, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, handover);
+        if (p.old == SIZE_MAX && p.b.clock && generations[i] != 0) {
+            sql_error_add(
+                warnings, plan->outputs[i].target_place, NULL,
+                "warning: this stream may have results of an earlier version; if event time is now behind them, they are written again");
+        }
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
     }
