@@ -167,7 +167,13 @@ static void on_reply(struct session_request *request, const struct session_reply
     }
     call->parts.size = 0;
     note_silence(call, status);
-    call->trouble = reply->error;
+    uint32_t id = reply->hint != NULL ? cluster_node_id(reply->hint, "controller") : 0;
+    bool is_redirect = reply->status == STATUS_NOT_ACTIVE && id != 0;
+    bool is_over = call->finishing || net_now_ms(cluster->loop) >= call->deadline_ms;
+    /* Neither a redirect nor our own deadline says why the call has not succeeded. */
+    if (call->trouble.text[0] == '\0' || (!is_redirect && !is_over)) {
+        call->trouble = reply->error;
+    }
     if (reply->status != STATUS_NOT_ACTIVE && reply->status != STATUS_BUSY) {
         call->maybe = true;
     }
@@ -175,7 +181,6 @@ static void on_reply(struct session_request *request, const struct session_reply
         give_up(call);
         return;
     }
-    uint32_t id = reply->hint != NULL ? cluster_node_id(reply->hint, "controller") : 0;
     size_t peer = controller_of_id(cluster, id);
     bool follow = reply->status == STATUS_NOT_ACTIVE && peer < cluster->peer_count &&
                   peer != call->peer && cluster->active_hint != id;

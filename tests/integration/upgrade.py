@@ -12,9 +12,11 @@ import itertools
 import json
 import os
 import shlex
+import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import LOCAL, Cluster, expect, patient, run_all, wait_until  # noqa: E402
@@ -285,8 +287,8 @@ def wait_active(cluster, seconds=30):
     return cluster.active_controller()
 
 
-def expect_no_rights(cluster, why):
-    result = cluster.run(os.path.join(BIN, "weirctl"), "iam", "show", "certificates", "--timeout", "2s", check=False)
+def expect_no_rights(cluster, why, timeout="2s"):
+    result = cluster.run(os.path.join(BIN, "weirctl"), "iam", "show", "certificates", "--timeout", timeout, check=False)
     expect(result.returncode != 0 and why in result.stderr, f"users and policies wait, as {why}: {result}")
 
 
@@ -300,7 +302,16 @@ def rights_wait_for_an_older_broker(cluster, old):
     cluster.local("start", "broker-1")
     wait_safe(cluster)
     expect_programs(cluster, old, ["broker-1"])
-    expect_no_rights(cluster, "broker-1 runs an older version")
+    with ThreadPoolExecutor() as pool:  # the cause is named even if the last attempt gets no response
+        controllers = [int(cluster.local("pid", f"controller-{i}")) for i in (1, 2, 3)]
+        call = pool.submit(expect_no_rights, cluster, "broker-1 runs an older version", "4s")
+        time.sleep(3)
+        for pid in controllers:
+            os.kill(pid, signal.SIGSTOP)
+    for pid in controllers:
+        os.kill(pid, signal.SIGCONT)
+    call.result()
+    wait_safe(cluster)
     cluster.local("restart", "broker-1", "--bin", BIN)
     cluster.run(os.path.join(BIN, "weirctl"), "iam", "show", "certificates")
 
