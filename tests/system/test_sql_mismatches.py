@@ -2,12 +2,13 @@
 import os
 
 import pytest
-from test_sql_closed import describe, lose_snapshots
+from test_sql_closed import describe, lines, lose_snapshots
+from test_sql_update_errors import checkpointed, replace
 from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, ROW_SESSIONS, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED,
                                     Application, bad, both_ways, output, row)
 
 from harness import wait_for
-from harness.base import FAKETIME
+from harness.base import FAKETIME, expect_throughout
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -17,11 +18,22 @@ OVER_SESSIONS = f"SELECT k, SUM(n) AS n FROM ({SESSIONS}) AS s GROUP BY k, STEP(
 OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOIN (SELECT * FROM f WHERE w = 2) AS b
     ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
 SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
+SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+MOVING_SESSION = [row(10, k=2), row(45), row(55, v=0), row(80, k=2)]  # without v = 0, it ends in the first minute
 BRANCHES = " UNION ALL ".join(ROW_MINUTES.replace("GROUP", f"WHERE k {sign} 1 GROUP") % "{0}" for sign in ["=", "<>"])
 
 
 def drains(app):
     return app.cluster.log("analyst-1").count("may not hold the same rows")
+
+
+def expect_wait(app, sql, cause):
+    app.cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    wait_for("the wait", 30, lambda: "it waits" in app.trouble() and cause in app.trouble())
+
+
+def consent(app, sql):
+    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=sql)
 
 
 @pytest.mark.parametrize("update", [Application.update, Application.update_after_crash], ids=["running", "crashed"])
@@ -46,12 +58,43 @@ def test_an_output_that_moves_from_a_deleted_stream_rewinds(own_cluster):
     assert app.sums("p") == [1, 4] and drains(app) and not app.trouble()
 
 
-def test_a_possible_mismatch_in_shared_state_is_only_reported(own_cluster):
-    totals = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
-    sql = SHARED_SESSIONS + output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
-    app = Application(own_cluster, sql, row(1), row(62), row(70, k=3))
-    app.update(sql.replace("FROM f", "FROM f WHERE k <> 77"), row(71, v=2), *END)
-    assert app.sums() == [1, 3] and "may lack or repeat" in app.trouble()
+@pytest.mark.parametrize("way", ["consent", "new stream", "old SQL"])
+def test_a_possible_mismatch_in_shared_state_waits(own_cluster, way):
+    old = SHARED_SESSIONS + output("s", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", SHARED_TOTALS)
+    new = old.replace("FROM f", "FROM f WHERE v > 0")
+    app = Application(own_cluster, old, *MOVING_SESSION)
+    expect_wait(app, new, "shares state")
+    if way == "consent":
+        consent(app, new)
+    else:
+        replace(own_cluster, old if way == "old SQL" else new.replace("'s'", "'u'"))
+    app.put(*END)
+    assert app.sums() + app.sums("u") == [1]
+
+
+@pytest.mark.parametrize("rows", [MOVING_SESSION, MOVING_SESSION[1:]], ids=["consent", "empty"])
+def test_a_mismatch_whose_drain_fails_loses_no_record(own_cluster, rows):
+    """The drain also needs the deleted stream of an output that moves."""
+    old = WATERMARKED + output("s", OVER_SESSIONS % "v") + output("p", SESSIONS % "2 * v")
+    new = WATERMARKED + output("s", OVER_SESSIONS % "1 / v") + output("p", SESSIONS.replace("BY k", "BY k, v") % "2 * v").replace("'p'", "'u'")
+    app = Application(own_cluster, old, *rows)
+    own_cluster.run("weirctl", "stream", "delete", "p")
+    if rows == MOVING_SESSION:
+        expect_wait(app, new, "the old version fails")
+        consent(app, new)
+    else:
+        replace(own_cluster, new)
+    app.put(*END)
+    assert app.sums() == [1] and "may lack or" not in app.trouble()
+
+
+def test_running_results_wait_for_a_window_of_their_own(own_cluster):
+    shared = TABLE + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {RISING % 'v'};" + output("s", "SELECT k, n FROM z")
+    totals = output("p", SHARED_TOTALS.replace("SUM(n)", "SUM(n * n)"))
+    app = Application(own_cluster, shared + output("p", SHARED_TOTALS) + LENIENT, row(70), bad(130))
+    expect_wait(app, shared + totals + STRICT, "running results")
+    app.update(shared + totals.replace("FROM z", f"FROM ({RISING % 'v'})") + STRICT, row(200, v=2), *END)
+    assert (app.sums(), app.sums("p")[-1], "may lack" in app.trouble()) == ([1, 2], 5, False)
 
 
 def test_a_planned_drain_is_not_repeated(own_cluster):
@@ -73,7 +116,7 @@ def test_a_stagger_window_that_such_a_record_opens_is_written_once(own_cluster, 
 @pytest.mark.parametrize("target", "sp")
 def test_a_session_that_would_move_into_a_closed_window_is_written(own_cluster, old, new, target):
     sql = WATERMARKED + output("s", OVER_SESSIONS % "v")
-    app = Application(own_cluster, sql, row(10, k=2), row(45), row(55, v=0), row(80, k=2))
+    app = Application(own_cluster, sql, *MOVING_SESSION)
     app.update(sql.replace(old, new).replace("'s'", f"'{target}'"), *END)
     assert app.sums() + app.sums("p") == [1]
 
@@ -95,36 +138,52 @@ def test_the_drain_of_an_output_that_moves_leaves_other_windows_whole(own_cluste
 
 
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
-    c, drained, totals = own_cluster, output("u", RISING % "v"), "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+    c, drained, totals = own_cluster, output("u", RISING % "v"), SHARED_TOTALS
     shared = SHARED_SESSIONS + output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
     app = Application(c, shared + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
     c.local("term", "analyst-1")
     sql = shared.replace("FROM f", "FROM f WHERE k <> 77") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    consent(app, sql)
     c.local("start", "analyst-1")
     wait_for("the drain", 90, lambda: "draining the old version" in c.log("analyst-1"))
     for command in ("kill", "start"):
         c.local(command, "analyst-1")
     app.put(*END)
-    assert sum(app.sums("u")) == 3 and "open" in app.trouble()
+    assert sum(app.sums("u")) == 3 and "both versions" in app.trouble()
 
 
-def test_a_rebuild_that_cannot_be_checked_is_reported(own_cluster):
-    """One of several compute tasks cannot recover the old version."""
+def test_a_rebuild_that_cannot_be_checked_waits_and_loses_no_record(own_cluster):
+    """The old version cannot recover without its second input."""
+    c, sql = own_cluster, WATERMARKED + output("s", OVER_SESSIONS)
+    app = Application(c, sql % "v" + "CREATE TABLE u (k INT);" + output("p", "SELECT k FROM u"), *MOVING_SESSION)
+    lose_snapshots(c)
+    c.run("weirctl", "stream", "delete", "u")
+    c.local("start", "analyst-1")
+    expect_wait(app, sql % "1 / v", "the old version fails")
+    consent(app, sql % "1 / v")
+    app.put(*END)
+    assert app.sums() == [1]
+
+
+def test_compute_tasks_that_cannot_be_checked_rewind_into_an_empty_stream(own_cluster):
+    """One of several cannot recover the old version."""
     join = "SELECT f.k FROM f LEFT JOIN u ON f.k = u.k AND u.v > %d AND u.ROWTIME BETWEEN f.ROWTIME AND f.ROWTIME + INTERVAL '9' MINUTE"
-    counts = "SELECT k, COUNT(*) AS n FROM {} AS t GROUP BY k, STEP(t.ROWTIME BY INTERVAL '9' MINUTE)"
-    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts.format(f"({join})")) + output("p", counts.format("f"))
-    app = Application(c, sql % 5, row(1), tasks="1+2")
+    counts = f"SELECT k, COUNT(*) AS n FROM ({join}) AS t GROUP BY k, STEP(t.ROWTIME BY INTERVAL '5' SECOND)"
+    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts)
+    app = Application(c, sql % 5, row(1, k=0), tasks="1+2")
     wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) >= 3)
-    app.put(*(row(2, k=k) for k in range(9)))
+    c.run("weir", "put", "f", stdin=lines([row(2, k=k) for k in range(9)]))
+    c.run("weir", "put", "u", stdin=lines([row(2)]))
+    wait_for("a checkpoint", 60, lambda: checkpointed(c) == 11)
+    expect_throughout(8, lambda: not app.sums(), "the old version has a pair")
     c.run("weirctl", "sql", "stop", "a")
     wait_for("the stop", 60, lambda: describe(c)["state"] == "STOPPED")
     lose_snapshots(c)
     c.run("weirctl", "sql", "update", "a", "-", stdin=sql % 0)
     c.local("start", "analyst-1")
     c.run("weirctl", "sql", "start", "a")
-    app.put(*END)
-    wait_for("the report", 20, lambda: "open" in app.trouble())
+    assert wait_for("the pair", 30, app.sums) == [1]
+    expect_throughout(3, lambda: not app.trouble(), app.trouble)
 
 
 @pytest.mark.parametrize("tasks", ["1", "1+2"], ids=["one task", "by key"])

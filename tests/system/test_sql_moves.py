@@ -3,7 +3,7 @@ import pytest
 from test_sql_closed import describe
 from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, MINUTES, SESSIONS, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
+from test_sql_update_inputs import END, IN_ORDER, MINUTES, ROW_MINUTES, SESSIONS, SORTED, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
 
 from harness import wait_for
 
@@ -103,10 +103,44 @@ def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query
     app.update(TABLE + output("p", ARRIVED), row(2, v=2))
     for i in range(renames):
         app.update(TABLE + "".join(output("p", ARRIVED + " WHERE k = 1").replace("STREAM p", f"STREAM p{i}_{n}") for n in range(12)), row(2, k=2))
-    warnings = own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=TABLE + output("s", query)).stderr
-    assert ("results of an earlier version" in warnings) == (query != ARRIVED)
     app.update(TABLE + output("s", query), row(3, v=3))
     assert (app.sums(), app.sums("p")) == ([1, 3], [2])
+
+
+@pytest.mark.parametrize(("first", "then"), [
+    (WATERMARKED + output("s", MINUTES % "v"), WATERMARKED.replace("'5'", "'59'") + output("s", MINUTES % "v")),
+    (IN_ORDER + output("s", ROW_MINUTES % "v"), IN_ORDER.replace("FROM f", "FROM f WHERE k = 1") + output("s", ROW_MINUTES % "v")),
+    (TABLE + output("s", ARRIVED), SORTED + output("s", "SELECT k, v FROM t"))], ids=["delay", "filter", "sort"])
+def test_an_output_that_would_return_behind_its_results_takes_two_updates(own_cluster, first, then):
+    app = Application(own_cluster, first, *ROWS)
+    app.update(TABLE + output("u", ARRIVED), row(101, k=5))
+    for options, is_accepted in [([], False), (["--accept-repeats", "--dry-run"], True)]:
+        result = own_cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=then, check=False)
+        assert (result.returncode == 0, "is added again" in result.stderr) == (is_accepted, True)
+    app.update(first, row(101, k=5))
+    app.update(then, row(300, v=0), *END)
+    assert sum(app.sums()) == 7
+
+
+@pytest.mark.parametrize(("delay", "rows"), [("'1'", ROWS), ("'59'", ROWS[:1])], ids=["shorter", "no results"])
+def test_an_output_that_cannot_repeat_results_returns_at_once(own_cluster, delay, rows):
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), *rows)
+    app.update(TABLE + output("u", ARRIVED), row(101, k=5))
+    app.update(WATERMARKED.replace("'5'", delay) + output("s", MINUTES.replace("GROUP", "WHERE x < 9 GROUP") % "v * w"), *END)
+    assert app.sums() == ([4, 3] if rows == ROWS else [4])
+
+
+def test_a_rewind_keeps_the_reference_table_of_the_old_version(own_cluster, tmp_path):
+    c, path, other = own_cluster, tmp_path / "a.sql", output("u", ARRIVED)
+    sql = WATERMARKED + "CREATE TABLE t (k INT) WITH ('path' = 't.csv', 'format' = 'csv');" + output("p", "SELECT f.k FROM f JOIN t ON f.k = t.k")
+    (tmp_path / "t.csv").write_text("1\n" * 100_000)
+    app = Application(c, WATERMARKED + output("s", MINUTES % "v") + other, *ROWS)
+    path.write_text(sql + output("s", MINUTES % "v"))
+    c.run("weirctl", "sql", "update", "a", str(path))
+    app.put(row(101, k=5))
+    app.put(row(102, k=5))
+    app.update_after_crash(WATERMARKED + output("s", SHORTER % "v") + other, *END)
+    assert (app.sums(), app.sums("u")) == ([4, 1, 2], [4, 1, 2])
 
 
 @pytest.mark.parametrize(("query", "sums"), [(MINUTES, [4, 3]), (SHORTER, [4, 1, 2])], ids=["same", "shorter"])

@@ -78,9 +78,6 @@ struct output_pair comparison_pair(const struct comparison *c, size_t output)
     }
     p.change = shape_change_of(&p.a, &p.b, c->has_new_mapping, has_new_keys(c, &p));
     p.is_unmarked = !p.is_same || (c->update->lose_marks >> output & 1);
-    if (p.has_moved && (c->update->mismatched >> output & 1)) {
-        p.change.rewinds = p.change.rereads = true; /* in case it cannot be drained */
-    }
     p.are_keyed_alike = p.timeline != TIMELINE_OTHER && p.a.keyed_count == p.b.keyed_count &&
                         !p.a.has_row_driven && !p.b.has_row_driven;
     for (size_t i = 0; p.are_keyed_alike && i < p.a.keyed_count; i++) {

@@ -154,6 +154,21 @@ static void route_drained_errors(const struct comparison *c, const struct error_
     }
 }
 
+/* A drained output is not checked, so it must rewind if its drain is cancelled. */
+static void plan_checks(const struct comparison *c, const struct plan_diff *diff,
+                        struct transition *out)
+{
+    out->checkable = mismatch_outputs(diff, out->checks);
+    out->checked = out->checkable & ~(out->drain.outputs | out->drain.cancelled);
+    for (size_t i = 0; i < c->after.plan->output_count; i++) {
+        if ((out->checkable & ~out->checked) >> i & 1) {
+            struct output_pair p = comparison_pair(c, i);
+            out->checks[i].rewinds = p.change.rewinds = p.change.rereads = true;
+            add_needs(&out->needs, &p, c->update->now_ms);
+        }
+    }
+}
+
 static bool find_transition(const struct comparison *c, struct transition *out)
 {
     struct plan *old = c->update->before, *plan = c->update->after;
@@ -172,6 +187,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
         bool repeats = moves_results || (overlaps && !is_updating && changes_state);
         bool refills = !is_updating && refills_drained(c, &diff, &p, &plan->outputs[i]);
         bool is_mismatched = c->update->mismatched >> i & 1;
+        bool rewinds = p.change.rewinds || is_mismatched; /* unless it is drained */
         bool is_inexact = refills || is_mismatched || (repeats && !is_exact(c, &p));
         out->checks[i] = (struct output_check){is_updating ? SIZE_MAX : p.old, p.change.rewinds};
         /* A plan without state has no migration, in which some outputs could rewind and others not. */
@@ -180,7 +196,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
             .is_inexact = plan->has_state ? is_inexact : p.change.rewinds,
             .continues_watermark = pair_continues_watermark(c, &p) && !c->update->follows_drain,
             .moves_results = moves_results,
-            .may_rewind = p.has_moved && p.change.rewinds,
+            .may_rewind = p.has_moved && rewinds,
             .must_stay_whole = is_updating && p.b.windows > 0};
         /* To delete the keys that leave, the state must have all that the old version has put. */
         bool deletes = (diff.restated >> i & 1) && p.old != SIZE_MAX &&
@@ -191,7 +207,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
-        rewinding |= (uint32_t)p.change.rewinds << i;
+        rewinding |= (uint32_t)rewinds << i;
         add_needs(&out->needs, &p, c->update->now_ms);
         may_reject |= may_reject_held(&p);
         out->rejecting |= (uint32_t)adds_late_rows(c, &p) << i;
@@ -216,8 +232,9 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);
     }
-    out->checkable = is_traced ? mismatch_outputs(&diff, out->checks) : 0;
-    out->checked = out->checkable & ~(out->drain.outputs | out->drain.cancelled);
+    if (is_traced) {
+        plan_checks(c, &diff, out);
+    }
     arena_release(&diff.arena);
     return is_traced;
 }
@@ -251,18 +268,20 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
     }
 }
 
-/* Returns the output's generation. */
+/* Returns the output's generation. One that may mismatch needs new marks for the rewind of plan_checks(). */
 static uint32_t plan_output(const struct comparison *c, const struct output_pair *p, size_t output,
-                            struct handover *handover)
+                            const struct transition *transition, struct handover *handover)
 {
     const struct handover_update *update = c->update;
-    bool renews = (p->change.renews && !(p->timeline == TIMELINE_WIDER && c->may_fall_back)) ||
-                  (update->restated >> output & 1);
+    bool may_mismatch = update->has_snapshots && (transition->checkable >> output & 1);
+    bool falls_back = p->timeline == TIMELINE_WIDER && c->may_fall_back;
+    bool renews =
+        ((p->change.renews || may_mismatch) && !falls_back) || (update->restated >> output & 1);
     add_needs(handover, p, update->now_ms);
     if (p->old != SIZE_MAX && p->change.adds_late_rows) {
         handover->mixed_ms = update->now_ms;
     }
-    return !p->is_same ? retired_generation(c, handover, output)
+    return !p->is_same ? retired_generation(c, handover, output, p)
            : renews    ? update->version
                        : handover_generation(handover->generations, p->old);
 }
@@ -286,11 +305,12 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         bool is_drained = transition->drain.outputs >> i & 1;
         warn(&c, &p, is_drained && p.old != SIZE_MAX, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
-        generations[i] = plan_output(&c, &p, i, handover);
-        if (p.old == SIZE_MAX && p.b.clock && generations[i] != 0) {
+        generations[i] = plan_output(&c, &p, i, transition, handover);
+        if (retired_is_behind(&c, handover, i, &p)) {
+            transition->reopening |= 1U << i;
             sql_error_add(
                 warnings, plan->outputs[i].target_place, NULL,
-                "warning: this stream may have results of an earlier version; if event time is now behind them, they are written again");
+                "warning: this output is added again with another event time or a longer delay, so records may be in rows of both versions");
         }
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
@@ -325,14 +345,16 @@ bool handover_transition(const struct handover_update *update, struct transition
     return comparison_init(&c, update, &arena) && find_transition(&c, out);
 }
 
-bool handover_cancel_drain(struct transition *transition)
+void handover_cancel_drain(struct transition *transition)
 {
-    uint32_t cancelled = transition->drain.cancelled, checkable = transition->checkable;
+    struct transition left = {.pairing = transition->pairing,
+                              .drain.cancelled = transition->drain.cancelled,
+                              .checked = transition->checked};
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
-        cancelled |= transition->drain.outputs & (uint32_t)transition->checks[i].rewinds << i;
+        left.checks[i] = transition->checks[i];
+        left.drain.cancelled |= transition->drain.outputs & (uint32_t)left.checks[i].rewinds << i;
     }
-    *transition = (struct transition){.pairing = transition->pairing, .drain.cancelled = cancelled};
-    return (checkable & ~cancelled) != 0;
+    *transition = left;
 }
 
 /* Returns the time that the old clock had reached. */
@@ -404,7 +426,8 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
         size_t stream = update->after->outputs[i].stream;
         const struct output_pair p = comparison_pair(&c, i);
         bool is_updating = update->after->streams[stream].is_updating;
-        bool is_silent = ignores_rewind(&p, is_updating);
+        bool is_cancelled = drain->cancelled >> i & 1;
+        bool is_silent = ignores_rewind(&p, is_updating) && !is_cancelled;
         if (drain->outputs >> i & 1) {
             out->outputs[out->count++] = close_drained(&c, i);
         } else if (p.b.opener && c.may_skip) {
@@ -423,7 +446,7 @@ bool handover_close(const struct handover_update *update, const struct drain *dr
                                 : closed_until(&p, last_ms[update->before->outputs[p.old].stream]),
                 .clock = continues_clock(&c, &p) ? p.b.clock : NULL,
                 .clock_ms = link_predecessors(&p, update->now_ms),
-                .writes_all = drain->cancelled >> i & 1,
+                .writes_all = is_cancelled,
                 .regroups = p.a.holders != p.b.holders,
                 .held_after_ms = time_before(shape_open_since(&p.a), overlap_ms(&p))};
         } else if (is_silent) {

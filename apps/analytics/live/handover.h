@@ -39,6 +39,7 @@ struct transition {
     bool reroutes;         /* rows move between windows or outputs, even if all state is kept */
     bool changes_marks;    /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating;    /* bits of the outputs that may have a record in both versions */
+    uint32_t reopening;    /* the same by retired_is_behind(); only handover_plan() sets it */
     uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
     uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
     struct error_outputs { /* bits of the outputs that read the error stream */
@@ -60,8 +61,8 @@ bool handover_transition(const struct handover_update *update, struct transition
  * transition's replaces it. */
 void handover_adopt(struct handover *handover, const struct transition *transition);
 
-/* For a worker that cannot or need not drain. Returns whether a mismatch could then go unnoticed. */
-bool handover_cancel_drain(struct transition *transition);
+/* For a worker that cannot or need not drain. Outputs that could lose rows then rewind. */
+void handover_cancel_drain(struct transition *transition);
 
 /* Changes `handover` from that of `before` to that of `after`, in whose arena its text then lies.
  * What is drained or may come twice is added to `warnings`. Sets `transition` as above.

@@ -163,12 +163,11 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
 }
 
 /* Without `errors`, no state is compared, and each mismatch is possible. */
-static struct mismatches find_outputs(const struct plan_diff *diff,
-                                      const struct output_check *checks, uint32_t outputs,
-                                      const struct row_errors *errors)
+static uint32_t find_outputs(const struct plan_diff *diff, const struct output_check *checks,
+                             uint32_t outputs, const struct row_errors *errors)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
-    struct mismatches found = {0};
+    uint32_t found = 0;
     for (size_t i = 0; i < plan->output_count; i++) {
         if (!(outputs >> i & 1) || checks[i].old == SIZE_MAX) {
             continue;
@@ -183,44 +182,78 @@ static struct mismatches find_outputs(const struct plan_diff *diff,
                 bits |= errors ? check_operator(&o, own, *errors) : POSSIBLE;
             }
         }
-        found.possible |= (uint32_t)(bits != 0) << i;
-        found.known |= (uint32_t)((bits & KNOWN) != 0) << i;
+        found |= (uint32_t)(bits != 0) << i;
     }
     return found;
 }
 
 uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks)
 {
-    return find_outputs(diff, checks, UINT32_MAX, NULL).possible;
+    return find_outputs(diff, checks, UINT32_MAX, NULL);
 }
 
-struct mismatches mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
-                                uint32_t outputs, struct row_errors errors)
+uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                       uint32_t outputs, struct row_errors errors)
 {
     return find_outputs(diff, checks, outputs, &errors);
+}
+
+/* ---- running results ---- */
+
+enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2 };
+enum kept_use {
+    KEPT_HARMLESS,
+    KEPT_REPLACEABLE, /* it depends on its rows, and only rebuilt running results follow it */
+    KEPT_SHARED,      /* the same, but other results follow it too */
+};
+
+static void find_kept_uses(const struct plan_diff *diff, const struct drain *drain,
+                           enum kept_use out[PLAN_OPERATORS_MAX])
+{
+    struct plan *plan = diff->after.plan;
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    for (size_t i = 0; i < plan->output_count; i++) {
+        const struct plan_output *output = &plan->outputs[i];
+        shape_mark_feeders(plan, output,
+                           plan->streams[output->stream].is_updating ? FEEDS_RUNNING : FEEDS_FINAL,
+                           feeds);
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        if (!own->other || !(feeds[i] & FEEDS_RUNNING) || drain->empties[i] ||
+            !depends_on_rows(own->op)) {
+            continue;
+        }
+        const struct followers next = followers_of(diff, own->op, feeds);
+        if (next.rebuilds_other) {
+            out[i] =
+                feeds[i] == FEEDS_RUNNING && !next.keeps_state ? KEPT_REPLACEABLE : KEPT_SHARED;
+        }
+    }
+}
+
+bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain, bool is_rebuilt)
+{
+    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
+    bool found = false;
+    find_kept_uses(diff, drain, uses);
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        found |= uses[i] == KEPT_SHARED && (!is_rebuilt || (compare(own->op, own->other) & KNOWN));
+    }
+    return found;
 }
 
 bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
                            bool may_replace)
 {
-    enum { RUNNING = 1, FINAL = 2 };
-    struct plan *plan = diff->after.plan;
-    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
     bool is_exact = true;
-    for (size_t i = 0; i < plan->output_count; i++) {
-        const struct plan_output *output = &plan->outputs[i];
-        shape_mark_feeders(plan, output,
-                           plan->streams[output->stream].is_updating ? RUNNING : FINAL, feeds);
-    }
-    for (size_t i = 0; i < plan->operator_count; i++) {
+    find_kept_uses(diff, drain, uses);
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         struct op_diff *own = &diff->after.operators[i];
-        if (!own->other || !(feeds[i] & RUNNING) || drain->empties[i] ||
-            !depends_on_rows(own->op)) {
-            continue;
-        }
-        const struct followers next = followers_of(diff, own->op, feeds);
-        if (next.rebuilds_other && (compare(own->op, own->other) & KNOWN)) {
-            bool is_free = may_replace && feeds[i] == RUNNING && !next.keeps_state;
+        if (uses[i] != KEPT_HARMLESS && (compare(own->op, own->other) & KNOWN)) {
+            bool is_free = may_replace && uses[i] == KEPT_REPLACEABLE;
             own->other = is_free ? NULL : own->other;
             is_exact &= is_free;
         }

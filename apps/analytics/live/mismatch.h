@@ -19,18 +19,14 @@ struct row_errors {
 /* Bits of the outputs that could mismatch. `checks`: one for each output. */
 uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks);
 
-/* Bits of outputs. */
-struct mismatches {
-    uint32_t possible;
-    uint32_t known; /* those of them whose state shows it */
-};
-
 /* With both plans at the update: those of `outputs` that could lose or repeat records without a drain. */
-struct mismatches mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
-                                uint32_t outputs, struct row_errors errors);
+uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                       uint32_t outputs, struct row_errors errors);
 
 /* Before the state is saved. Rebuilt running results have counted what the rebuilt windows emitted, so those
  * replace kept ones that hold other rows. False: some cannot, since other results depend on them,
  * or without `may_replace`. */
 bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
                            bool may_replace);
+/* Whether such a window differs, and other results depend on it. Without `is_rebuilt`: whether one could. */
+bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain, bool is_rebuilt);

@@ -435,6 +435,13 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
                 "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
         return WEIR_INVALID;
     }
+    if (!p->accepts_repeats && !forecast_outputs_are_quiet(p, forecast->reopening, 0, TIME_NEVER)) {
+        *error = (struct weir_error){
+            .status = WEIR_INVALID,
+            .text =
+                "an output is added again with another event time or a longer delay, and could repeat its results: first add it as it was, write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
+        return WEIR_INVALID;
+    }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         *error = (struct weir_error){
             .status = WEIR_INVALID,

@@ -181,7 +181,10 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
             out->repeats_from_ms = forecast_repeats_from(after, &body->handover,
                                                          (struct position){.time_ms = p->now_ms});
         }
+        out->reopening = transition.reopening;
         out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
+                                 transition.checkable ||
+                                 (transition.rewinds && transition.pairing.added) ||
                                  live_compare_outputs(before, p->old->handover.generations, after,
                                                       body->handover.generations)
                                      .lose_marks;

@@ -93,6 +93,7 @@ struct checkpoint {
     struct past_drains drains;
     /* No entry's effect depends on these, since release 1.0 lacks them: */
     uint16_t mismatched; /* as in handover_update, so that every worker drains the same outputs */
+    bool is_checked;     /* the drain of this version has begun, so `mismatched` is final */
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
 };

@@ -3,23 +3,29 @@
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
+bool check_is_impossible(struct run *run)
+{
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    uint32_t unchecked = run->runner->transition.checked & ~(uint32_t)checkpoint->mismatched;
+    if (unchecked == 0 || checkpoint->snapshot_ms == checkpoint->time_ms) {
+        return false;
+    }
+    checkpoint->mismatched |= (uint16_t)unchecked;
+    return true;
+}
+
 bool check_is_due(const struct run *run)
 {
     const struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     bool is_decided = runner->checked_ms == checkpoint->time_ms || checkpoint->mismatched != 0 ||
-                      checkpoint->from_ms == FROM_MS_DRAINING;
-    return runner->transition.checked != 0 && !is_decided && checkpoint->snapshot_ms != 0 &&
-           checkpoint->snapshot_ms == checkpoint->time_ms;
-}
-
-bool check_plan(struct run *run, struct handover_update update)
-{
-    struct transition worst = {0};
-    update.mismatched = run->runner->transition.checked;
-    bool is_planned = update.mismatched == 0 || handover_transition(&update, &worst);
-    run->migration.undrainable = worst.repeating;
-    return is_planned;
+                      checkpoint->is_checked;
+    const struct plan_diff *diff = &run->migration.diff;
+    if (is_decided || checkpoint->snapshot_ms == 0) {
+        return false;
+    }
+    return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
+           (diff->rebuilt > 0 && mismatch_in_shared(diff, &runner->transition.drain, false));
 }
 
 static struct row_errors errors_of(const struct run *run)
@@ -31,15 +37,30 @@ static struct row_errors errors_of(const struct run *run)
                                                 status->checkpoint.lacks_rows};
 }
 
-/* A drain that would surely repeat records is worse than a mismatch that is only possible. */
+/* Without errors, a rebuilt copy can only differ because records have expired, which the kept one has. */
+static bool may_differ_from_kept(const struct run *run)
+{
+    const struct row_errors errors = errors_of(run);
+    return run->migration.task && run->migration.reads_input &&
+           run->runner->news.status.checkpoint.from_ms != FROM_MS_DRAINED &&
+           (errors.in_rebuild || errors.before_update);
+}
+
+/* Once input has expired, rebuilt results are incomplete anyway. */
+static bool harms_running_results(const struct run *run)
+{
+    return may_differ_from_kept(run) &&
+           mismatch_in_shared(&run->migration.diff, &run->runner->transition.drain, true) &&
+           run_check_retained(run, &(struct weir_error){0}) != WEIR_INVALID;
+}
+
 bool check_finish(struct run *run)
 {
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct plan *plan = run->text.plan;
-    const struct mismatches found = mismatch_find(&run->migration.diff, runner->transition.checks,
-                                                  runner->transition.checked, errors_of(run));
-    uint32_t drained = found.known | (found.possible & ~run->migration.undrainable);
+    uint32_t drained = mismatch_find(&run->migration.diff, runner->transition.checks,
+                                     runner->transition.checked, errors_of(run));
     if (!migration_is_sound(run)) {
         return false;
     }
@@ -52,22 +73,17 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = drained != found.possible;
+    checkpoint->keeps_mismatch = harms_running_results(run);
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
-    return drained == 0 && !run->migration.is_dry_run;
+    return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
 }
 
-/* Without errors, a rebuilt copy can only differ because records have expired, which the kept one has. */
 void check_kept_windows(struct run *run)
 {
     const struct migration *m = &run->migration;
     const struct drain *drain = &run->runner->transition.drain;
-    const struct row_errors errors = errors_of(run);
-    if (!m->task || !m->reads_input ||
-        run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED ||
-        (!errors.in_rebuild && !errors.before_update) ||
-        mismatch_replace_kept(&m->diff, drain, false)) {
+    if (!may_differ_from_kept(run) || mismatch_replace_kept(&m->diff, drain, false)) {
         return;
     }
     run->runner->news.status.checkpoint.keeps_mismatch |=

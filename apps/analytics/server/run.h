@@ -120,7 +120,6 @@ struct migration {
     bool is_check;     /* it ends with check_finish() */
     unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
     uint32_t returning;     /* as in handover_update */
-    uint32_t undrainable;   /* bits of the checked outputs whose drain would repeat records */
     uint32_t old_version;
     struct app_text old;
     struct plan_diff diff;
@@ -243,8 +242,9 @@ bool migration_is_sound(struct run *run);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
-/* After runner.transition is set: sets migration.undrainable. False: out of memory. */
-bool check_plan(struct run *run, struct handover_update update);
+/* After the old version's recovery. True: outputs lack the snapshot for their check, and now count as
+ * mismatched, so the run must end. */
+bool check_is_impossible(struct run *run);
 /* Whether the migration must end with check_finish() before it writes a row. */
 bool check_is_due(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */

@@ -7,6 +7,8 @@
 
 static const char SHARES_STATE[] =
     "an output shares state that cannot be drained; or write it to a new stream";
+static const char SHARES_WINDOW[] =
+    "running results would lack or repeat records of a window that they share; or give them a query of their own";
 
 /* Bits of the outputs that have got new marks after that version. */
 static uint32_t renews_after(const struct app_text *text, uint32_t version)
@@ -44,7 +46,7 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
                                     .lacks_starts = run->runner->lacks_starts};
 }
 
-/* False: out of memory. */
+/* A new output need not get the rows of a rewind, so in doubt it counts as returning. False: out of memory. */
 static bool plan_transition(struct run *run, int64_t time_ms)
 {
     struct transition *transition = &run->runner->transition;
@@ -59,8 +61,7 @@ static bool plan_transition(struct run *run, int64_t time_ms)
         }
     }
     run->migration.returning = update.returning;
-    return (update.returning == 0 || handover_transition(&update, transition)) &&
-           check_plan(run, update);
+    return update.returning == 0 || handover_transition(&update, transition);
 }
 
 static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
@@ -222,31 +223,26 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
     return (transition->repeating & ~transition->drain.cancelled) != 0 ? SHARES_STATE : NULL;
 }
 
-static void cancel_drain(struct runner *runner)
-{
-    runner->news.status.checkpoint.keeps_mismatch |=
-        handover_cancel_drain(&runner->transition) && has_had_records(runner);
-}
-
 /* False: as repeats_allowed(). */
 static bool check_repeats(struct run *run)
 {
     const struct transition *transition = &run->runner->transition;
+    if (run->runner->news.status.checkpoint.keeps_mismatch && run->migration.diff.rebuilt > 0 &&
+        mismatch_in_shared(&run->migration.diff, &transition->drain, false) &&
+        !repeats_are_accepted(run, SHARES_WINDOW)) {
+        return false;
+    }
     if (transition->drain.cancelled != 0 && has_had_records(run->runner) &&
         !repeats_allowed_in(run, transition->drain.cancelled, SHARES_STATE)) {
         return false;
     }
     uint32_t outputs = 0;
     const char *cause = find_repeat_cause(run, &outputs);
-    if (cause &&
-        (run->runner->news.status.checkpoint.mismatched & ~transition->pairing.moved) != 0) {
-        return repeats_are_accepted(run, cause); /* even an empty output needs its drain */
-    }
     if (cause && !repeats_allowed_in(run, outputs, cause)) {
         return false;
     }
     if (cause && run->has_quiet_outputs) { /* only a drain could repeat results */
-        cancel_drain(run->runner);
+        handover_cancel_drain(&run->runner->transition);
     }
     return true;
 }
@@ -280,13 +276,21 @@ static bool drain_first(struct run *run)
     const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        cancel_drain(runner);
+        /* Marks that the updater has kept, as release 1.0 does, may hide rows of the rewind. */
+        const struct transition *transition = &runner->transition;
+        uint32_t marked = transition->pairing.same & ~common_outputs_of(run).lose_marks;
+        checkpoint->keeps_mismatch |=
+            (transition->checkable & transition->drain.outputs & marked) != 0 &&
+            has_had_records(runner);
+        handover_cancel_drain(&runner->transition);
         return true;
     }
     if (checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = FROM_MS_DRAINING; /* the coordinator then holds further updates */
     }
-    if (runner->drain_state == DRAIN_NONE && view->stored.snapshot_ms == checkpoint->snapshot_ms &&
+    checkpoint->is_checked = true;
+    if (runner->drain_state == DRAIN_NONE && view->stored.is_checked &&
+        view->stored.snapshot_ms == checkpoint->snapshot_ms &&
         view->stored.from_ms == checkpoint->from_ms &&
         view->stored.mismatched == checkpoint->mismatched && !atomic_load(&runner->task->stop)) {
         trace(TRACE_INFO, "sql", "%s: draining the old version", runner->label);
@@ -305,7 +309,7 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
     const struct transition planned = *transition; /* either step may clear it */
-    if (!check_repeats(run)) {
+    if ((has_had_records(run->runner) && check_is_impossible(run)) || !check_repeats(run)) {
         return false;
     }
     m->is_check = check_is_due(run);
@@ -313,8 +317,6 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
-    bool lacks_check = transition->checked != 0 && checkpoint->snapshot_ms != checkpoint->time_ms;
-    checkpoint->keeps_mismatch |= lacks_check && has_had_records(run->runner);
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 || m->is_check ||
                                           (checkpoint->snapshot_ms != 0 && has_closed_results));

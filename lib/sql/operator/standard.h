@@ -12,6 +12,7 @@ struct watermark_side {
     size_t width;
     const struct type *types;
     struct expression *time; /* a TIMESTAMP */
+    uint32_t time_sum;       /* a checksum of its text */
     int64_t lateness_ms;     /* its watermark is so far behind its latest event time */
     int64_t idle_ms;         /* of arrival time without a row, until it is idle; 0: never */
     int64_t future_ms;       /* how far an event time may be ahead of its arrival; 0: any */

@@ -255,6 +255,7 @@ static bool add_side(struct planner *planner, size_t index, unsigned number, boo
         .width = input->rows.width,
         .types = stored_types(planner, &input->rows, &plan->streams[plan->inputs[index].stream]),
         .time = time_of(planner, input),
+        .time_sum = node_checksum(planner, 0, clause->time),
         .lateness_ms = clause->lateness_ms,
         .idle_ms = clause->idle_ms,
         .future_ms = clause->future_ms,

@@ -186,8 +186,7 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     v->attempts += w->course.is_short;
     if (!w->course.is_short && !v->is_checked) {
         const struct row_errors errors = {left.count > 0, w->has_errors};
-        v->mismatched =
-            mismatch_find(diff, transition->checks, transition->checked, errors).possible;
+        v->mismatched = mismatch_find(diff, transition->checks, transition->checked, errors);
         v->is_checked = true;
     }
     if (is_done) {
@@ -214,6 +213,9 @@ static struct handover_update change_of(const struct world *w, const struct vers
                                     .body_before = &v[-1].body,
                                     .body_after = &v->body,
                                     .mismatched = v->mismatched,
+                                    .lose_marks =
+                                        handover_generation(v->body.handover.generations, 0) !=
+                                        handover_generation(v[-1].body.handover.generations, 0),
                                     .has_snapshots = true,
                                     .follows_drain = v->follows_drain};
 }
@@ -229,10 +231,9 @@ static bool attempt(struct world *w, struct version *v)
     assert_true(handover_transition(&change, &transition) && plan_diff(&diff, true));
     assert_int_equal(transition.repeating, 0);
     handover_adopt(&handover, &transition);
-    struct transition undrained = transition;
     const bool reroutes = transition.reroutes;
-    if (w->cancels_drains && transition.drain.outputs != 0 && !handover_cancel_drain(&undrained)) {
-        transition = undrained;
+    if (w->cancels_drains && transition.drain.outputs != 0) {
+        handover_cancel_drain(&transition);
     }
     v->is_checked |= transition.checked == 0;
     if (v->is_checked && !v->drains && transition.drain.outputs != 0) {

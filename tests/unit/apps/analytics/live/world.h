@@ -31,7 +31,7 @@ struct world {
     struct position position;
     struct buf state; /* empty: there is no snapshot */
     bool has_errors, lacks_rows;
-    bool cancels_drains; /* as when they fail, unless a mismatch would have to be reported */
+    bool cancels_drains; /* as when they fail */
     struct course course;
     const struct version *writer;
     struct weir_mark marks[VERSIONS + 1], drain_mark, *mark; /* of the producers' identities */
