@@ -169,7 +169,8 @@ def test_compute_tasks_that_cannot_be_checked_rewind_into_an_empty_stream(own_cl
     """One of several cannot recover the old version."""
     join = "SELECT f.k FROM f LEFT JOIN u ON f.k = u.k AND u.v > %d AND u.ROWTIME BETWEEN f.ROWTIME AND f.ROWTIME + INTERVAL '9' MINUTE"
     counts = f"SELECT k, COUNT(*) AS n FROM ({join}) AS t GROUP BY k, STEP(t.ROWTIME BY INTERVAL '5' SECOND)"
-    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts)
+    kept = output("p", TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '9' MINUTE)")
+    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts) + kept
     app = Application(c, sql % 5, row(1, k=0), tasks="1+2")
     wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) >= 3)
     c.run("weir", "put", "f", stdin=lines([row(2, k=k) for k in range(9)]))
