@@ -4,7 +4,7 @@ add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(analytics_exchange SOURCES exchange/sender.c exchange/lane.c exchange/moments.c LINK sql_task)
 weir_library(analytics_schedule
     SOURCES schedule/schedule.c schedule/records.c schedule/coordinator.c schedule/sizing.c schedule/shares.c
-            schedule/tallies.c
+            schedule/layouts.c schedule/tallies.c
     LINK analytics_definition sql_operator weir_headers)
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c

@@ -7,6 +7,10 @@
 void schedule_advance_clock(struct schedule *schedule, int64_t time_ms);
 /* False: out of memory. */
 bool schedule_apply_entry(struct schedule *schedule, uint64_t author, const struct entry *entry);
+
+/* layouts.c */
+/* After every change of an application. False: out of memory. */
+bool app_advance(struct scheduled_app *app);
 bool layout_is_valid(const struct layout *layout);
 /* Until that migration ends, the stored snapshots still contain the rows that were drained. */
 bool app_migrates_after_drain(const struct scheduled_app *app);
