@@ -19,6 +19,7 @@ OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOI
     ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
 SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
 SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+OVER_SHARED = SHARED_SESSIONS + output("s", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", SHARED_TOTALS)
 MOVING_SESSION = [row(10, k=2), row(45), row(55, v=0), row(80, k=2)]  # without v = 0, it ends in the first minute
 BRANCHES = " UNION ALL ".join(ROW_MINUTES.replace("GROUP", f"WHERE k {sign} 1 GROUP") % "{0}" for sign in ["=", "<>"])
 
@@ -27,8 +28,8 @@ def drains(app):
     return app.cluster.log("analyst-1").count("may not hold the same rows")
 
 
-def expect_wait(app, sql, cause):
-    app.cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+def expect_wait(app, sql, cause, *options):
+    app.cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql)
     wait_for("the wait", 30, lambda: "it waits" in app.trouble() and cause in app.trouble())
 
 
@@ -60,9 +61,11 @@ def test_an_output_that_moves_from_a_deleted_stream_rewinds(own_cluster):
 
 @pytest.mark.parametrize("way", ["consent", "new stream", "old SQL"])
 def test_a_possible_mismatch_in_shared_state_waits(own_cluster, way):
-    old = SHARED_SESSIONS + output("s", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", SHARED_TOTALS)
+    old = OVER_SHARED
     new = old.replace("FROM f", "FROM f WHERE v > 0")
     app = Application(own_cluster, old, *MOVING_SESSION)
+    assert "shares state" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=new, check=False).stderr
+    new = old.replace("SUM(v)", "SUM(1 / v)")  # only the rebuild shows that a row fails
     expect_wait(app, new, "shares state")
     if way == "consent":
         consent(app, new)
@@ -138,8 +141,7 @@ def test_the_drain_of_an_output_that_moves_leaves_other_windows_whole(own_cluste
 
 
 def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
-    c, drained, totals = own_cluster, output("u", RISING % "v"), SHARED_TOTALS
-    shared = SHARED_SESSIONS + output("s", totals + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", totals)
+    c, drained, shared = own_cluster, output("u", RISING % "v"), OVER_SHARED
     app = Application(c, shared + drained, row(61), row(62), bad(130), row(140, k=2, x=1), row(141, x=1), row(150, k=3, x=1))
     c.local("term", "analyst-1")
     sql = shared.replace("FROM f", "FROM f WHERE k <> 77") + drained.replace("(v)", "(v * w)").replace("BY k", "BY k, v")
@@ -152,17 +154,42 @@ def test_a_worker_that_takes_over_a_drain_reports_the_other_output(own_cluster):
     assert sum(app.sums("u")) == 3 and "both versions" in app.trouble()
 
 
-def test_a_rebuild_that_cannot_be_checked_waits_and_loses_no_record(own_cluster):
-    """The old version cannot recover without its second input."""
-    c, sql = own_cluster, WATERMARKED + output("s", OVER_SESSIONS)
-    app = Application(c, sql % "v" + "CREATE TABLE u (k INT);" + output("p", "SELECT k FROM u"), *MOVING_SESSION)
+def test_earlier_errors_reject_an_update_of_shared_state_that_would_wait(own_cluster):
+    app = Application(own_cluster, OVER_SHARED, {"k": "bad"}, *MOVING_SESSION)
+    result = own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=OVER_SHARED.replace("SUM(v)", "SUM(v * w)"), check=False)
+    assert result.returncode != 0 and "shares state" in result.stderr and not app.trouble()
+
+
+def without_second_input(c, sql, query):
+    """The application has lost its snapshot too."""
+    c.create("q", 1)
+    app = Application(c, sql + "CREATE TABLE q (k INT);" + output("u", query), *MOVING_SESSION)
     lose_snapshots(c)
-    c.run("weirctl", "stream", "delete", "u")
+    c.run("weirctl", "stream", "delete", "q")
     c.local("start", "analyst-1")
-    expect_wait(app, sql % "1 / v", "the old version fails")
+    return app
+
+
+def test_a_rebuild_that_cannot_be_checked_waits_and_loses_no_record(own_cluster):
+    sql = WATERMARKED + output("s", OVER_SESSIONS)
+    app = without_second_input(own_cluster, sql % "v", "SELECT k, COUNT(*) AS n FROM q GROUP BY k")
+    expect_wait(app, sql % "1 / v", "the old version fails", "--accept-loss")
     consent(app, sql % "1 / v")
     app.put(*END)
     assert app.sums() == [1]
+
+
+@pytest.mark.parametrize("has_state", [False, True])
+def test_a_check_waits_only_for_an_input_with_state(own_cluster, has_state):
+    new = OVER_SHARED.replace("SUM(v)", "SUM(v * w)")
+    app = without_second_input(own_cluster, OVER_SHARED, "SELECT k, COUNT(*) AS n FROM q GROUP BY k" if has_state else "SELECT k FROM q")
+    if has_state:
+        expect_wait(app, new, "the old version fails", "--accept-loss")
+        own_cluster.create("q", 1)
+    else:
+        replace(own_cluster, new)
+    app.put(*END)
+    assert (app.sums(), app.trouble()) == ([1], "")
 
 
 def test_compute_tasks_that_cannot_be_checked_rewind_into_an_empty_stream(own_cluster):

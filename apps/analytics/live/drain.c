@@ -406,7 +406,7 @@ bool drain_finds_rerouting(const struct plan_diff *diff, const struct pairing *p
     return false;
 }
 
-static void mark_error_readers(const struct plan *plan, bool *marks)
+void drain_mark_error_readers(const struct plan *plan, bool *marks)
 {
     for (size_t i = 0; i < plan->stream_count; i++) {
         if (plan->streams[i].kind == STREAM_ERRORS) {
@@ -419,7 +419,7 @@ bool drain_errors_reach_kept_state(const struct plan_diff *diff)
 {
     const struct plan *plan = diff->after.plan;
     bool marks[PLAN_OPERATORS_MAX] = {0}, reach = false;
-    mark_error_readers(plan, marks);
+    drain_mark_error_readers(plan, marks);
     for (size_t i = 0; i < plan->operator_count; i++) {
         reach |= marks[i] && op_diff_continues(&diff->after.operators[i]);
     }
@@ -486,7 +486,7 @@ void drain_task(struct task *task, const struct plan *plan, const struct drain *
 {
     bool is_last[PLAN_OPERATORS_MAX] = {0}, chosen[PLAN_OPERATORS_MAX] = {0};
     if (!drain->defers_errors) {
-        mark_error_readers(plan, is_last);
+        drain_mark_error_readers(plan, is_last);
     }
     for (int pass = 0; pass < 2; pass++) {
         for (size_t i = 0; i < plan->operator_count; i++) {

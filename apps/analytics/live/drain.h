@@ -51,6 +51,8 @@ void drain_isolate(struct plan_diff *diff, const struct drain *drain);
 bool drain_applies_to(const struct op *op);
 /* Marks an operator and all that follow it. `context` is an array of bool by op.number. */
 void drain_mark_downstream(struct op *op, void *context);
+/* The same for the error stream. */
+void drain_mark_error_readers(const struct plan *plan, bool *marks);
 
 /* Makes the operators that are `chosen`, by op.number, emit all that they hold. Only between two records. */
 void drain_operators(const struct plan *plan, const bool *chosen);

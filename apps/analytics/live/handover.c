@@ -160,6 +160,8 @@ static void plan_checks(const struct comparison *c, const struct plan_diff *diff
 {
     out->checkable = mismatch_outputs(diff, out->checks);
     out->checked = out->checkable & ~(out->drain.outputs | out->drain.cancelled);
+    out->foreseen = mismatch_foresee(diff, out->checks, out->checked,
+                                     (struct row_errors){.before_update = c->update->has_errors});
     for (size_t i = 0; i < c->after.plan->output_count; i++) {
         if ((out->checkable & ~out->checked) >> i & 1) {
             struct output_pair p = comparison_pair(c, i);
@@ -207,6 +209,9 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
+        const enum retired_risk risk = retired_risk(c, i, &p);
+        out->returning.behind |= (uint32_t)(risk == RETIRED_BEHIND) << i;
+        out->returning.if_rows_fail |= (uint32_t)(risk == RETIRED_IF_ROWS_FAIL) << i;
         rewinding |= (uint32_t)rewinds << i;
         add_needs(&out->needs, &p, c->update->now_ms);
         may_reject |= may_reject_held(&p);
@@ -306,11 +311,10 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         warn(&c, &p, is_drained && p.old != SIZE_MAX, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, transition, handover);
-        if (retired_is_behind(&c, handover, i, &p)) {
-            transition->reopening |= 1U << i;
+        if (transition->returning.behind >> i & 1) {
             sql_error_add(
                 warnings, plan->outputs[i].target_place, NULL,
-                "warning: this output is added again with another event time or a longer delay, so records may be in rows of both versions");
+                "warning: this output is added again with changes that may reopen its windows, so records may be in rows of both versions");
         }
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
@@ -349,6 +353,7 @@ void handover_cancel_drain(struct transition *transition)
 {
     struct transition left = {.pairing = transition->pairing,
                               .drain.cancelled = transition->drain.cancelled,
+                              .returning = transition->returning,
                               .checked = transition->checked};
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
         left.checks[i] = transition->checks[i];

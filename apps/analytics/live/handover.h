@@ -26,6 +26,7 @@ struct handover_update {
     uint32_t returning;  /* added outputs whose streams may have rows of an earlier version */
     bool follows_drain;  /* windows that an earlier update drained may still be open */
     bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
+    bool has_errors;     /* as row_errors.before_update, for transition.foreseen */
     bool lacks_starts;   /* some session in the snapshot has not stored its start */
 };
 
@@ -35,11 +36,13 @@ struct transition {
     struct handover needs; /* of these two texts alone, and only for handover_position() */
     /* Bits of the outputs that may repeat records without the old version's snapshot at the update. */
     uint32_t needs_snapshot;
-    bool rewinds;          /* an output that is not drained needs the time of handover_position() */
-    bool reroutes;         /* rows move between windows or outputs, even if all state is kept */
-    bool changes_marks;    /* an output gains or loses state: by shard, it changes its identity */
-    uint32_t repeating;    /* bits of the outputs that may have a record in both versions */
-    uint32_t reopening;    /* the same by retired_is_behind(); only handover_plan() sets it */
+    bool rewinds;       /* an output that is not drained needs the time of handover_position() */
+    bool reroutes;      /* rows move between windows or outputs, even if all state is kept */
+    bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */
+    uint32_t repeating; /* bits of the outputs that may have a record in both versions */
+    struct returning_outputs { /* bits, by retired_risk() */
+        uint32_t behind, if_rows_fail;
+    } returning;
     uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
     uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
     struct error_outputs { /* bits of the outputs that read the error stream */
@@ -51,6 +54,7 @@ struct transition {
     struct drain drain;
     uint32_t checked; /* bits of the outputs for which only mismatch_find() can rule out a drain */
     uint32_t checkable; /* the same, with those that are drained anyway */
+    uint32_t foreseen;  /* those of `checked` that will mismatch */
     struct output_check checks[PLAN_INPUTS_MAX];
 };
 

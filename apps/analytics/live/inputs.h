@@ -14,3 +14,6 @@ static inline bool inputs_differ(const struct plan *a, const struct plan *b)
 {
     return inputs_reject_more(a, b) || inputs_reject_more(b, a);
 }
+
+/* Bits of the inputs whose rows and errors reach no state, if those of others do. A snapshot does not depend on them. */
+uint32_t inputs_beside_state(const struct plan *plan);

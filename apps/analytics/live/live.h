@@ -70,6 +70,7 @@ struct live_options {
     /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
     const struct drain *drain;
     uint32_t skipped_outputs; /* bits of those that are neither opened nor written */
+    uint32_t optional_inputs; /* bits of those that count as empty if their streams are missing */
     uint32_t idle_ms;         /* between two questions to an idle shard, up to 900; 0: 50 */
     /* Before anything is read. The course may be restored here, and used in the other callbacks.
      * False ends the run. May be NULL. */

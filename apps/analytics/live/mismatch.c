@@ -158,13 +158,23 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
     if (has_match && best != SAME_IN_ALL) {
         found &= MISMATCH_PAIRED;
     }
-    bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
-    return rows_may_differ && moves_results(o, own->op) ? found | POSSIBLE : found;
+    return found;
 }
 
-/* Without `errors`, no state is compared, and each mismatch is possible. */
+enum evidence { EVIDENCE_NONE, EVIDENCE_TEXTS, EVIDENCE_STATE };
+
+static bool mismatches(const struct checked_output *o, const struct op_diff *own,
+                       enum evidence evidence, struct row_errors errors)
+{
+    const unsigned best = harmful_bits(o, own) != 0 ? best_likeness(o, own) : 0;
+    bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
+    return best != 0 &&
+           (evidence == EVIDENCE_NONE || (rows_may_differ && moves_results(o, own->op)) ||
+            (evidence == EVIDENCE_STATE && check_operator(o, own, errors) != 0));
+}
+
 static uint32_t find_outputs(const struct plan_diff *diff, const struct output_check *checks,
-                             uint32_t outputs, const struct row_errors *errors)
+                             uint32_t outputs, enum evidence evidence, struct row_errors errors)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     uint32_t found = 0;
@@ -173,29 +183,30 @@ static uint32_t find_outputs(const struct plan_diff *diff, const struct output_c
             continue;
         }
         struct checked_output o = {.diff = diff, .check = &checks[i]};
-        unsigned bits = 0;
         shape_mark_feeders(old, &old->outputs[checks[i].old], 1, o.before);
         shape_mark_feeders(plan, &plan->outputs[i], 1, o.after);
         for (size_t k = 0; k < plan->operator_count; k++) {
-            const struct op_diff *own = &diff->after.operators[k];
-            if (harmful_bits(&o, own) != 0 && best_likeness(&o, own) != 0) {
-                bits |= errors ? check_operator(&o, own, *errors) : POSSIBLE;
-            }
+            found |= (uint32_t)mismatches(&o, &diff->after.operators[k], evidence, errors) << i;
         }
-        found |= (uint32_t)(bits != 0) << i;
     }
     return found;
 }
 
 uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks)
 {
-    return find_outputs(diff, checks, UINT32_MAX, NULL);
+    return find_outputs(diff, checks, UINT32_MAX, EVIDENCE_NONE, (struct row_errors){0});
+}
+
+uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
+                          uint32_t outputs, struct row_errors errors)
+{
+    return find_outputs(diff, checks, outputs, EVIDENCE_TEXTS, errors);
 }
 
 uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
                        uint32_t outputs, struct row_errors errors)
 {
-    return find_outputs(diff, checks, outputs, &errors);
+    return find_outputs(diff, checks, outputs, EVIDENCE_STATE, errors);
 }
 
 /* ---- running results ---- */

@@ -22,6 +22,9 @@ uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_chec
 /* With both plans at the update: those of `outputs` that could lose or repeat records without a drain. */
 uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
                        uint32_t outputs, struct row_errors errors);
+/* Those of them that are certain before either plan has run. */
+uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
+                          uint32_t outputs, struct row_errors errors);
 
 /* Before the state is saved. Rebuilt running results have counted what the rebuilt windows emitted, so those
  * replace kept ones that hold other rows. False: some cannot, since other results depend on them,

@@ -121,7 +121,7 @@ static uint32_t format_sum(const struct record_format *format)
     return crc32c(sum, format->row_delimiter.data, format->row_delimiter.size);
 }
 
-static uint32_t columns_sum(uint32_t sum, const struct record_column *columns, size_t count)
+uint32_t shape_columns_sum(uint32_t sum, const struct record_column *columns, size_t count)
 {
     for (const struct record_column *c = columns; c < columns + count; c++) {
         const uint32_t type[] = {c->type.kind, c->type.precision, c->type.scale, c->type.length,
@@ -140,7 +140,7 @@ struct shape_side shape_side_of(struct plan *plan, const struct definition_body 
         const struct plan_table *table = &plan->tables[i];
         uint32_t contents = definition_table_sum(body, i);
         side.tables[i] =
-            columns_sum(contents + format_sum(&table->format), table->columns, table->count);
+            shape_columns_sum(contents + format_sum(&table->format), table->columns, table->count);
     }
     return side;
 }
@@ -291,7 +291,7 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
         shape.has_errors |= feeds && stream->kind == STREAM_ERRORS;
         if (stream->kind == STREAM_INNER) {
             add_values(&shape, flags[stream->op->number],
-                       columns_sum(0, stream->columns, stream->count));
+                       shape_columns_sum(0, stream->columns, stream->count));
         }
     }
     for (size_t i = 0; i < plan->input_count; i++) {
@@ -350,7 +350,7 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after)
                 bool has_moved =
                     after->inputs[i].format.kind == RECORD_CSV && n / b->count != n % b->count;
                 if (bytes_equal(x->name, y->name) &&
-                    (has_moved || columns_sum(0, x, 1) != columns_sum(0, y, 1))) {
+                    (has_moved || shape_columns_sum(0, x, 1) != shape_columns_sum(0, y, 1))) {
                     return true;
                 }
             }

@@ -82,6 +82,9 @@ bool shape_have_same_rows(const struct lineage *a, const struct lineage *b);
 void shape_align_keyed(struct shape *a, const struct lineage *before, const struct shape *b,
                        const struct lineage *after);
 
+/* Adds their names, types and MAPPINGs to a checksum. */
+uint32_t shape_columns_sum(uint32_t sum, const struct record_column *columns, size_t count);
+
 /* Whether a column of an input is taken from another place in the records, or read as another type. */
 bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
 

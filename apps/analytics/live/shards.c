@@ -328,7 +328,12 @@ bool shards_begin(struct live *live)
         struct weir_stream *stream = NULL;
         struct weir_reader_options from = from_of(live, input);
         if (!describe_input(live, input, &stream)) {
-            return false;
+            if (live->error.status != WEIR_NOT_FOUND ||
+                !(live->options->optional_inputs >> input & 1)) {
+                return false;
+            }
+            live->error = (struct weir_error){0};
+            continue;
         }
         live->input_gaps += resumes_after_expiry(live, stream);
         if (live->options->tally) {

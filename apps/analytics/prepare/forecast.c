@@ -346,10 +346,12 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
     }
     bool may_keep = status == WEIR_OK && !p->starts_over && !moves_keys(&o, body);
-    if (!o.has_snapshots && !p->starts_over && diff->before.plan->has_state) {
+    if (!o.has_snapshots && !p->starts_over &&
+        (diff->before.plan->has_state || p->old->handover.retired.size > 0)) {
         status = fetch_report(&o, error);
     }
     out->is_running = o.is_running;
+    out->has_errors = o.report.errors > 0;
     out->follows_drain =
         o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
@@ -439,7 +441,7 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         *error = (struct weir_error){
             .status = WEIR_INVALID,
             .text =
-                "an output is added again with another event time or a longer delay, and could repeat its results: first add it as it was, write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
+                "an output is added again with changes that could reopen its written windows: first add it as it was, write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
         return WEIR_INVALID;
     }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {

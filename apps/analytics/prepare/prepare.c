@@ -144,6 +144,25 @@ enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
     return status == WEIR_DENIED ? WEIR_OK : status;
 }
 
+/* What the worker would wait for. A rejection is better, since the old version then keeps running.
+ * False: out of memory. */
+static bool foresee_repeats(struct handover_update update, struct transition transition,
+                            struct forecast *out)
+{
+    out->reopening = transition.returning.behind;
+    update.mismatched = transition.foreseen;
+    if (update.mismatched != 0 && !handover_transition(&update, &transition)) {
+        return false;
+    }
+    if (transition.repeating != 0) {
+        bool cancels_all = (transition.repeating & ~transition.drain.cancelled) != 0;
+        out->repeats = transition.repeating | (cancels_all ? transition.drain.outputs : 0);
+        out->repeats_from_ms = forecast_repeats_from(update.after, &update.body_after->handover,
+                                                     (struct position){.time_ms = update.now_ms});
+    }
+    return true;
+}
+
 /* `after`: the new text under some rules. */
 static enum weir_status replace_old(const struct preparation *p, struct plan *after,
                                     struct definition_body *body, struct forecast *out,
@@ -171,17 +190,14 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .body_after = body,
                                                .restated = diff.restated,
                                                .follows_drain = out->follows_drain,
+                                               .has_errors = out->has_errors,
                                                .has_snapshots = has_new_workers};
         struct transition transition = {0};
         bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
         out->keeps_all &= !transition.reroutes;
-        if (transition.repeating != 0 && has_new_workers && out->is_running) {
-            bool cancels_all = (transition.repeating & ~transition.drain.cancelled) != 0;
-            out->repeats = transition.repeating | (cancels_all ? transition.drain.outputs : 0);
-            out->repeats_from_ms = forecast_repeats_from(after, &body->handover,
-                                                         (struct position){.time_ms = p->now_ms});
+        if (has_new_workers && out->is_running) {
+            is_planned &= foresee_repeats(update, transition, out);
         }
-        out->reopening = transition.reopening;
         out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
                                  transition.checkable ||
                                  (transition.rewinds && transition.pairing.added) ||

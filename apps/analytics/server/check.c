@@ -21,20 +21,22 @@ bool check_is_due(const struct run *run)
     bool is_decided = runner->checked_ms == checkpoint->time_ms || checkpoint->mismatched != 0 ||
                       checkpoint->is_checked;
     const struct plan_diff *diff = &run->migration.diff;
-    if (is_decided || checkpoint->snapshot_ms == 0) {
+    if (is_decided || checkpoint->time_ms == 0) {
         return false;
     }
     return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
-           (diff->rebuilt > 0 && mismatch_in_shared(diff, &runner->transition.drain, false));
+           runner->transition.returning.if_rows_fail != 0 ||
+           (checkpoint->snapshot_ms != 0 && diff->rebuilt > 0 &&
+            mismatch_in_shared(diff, &runner->transition.drain, false));
 }
 
 static struct row_errors errors_of(const struct run *run)
 {
     const struct task_status *status = &run->runner->news.status;
-    return (struct row_errors){.in_rebuild = run->left_out.count > 0,
-                               .before_update = run->runner->view.app.counts.errors > 0 ||
-                                                status->tally.errors > 0 ||
-                                                status->checkpoint.lacks_rows};
+    return (struct row_errors){
+        .in_rebuild = run->left_out.count + run->tally.moments.errors_before_update > 0,
+        .before_update = run->runner->view.app.counts.errors > 0 || status->tally.errors > 0 ||
+                         status->checkpoint.lacks_rows};
 }
 
 /* Without errors, a rebuilt copy can only differ because records have expired, which the kept one has. */
@@ -59,8 +61,9 @@ bool check_finish(struct run *run)
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct plan *plan = run->text.plan;
-    uint32_t drained = mismatch_find(&run->migration.diff, runner->transition.checks,
-                                     runner->transition.checked, errors_of(run));
+    uint32_t drained =
+        mismatch_find(&run->migration.diff, runner->transition.checks,
+                      run->migration.task ? runner->transition.checked : 0, errors_of(run));
     if (!migration_is_sound(run)) {
         return false;
     }
@@ -73,10 +76,34 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = harms_running_results(run);
+    checkpoint->keeps_mismatch =
+        harms_running_results(run) ||
+        (errors_of(run).in_rebuild &&
+         !repeats_are_ruled_out(run, runner->transition.returning.if_rows_fail));
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
+}
+
+bool check_consent(struct run *run)
+{
+    static const char reopens[] =
+        "an output is added again with changes that could reopen its written windows; or first add it as it was";
+    static const char shares[] =
+        "running results would lack or repeat records of a window that they share; or give them a query of their own";
+    const struct transition *transition = &run->runner->transition;
+    const struct plan_diff *diff = &run->migration.diff;
+    if (!repeats_are_ruled_out(run, transition->returning.behind)) {
+        return repeats_are_accepted(run, reopens);
+    }
+    if (!run->runner->news.status.checkpoint.keeps_mismatch) {
+        return true;
+    }
+    if (transition->returning.if_rows_fail != 0) {
+        return repeats_are_accepted(run, reopens);
+    }
+    return diff->rebuilt == 0 || !mismatch_in_shared(diff, &transition->drain, false) ||
+           repeats_are_accepted(run, shares);
 }
 
 void check_kept_windows(struct run *run)

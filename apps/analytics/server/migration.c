@@ -187,8 +187,8 @@ static void finish_recovery(struct run *run, int64_t position_ms)
             run->runner->news.status.ahead_version = 0;
         }
         checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
-        checkpoint->mismatched = position_ms == checkpoint->time_ms ? checkpoint->mismatched : 0;
         checkpoint->is_checked &= position_ms == checkpoint->time_ms;
+        checkpoint->mismatched = checkpoint->is_checked ? checkpoint->mismatched : 0;
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
         checkpoint->from_ms = migration_from_ms(run, position_ms);
         checkpoint->attempts = 0;

@@ -118,8 +118,9 @@ struct migration {
     bool is_replay;    /* of the drain at `time_ms`, also in place of a recovery */
     bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
     bool is_check;     /* it ends with check_finish() */
-    unsigned new_positions; /* of a recovery, since it first put a row that was not stored yet */
-    uint32_t returning;     /* as in handover_update */
+    unsigned new_positions;   /* of a recovery, since it first put a row that was not stored yet */
+    uint32_t optional_inputs; /* of a recovery, as in live_options */
+    uint32_t returning;       /* as in handover_update */
     uint32_t old_version;
     struct app_text old;
     struct plan_diff diff;
@@ -249,6 +250,8 @@ bool check_is_impossible(struct run *run);
 bool check_is_due(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
+/* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
+NODISCARD bool check_consent(struct run *run);
 /* Before the snapshot: see mismatch_replace_kept(). */
 void check_kept_windows(struct run *run);
 

@@ -23,6 +23,7 @@ struct snapshot_owner run_owner(const struct run *run)
                                            runner->task->index,
                                    .inputs = run->text.inputs,
                                    .input_count = run->text.plan->input_count,
+                                   .optional_inputs = run->migration.optional_inputs,
                                    .timeout_ms = RUN_CALL_MS};
 }
 

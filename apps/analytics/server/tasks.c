@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "apps/analytics/live/inputs.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
@@ -431,6 +432,8 @@ static void process(struct run *run)
     const struct definition_body *body = &run->text.body;
     char identity[IDENTITY_BYTES];
     struct weir_error error = {0};
+    run->migration.optional_inputs =
+        run->migration.is_recovery ? inputs_beside_state(run->text.plan) : 0;
     struct live_options options = {
         .client = runner->client,
         .plan = run->text.plan,
@@ -453,6 +456,7 @@ static void process(struct run *run)
         .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
         .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
+        .optional_inputs = run->migration.optional_inputs,
         .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);

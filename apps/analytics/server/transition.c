@@ -7,8 +7,6 @@
 
 static const char SHARES_STATE[] =
     "an output shares state that cannot be drained; or write it to a new stream";
-static const char SHARES_WINDOW[] =
-    "running results would lack or repeat records of a window that they share; or give them a query of their own";
 
 /* Bits of the outputs that have got new marks after that version. */
 static uint32_t renews_after(const struct app_text *text, uint32_t version)
@@ -227,11 +225,6 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
 static bool check_repeats(struct run *run)
 {
     const struct transition *transition = &run->runner->transition;
-    if (run->runner->news.status.checkpoint.keeps_mismatch && run->migration.diff.rebuilt > 0 &&
-        mismatch_in_shared(&run->migration.diff, &transition->drain, false) &&
-        !repeats_are_accepted(run, SHARES_WINDOW)) {
-        return false;
-    }
     if (transition->drain.cancelled != 0 && has_had_records(run->runner) &&
         !repeats_allowed_in(run, transition->drain.cancelled, SHARES_STATE)) {
         return false;
@@ -309,17 +302,21 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
     const struct transition planned = *transition; /* either step may clear it */
-    if ((has_had_records(run->runner) && check_is_impossible(run)) || !check_repeats(run)) {
+    if ((has_had_records(run->runner) && check_is_impossible(run)) || !check_consent(run) ||
+        !check_repeats(run)) {
         return false;
     }
     m->is_check = check_is_due(run);
-    m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
+    m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0 ||
+                                    transition->returning.if_rows_fail != 0);
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
-    m->has_snapshot = plan->has_state && (m->diff.kept > 0 || drained != 0 || m->is_check ||
-                                          (checkpoint->snapshot_ms != 0 && has_closed_results));
+    m->has_snapshot =
+        plan->has_state && (m->diff.kept > 0 || drained != 0 ||
+                            (m->is_check && checkpoint->snapshot_ms == checkpoint->time_ms) ||
+                            (checkpoint->snapshot_ms != 0 && has_closed_results));
     if (m->diff.rebuilt > 0) {
         left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
                       checkpoint->time_ms);
@@ -381,7 +378,7 @@ bool migration_plan(struct run *run, struct position *position)
     if (is_drained && !transition->rewinds) {
         position->time_ms = checkpoint->time_ms;
     }
-    if (!m->has_snapshot && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
+    if (!m->has_snapshot && !m->is_check && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
         migration_release(m);
         return true;
     }

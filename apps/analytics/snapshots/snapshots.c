@@ -90,36 +90,32 @@ static struct bytes chunk_key(uint64_t id, uint64_t position, char room[KEY_BYTE
                     (size_t)snprintf(room, KEY_BYTES, "%016" PRIx64 "%016" PRIx64, id, position));
 }
 
-/* The key of the first of the streams that is encrypted; "": none is. */
-static enum weir_status find_key(const struct snapshot_owner *owner, const char *const *names,
-                                 size_t count, char out[WEIR_RING_KEY_ID_BYTES],
-                                 struct weir_error *error)
+/* "": the stream is not encrypted. */
+static enum weir_status find_key(const struct snapshot_owner *owner, const char *name,
+                                 char out[WEIR_RING_KEY_ID_BYTES], struct weir_error *error)
 {
-    out[0] = '\0';
-    for (size_t i = 0; i < count && out[0] == '\0'; i++) {
-        struct weir_stream *stream = NULL;
-        enum weir_status status =
-            weir_stream_describe(owner->client, names[i], false, owner->timeout_ms, &stream, error);
-        if (status != WEIR_OK) {
-            return status;
-        }
-        (void)snprintf(out, WEIR_RING_KEY_ID_BYTES, "%s", weir_stream_key(stream));
-        weir_stream_free(stream);
-    }
-    return WEIR_OK;
+    struct weir_stream *stream = NULL;
+    enum weir_status status =
+        weir_stream_describe(owner->client, name, false, owner->timeout_ms, &stream, error);
+    (void)snprintf(out, WEIR_RING_KEY_ID_BYTES, "%s",
+                   status == WEIR_OK ? weir_stream_key(stream) : "");
+    weir_stream_free(stream);
+    return status;
 }
 
+/* Of the first input that is encrypted. */
 static enum weir_status find_input_key(const struct snapshot_owner *owner,
                                        char out[WEIR_RING_KEY_ID_BYTES], struct weir_error *error)
 {
-    if (!owner->uses_cache) {
-        return find_key(owner, owner->inputs, owner->input_count, out, error);
-    }
     out[0] = '\0';
     enum weir_status status = WEIR_OK;
     for (size_t i = 0; i < owner->input_count && status == WEIR_OK && out[0] == '\0'; i++) {
-        status =
-            admin_stream_key_cached(owner->client, owner->inputs[i], owner->timeout_ms, out, error);
+        status = owner->uses_cache ? admin_stream_key_cached(owner->client, owner->inputs[i],
+                                                             owner->timeout_ms, out, error)
+                                   : find_key(owner, owner->inputs[i], out, error);
+        if (status == WEIR_NOT_FOUND && (owner->optional_inputs >> i & 1)) {
+            status = error->status = WEIR_OK;
+        }
     }
     return status;
 }
@@ -184,8 +180,7 @@ static enum weir_status choose_stream(const struct snapshot_owner *owner, struct
     if (ref->generation > 0 &&
         ref->filled_kib < (owner->generation_kib ? owner->generation_kib : GENERATION_KIB) &&
         find_input_key(owner, wanted, error) == WEIR_OK &&
-        find_key(owner, &(const char *){name}, 1, actual, error) == WEIR_OK &&
-        strcmp(wanted, actual) == 0) {
+        find_key(owner, name, actual, error) == WEIR_OK && strcmp(wanted, actual) == 0) {
         return WEIR_OK;
     }
     ref->filled_kib = 0;

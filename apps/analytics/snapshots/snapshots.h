@@ -22,6 +22,8 @@ struct snapshot_owner {
     /* The streams whose data is in the state. If one is encrypted, snapshots are, with its key. */
     const char *const *inputs;
     size_t input_count;
+    uint32_t
+        optional_inputs; /* bits of those that may be missing, since the state has none of their data */
     uint32_t timeout_ms; /* of each step */
     /* Of its streams; zero: as for SQL. */
     const char *prefix;
