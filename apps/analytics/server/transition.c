@@ -260,6 +260,27 @@ static void begin_recovery(struct run *run, int64_t position_ms)
     run->runner->quiet_outputs = 0; /* it may write rows and then fail */
 }
 
+/* An updater keeps the marks of a checked output if it is of release 1.0, or for an added input. They would
+ * hide rows of the rewind, which no consent to repeats covers. False: as repeats_allowed(). */
+static bool cancel_drain(struct run *run)
+{
+    struct runner *runner = run->runner;
+    struct transition *transition = &runner->transition;
+    const uint32_t marked = transition->pairing.same & ~common_outputs_of(run).lose_marks &
+                            transition->checkable & transition->drain.outputs;
+    if (has_had_records(runner) && !repeats_are_ruled_out(run, marked)) {
+        runner->accepts_repeats = false;
+        if (!repeats_are_accepted(
+                run,
+                "the changed outputs also need new names, or they could lose rows without a drain")) {
+            return false;
+        }
+        runner->news.status.checkpoint.keeps_mismatch = true;
+    }
+    handover_cancel_drain(transition);
+    return true;
+}
+
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
  * worker would drain the same rows. False: this run must end, to wait for that or for the drain. */
 static bool drain_first(struct run *run)
@@ -269,14 +290,7 @@ static bool drain_first(struct run *run)
     const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
     if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        /* Marks that the updater has kept, as release 1.0 does, may hide rows of the rewind. */
-        const struct transition *transition = &runner->transition;
-        uint32_t marked = transition->pairing.same & ~common_outputs_of(run).lose_marks;
-        checkpoint->keeps_mismatch |=
-            (transition->checkable & transition->drain.outputs & marked) != 0 &&
-            has_had_records(runner);
-        handover_cancel_drain(&runner->transition);
-        return true;
+        return cancel_drain(run);
     }
     if (checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = FROM_MS_DRAINING; /* the coordinator then holds further updates */
