@@ -1,6 +1,6 @@
 """An output that gets another stream writes each record of key 1 to one of the two."""
 import pytest
-from test_sql_closed import describe
+from test_sql_closed import describe, lose_snapshots
 from test_sql_mismatches import SHARED_SESSIONS, STAGGERED, expect_wait
 from test_sql_update_errors import replace
 from test_sql_update_inputs import END, IN_ORDER, MINUTES, ROW_MINUTES, SESSIONS, SORTED, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
@@ -147,6 +147,20 @@ def test_the_worker_holds_an_output_that_would_return_behind_its_results(own_clu
         expect_wait(app, sql.replace("SUM(v)", "SUM(v * w)"), "added again")
     app.update(sql, *END)
     assert app.sums() == [4]
+
+
+def test_an_output_returns_beside_a_drain_that_lacks_its_snapshot(own_cluster):
+    c, other = own_cluster, "CREATE TABLE q (k INT);" + output("u", "SELECT k, COUNT(*) AS n FROM q GROUP BY k")
+    c.create("q", 1)
+    app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + output("p", MINUTES % "v") + other, row(1, k=2), row(61), row(70))
+    app.update(WATERMARKED + output("s", SESSIONS % "v") + other, row(71, k=5))
+    lose_snapshots(c)
+    c.run("weirctl", "stream", "delete", "q")
+    sql = WATERMARKED + output("s", SESSIONS.replace("BY k", "BY k, w") % "v") + output("p", MINUTES % "v")
+    c.run("weirctl", "sql", "update", "a", "-", "--accept-loss", "--accept-repeats", stdin=sql)
+    c.local("start", "analyst-1")
+    app.put(*END)
+    assert (app.sums(), app.sums("p")) == ([2], [2])
 
 
 @pytest.mark.parametrize(("delay", "rows"), [("'1'", ROWS), ("'59'", ROWS[:1])], ids=["shorter", "no results"])

@@ -3,6 +3,7 @@
 #include "apps/analytics/live/inputs.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
+#include "base/check.h"
 #include "base/trace.h"
 
 static const char SHARES_STATE[] =
@@ -327,10 +328,9 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
-    m->has_snapshot =
-        plan->has_state && (m->diff.kept > 0 || drained != 0 ||
-                            (m->is_check && checkpoint->snapshot_ms == checkpoint->time_ms) ||
-                            (checkpoint->snapshot_ms != 0 && has_closed_results));
+    m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
+                      (m->diff.kept > 0 || drained != 0 || has_closed_results ||
+                       (m->is_check && checkpoint->snapshot_ms == checkpoint->time_ms));
     if (m->diff.rebuilt > 0) {
         left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
                       checkpoint->time_ms);
@@ -397,6 +397,7 @@ bool migration_plan(struct run *run, struct position *position)
         return true;
     }
     m->time_ms = m->has_snapshot ? checkpoint->snapshot_ms : checkpoint->time_ms;
+    CHECK(m->time_ms != 0); /* else a dry run would never end, and store checkpoints */
     m->resume_ms = position->time_ms > m->time_ms ? position->time_ms : m->time_ms;
     m->reads_input =
         is_drained || m->is_check || m->diff.rebuilt > 0 || position->time_ms < m->time_ms;
