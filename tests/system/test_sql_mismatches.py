@@ -1,4 +1,5 @@
 """A rebuild that does not end with the old version's rows is found out, and each good record of key 1 counts once."""
+import itertools
 import os
 
 import pytest
@@ -323,3 +324,43 @@ def test_a_correction_brings_rows_back_after_the_report_has_ended(own_cluster):
     assert not app.trouble()
     app.update(sql % ("v", "v * v"), *END)
     assert app.sums() == [4]
+
+
+@pytest.mark.parametrize("loss", ["division", "snapshot"])
+@pytest.mark.parametrize(("before", "after", "delay"), [("v", "v + 0", "'59'"), ("v", "v * w", "'5'"), ("v * w", "v + 0 * x", "'5'")], ids=["delay", "rejects", "accepts"])
+def test_a_later_rebuild_continues_at_the_event_time_of_the_update(own_cluster, before, after, delay, loss):
+    c = own_cluster
+    app = Application(c, WATERMARKED + output("s", MINUTES % before), row(1, v=4), bad(70))
+    app.update(WATERMARKED.replace("'5'", delay) + output("s", MINUTES % after), row(61, k=5))
+    if loss == "snapshot":
+        lose_snapshots(c)
+        c.local("start", "analyst-1")
+    else:
+        c.run("weirctl", "sql", "scale", "a", "1+2")
+        expect_throughout(5, lambda: len(describe(c)["tasks"]) < 3, "other tasks have taken the keys")
+    app.put(*END)
+    assert app.sums() == [4]
+    seconds = itertools.count(1000, 100)
+    wait_for("the division", 60, lambda: loss == "snapshot" or app.put(row(next(seconds), k=9)) or len(describe(c)["tasks"]) == 3)
+
+
+def test_windows_stay_whole_in_an_update_that_follows_a_longer_delay(own_cluster):
+    later = WATERMARKED.replace("'5'", "'59'") + output("s", MINUTES)
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(1, v=4), row(61), row(70))
+    app.update(later % "v", row(71))
+    assert "drains" not in own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=later % "2 * v").stderr
+    app.update(later % "2 * v", row(72), *END)
+    assert app.sums() == [4, 8]
+
+
+def test_a_snapshot_that_is_lost_after_a_longer_gap_needs_consent(own_cluster):
+    sql = WATERMARKED + output("s", SESSIONS % "v")
+    app = Application(own_cluster, sql, row(61), row(100, v=2))
+    app.update(sql.replace("'12'", "'50'"), row(101, k=5))
+    lose_snapshots(own_cluster)
+    own_cluster.local("start", "analyst-1")
+    wait_for("the wait", 30, lambda: "could reopen" in app.trouble())
+    assert app.sums() == [1]
+    consent(app, sql.replace("'12'", "'50'"))
+    app.put(*END)
+    assert app.sums() == [1, 3] and "both versions" in app.trouble()

@@ -1,7 +1,7 @@
 """An output that gets another stream writes each record of key 1 to one of the two."""
 import pytest
-from test_sql_closed import describe, lose_snapshots
-from test_sql_mismatches import SHARED_SESSIONS, STAGGERED, expect_wait
+from test_sql_closed import describe
+from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
 from test_sql_update_errors import replace
 from test_sql_update_inputs import END, IN_ORDER, MINUTES, ROW_MINUTES, SESSIONS, SORTED, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
 
@@ -111,7 +111,8 @@ def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query
     (WATERMARKED + output("s", MINUTES % "v"), WATERMARKED.replace("'5'", "'59'") + output("s", MINUTES % "v")),
     (IN_ORDER + output("s", ROW_MINUTES % "v"), IN_ORDER.replace("FROM f", "FROM f WHERE k = 1") + output("s", ROW_MINUTES % "v")),
     (TABLE + output("s", ARRIVED), SORTED + output("s", "SELECT k, v FROM t")),
-    (WATERMARKED + output("s", SESSIONS % "v"), WATERMARKED + output("s", SESSIONS.replace("'12'", "'50'") % "v"))], ids=["delay", "filter", "sort", "gap"])
+    (WATERMARKED + output("s", SESSIONS % "v"), WATERMARKED + output("s", SESSIONS.replace("'12'", "'50'") % "v")),
+    (WATERMARKED + output("s", MINUTES % "v"), WATERMARKED + output("s", MINUTES % "v * w"))], ids=["delay", "filter", "sort", "gap", "column"])
 def test_an_output_that_would_return_behind_its_results_takes_two_updates(own_cluster, first, then):
     app = Application(own_cluster, first, *ROWS)
     app.update(TABLE + output("u", ARRIVED), row(101, k=5))
@@ -123,51 +124,33 @@ def test_an_output_that_would_return_behind_its_results_takes_two_updates(own_cl
     assert sum(app.sums()) == 7
 
 
-@pytest.mark.parametrize(("old", "new"), [("'5'", "'59'"), ("BY k", "BY k, v")], ids=["standstill", "drain"])
+@pytest.mark.parametrize(("old", "new"), [("'5'", "'59'"), ("BY k", "BY k, v"), ("'12'", "'50'")], ids=["standstill", "drain", "gap"])
 def test_an_output_that_left_just_after_an_update_needs_consent_to_return(own_cluster, old, new):
     sql = WATERMARKED + output("s", SESSIONS % "v")
     app = Application(own_cluster, sql, *ROWS)
     app.update(sql.replace(old, new), row(101, k=5))
     app.update(TABLE + output("u", ARRIVED), row(101, k=5))
-    assert "first add it" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace(old, new), check=False).stderr
+    assert "is added again and could" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace(old, new), check=False).stderr
 
 
-@pytest.mark.parametrize("cause", ["never ran", "rejected row"])
-def test_the_worker_holds_an_output_that_would_return_behind_its_results(own_cluster, cause):
+def test_the_worker_holds_an_output_whose_former_sql_has_not_run_again(own_cluster):
     c, sql = own_cluster, WATERMARKED + output("s", MINUTES % "v")
-    app = Application(c, sql, row(1, v=4), bad(70))
+    app = Application(c, sql, row(1, v=4), row(70, k=2))
     app.update(TABLE + output("u", ARRIVED), row(2, k=5))
-    if cause == "never ran":
-        c.local("term", "analyst-1")
-        for text in (sql, sql.replace("'5'", "'59'")):
-            c.run("weirctl", "sql", "update", "a", "-", stdin=text)
-        c.local("start", "analyst-1")
-        wait_for("the wait", 30, lambda: "added again" in app.trouble())
-    else:
-        expect_wait(app, sql.replace("SUM(v)", "SUM(v * w)"), "added again")
+    c.local("term", "analyst-1")
+    for text in (sql, sql.replace("'5'", "'59'")):
+        c.run("weirctl", "sql", "update", "a", "-", stdin=text)
+    c.local("start", "analyst-1")
+    wait_for("the wait", 30, lambda: "added again" in app.trouble())
     app.update(sql, *END)
     assert app.sums() == [4]
-
-
-def test_an_output_returns_beside_a_drain_that_lacks_its_snapshot(own_cluster):
-    c, other = own_cluster, "CREATE TABLE q (k INT);" + output("u", "SELECT k, COUNT(*) AS n FROM q GROUP BY k")
-    c.create("q", 1)
-    app = Application(c, WATERMARKED + output("s", SESSIONS % "v") + output("p", MINUTES % "v") + other, row(1, k=2), row(61), row(70))
-    app.update(WATERMARKED + output("s", SESSIONS % "v") + other, row(71, k=5))
-    lose_snapshots(c)
-    c.run("weirctl", "stream", "delete", "q")
-    sql = WATERMARKED + output("s", SESSIONS.replace("BY k", "BY k, w") % "v") + output("p", MINUTES % "v")
-    c.run("weirctl", "sql", "update", "a", "-", "--accept-loss", "--accept-repeats", stdin=sql)
-    c.local("start", "analyst-1")
-    app.put(*END)
-    assert (app.sums(), app.sums("p")) == ([2], [2])
 
 
 @pytest.mark.parametrize(("delay", "rows"), [("'1'", ROWS), ("'59'", ROWS[:1])], ids=["shorter", "no results"])
 def test_an_output_that_cannot_repeat_results_returns_at_once(own_cluster, delay, rows):
     app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), *rows)
     app.update(TABLE + output("u", ARRIVED), row(101, k=5))
-    app.update(WATERMARKED.replace("'5'", delay) + output("s", MINUTES.replace("GROUP", "WHERE x < 9 GROUP") % "v * w"), *END)
+    app.update(WATERMARKED.replace("'5'", delay) + output("s", MINUTES.replace("GROUP", "WHERE v < 9 GROUP") % "v + 0"), *END)
     assert app.sums() == ([4, 3] if rows == ROWS else [4])
 
 

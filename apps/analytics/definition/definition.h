@@ -33,7 +33,7 @@ struct stored_table {
     uint32_t size, checksum;              /* of its file; CRC-32C */
 };
 
-/* As the time from which a checkpoint needs records: open windows have started empty at an update, so a
+/* As the time from which a checkpoint needs records: an update has emptied windows or kept them closed, so a
  * rebuild would count records again. Earlier releases take it for a time before all records. */
 enum { FROM_MS_DRAINED = 2 };
 /* As checkpoint.from_ms of the old version, unless that is FROM_MS_DRAINED: its drain may have begun. */
@@ -125,6 +125,7 @@ struct definition_report {
     bool lacks_correction;                  /* as in its plan */
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
+    bool is_undrained;     /* as in its checkpoint */
     uint32_t revision;     /* the newest that the worker runs; 0 up to bc0af23f */
     uint32_t millicores_wanted;
     size_t task_count; /* 0 from workers up to 557dabd */

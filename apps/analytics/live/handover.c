@@ -136,6 +136,18 @@ static void add_needs(struct handover *handover, const struct output_pair *p, in
     }
 }
 
+static void add_history(struct transition *out, const struct output_pair *p, uint32_t bit)
+{
+    const struct shape *a = &p->a, *b = &p->b;
+    if (a->clock && b->within_ms > a->within_ms) {
+        out->delayed |= bit;
+    }
+    if ((a->keyed_count > 0 && b->keyed_count > 0 && b->window_ms > a->window_ms) ||
+        (a->has_gates && b->has_gates && a->gates != b->gates)) {
+        out->extended |= bit;
+    }
+}
+
 static bool is_plain(const struct shape *s)
 {
     return s->windows == 0 && s->keepers == 0 && !s->clock;
@@ -209,9 +221,8 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
-        const enum retired_risk risk = retired_risk(c, i, &p);
-        out->returning.behind |= (uint32_t)(risk == RETIRED_BEHIND) << i;
-        out->returning.if_rows_fail |= (uint32_t)(risk == RETIRED_IF_ROWS_FAIL) << i;
+        out->reopening |= (uint32_t)retired_is_behind(c, i, &p) << i;
+        add_history(out, &p, (uint32_t)!is_updating << i);
         rewinding |= (uint32_t)rewinds << i;
         add_needs(&out->needs, &p, c->update->now_ms);
         may_reject |= may_reject_held(&p);
@@ -311,10 +322,10 @@ bool handover_plan(const struct handover_update *update, struct handover *handov
         warn(&c, &p, is_drained && p.old != SIZE_MAX, transition->repeating >> i & 1,
              plan->outputs[i].target_place, warnings);
         generations[i] = plan_output(&c, &p, i, transition, handover);
-        if (transition->returning.behind >> i & 1) {
+        if (transition->reopening >> i & 1) {
             sql_error_add(
                 warnings, plan->outputs[i].target_place, NULL,
-                "warning: this output is added again with changes that may reopen its windows, so records may be in rows of both versions");
+                "warning: this output is added again and may reopen its windows, so records may be in rows of both versions");
         }
         repeats_errors |= !is_drained && adds_late_rows(&c, &p);
         may_reject |= transition->needs_snapshot && may_reject_held(&p);
@@ -353,7 +364,8 @@ void handover_cancel_drain(struct transition *transition)
 {
     struct transition left = {.pairing = transition->pairing,
                               .drain.cancelled = transition->drain.cancelled,
-                              .returning = transition->returning,
+                              .delayed = transition->delayed,
+                              .extended = transition->extended,
                               .checked = transition->checked};
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
         left.checks[i] = transition->checks[i];

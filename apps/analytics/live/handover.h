@@ -25,6 +25,7 @@ struct handover_update {
     uint32_t lose_marks; /* as in common_outputs, also through versions in between */
     uint32_t returning;  /* added outputs whose streams may have rows of an earlier version */
     bool follows_drain;  /* windows that an earlier update drained may still be open */
+    bool has_history;    /* the same with checkpoint.is_undrained; only handover_plan() needs it */
     bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
     bool has_errors;     /* as row_errors.before_update, for transition.foreseen */
     bool lacks_starts;   /* some session in the snapshot has not stored its start */
@@ -40,10 +41,11 @@ struct transition {
     bool reroutes;      /* rows move between windows or outputs, even if all state is kept */
     bool changes_marks; /* an output gains or loses state: by shard, it changes its identity */
     uint32_t repeating; /* bits of the outputs that may have a record in both versions */
-    struct returning_outputs { /* bits, by retired_risk() */
-        uint32_t behind, if_rows_fail;
-    } returning;
-    uint32_t rejecting;    /* bits of the outputs whose buffered rows may be late without a drain */
+    uint32_t reopening; /* bits of the outputs that are added again: see retired_is_behind() */
+    /* Bits of the outputs whose closed results would be open in a later rebuild without the snapshot: */
+    uint32_t delayed;   /* event time stands still */
+    uint32_t extended;  /* rows may now stay longer in sessions, joins or windows that rows close */
+    uint32_t rejecting; /* bits of the outputs whose buffered rows may be late without a drain */
     uint32_t unwindowed;   /* bits of the outputs that get the records of their former windows */
     struct error_outputs { /* bits of the outputs that read the error stream */
         uint32_t all;

@@ -5,7 +5,7 @@
 #include "lib/sql/operator/standard.h"
 
 enum { RETIRED_MAX = 2 * PLAN_INPUTS_MAX };
-/* A clock that equals no other, since any rebuild could refill the windows. */
+/* A clock that equals no other, since any rebuild could reopen windows. */
 enum { RETIRED_DRAINED = 2 };
 /* The numbers of an entry. The newest entry comes first. */
 enum {
@@ -14,7 +14,6 @@ enum {
     RETIRED_GENERATION,
     RETIRED_CLOCK,
     RETIRED_DELAY_MS,
-    RETIRED_COLUMNS,
     RETIRED_FIELDS
 };
 
@@ -24,16 +23,16 @@ static uint32_t retired_sum(struct bytes text)
     return crc32c(0, text.data, text.size) | 1;
 }
 
-/* Of the inputs' columns that are read, or else of all MAPPINGs. */
-static uint32_t retired_columns(const struct plan *plan, bool only_mappings)
+/* Of the columns that are read from the output's inputs. Others could reject a record that closed a window. */
+static uint32_t retired_columns(struct plan *plan, size_t output)
 {
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
     uint32_t sum = 0;
+    shape_mark_feeders(plan, &plan->outputs[output], 1, feeds);
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct plan_stream *input = &plan->streams[plan->inputs[i].stream];
-        for (size_t k = 0; k < input->count; k++) {
-            const struct record_column *c = &input->columns[k];
-            bool counts = only_mappings ? c->path.size > 0 : !c->is_unused;
-            sum += counts ? shape_columns_sum(0, c, 1) : 0;
+        for (size_t k = 0; feeds[input->op->number] != 0 && k < input->count; k++) {
+            sum += input->columns[k].is_unused ? 0 : shape_columns_sum(0, &input->columns[k], 1);
         }
     }
     return sum;
@@ -41,7 +40,7 @@ static uint32_t retired_columns(const struct plan *plan, bool only_mappings)
 
 /* Of all that decides when its results close, but for a single delay and aligned windows; 0: arrival time
  * alone does. Lineages would not do, since they differ between processes. */
-static uint32_t retired_clock(const struct plan *plan, const struct shape *shape)
+static uint32_t retired_clock(struct plan *plan, size_t output, const struct shape *shape)
 {
     bool depends_on_rows = shape->has_gates || shape->has_rising_term || shape->has_join;
     if (!shape->clock && !depends_on_rows) {
@@ -55,7 +54,7 @@ static uint32_t retired_clock(const struct plan *plan, const struct shape *shape
         sum = crc32c(input->time_sum, limits, sizeof(limits));
     }
     sum += depends_on_rows ? shape->gates + shape->holders : 0;
-    return (sum + shape->front + retired_columns(plan, true)) | 1;
+    return (sum + shape->front + retired_columns(plan, output)) | 1;
 }
 
 static uint32_t retired_delay_ms(const struct shape *shape)
@@ -106,67 +105,45 @@ static size_t retired_find(struct bytes list, const struct plan *plan,
     return found;
 }
 
-/* After a longer delay, event time stands still at that of the shorter one. */
-static uint32_t retired_least_delay_ms(struct bytes list, size_t entry)
+bool retired_is_behind(const struct comparison *c, size_t output, const struct output_pair *p)
 {
-    uint64_t least = UINT32_MAX;
-    for (size_t at = entry; at / RETIRED_FIELDS < RETIRED_MAX; at += RETIRED_FIELDS) {
-        if (handover_generation(list, at + RETIRED_TARGET) ==
-                handover_generation(list, entry + RETIRED_TARGET) &&
-            handover_generation(list, at + RETIRED_CLOCK) != 0) {
-            least = min_u64(least, handover_generation(list, at + RETIRED_DELAY_MS));
-        }
-    }
-    return (uint32_t)least;
-}
-
-enum retired_risk retired_risk(const struct comparison *c, size_t output,
-                               const struct output_pair *p)
-{
-    const struct plan *plan = c->after.plan;
+    struct plan *plan = c->after.plan;
     if (p->old != SIZE_MAX || !c->update->body_before ||
         plan->streams[plan->outputs[output].stream].is_updating) {
-        return RETIRED_SAFE;
+        return false;
     }
     const struct bytes list = c->update->body_before->handover.retired;
     const size_t at = retired_find(list, plan, &plan->outputs[output]);
     if (at == SIZE_MAX) {
-        return RETIRED_SAFE;
+        return false;
     }
-    const uint32_t former = handover_generation(list, at + RETIRED_CLOCK),
-                   clock = retired_clock(plan, &p->b);
-    if (!p->b.delays_rows && (former == 0 || p->b.windows == 0)) {
-        return RETIRED_SAFE;
-    }
-    if (former != clock || retired_delay_ms(&p->b) > retired_least_delay_ms(list, at)) {
-        return RETIRED_BEHIND;
-    }
-    bool reads_alike =
-        retired_columns(plan, false) == handover_generation(list, at + RETIRED_COLUMNS);
-    return clock == 0 || reads_alike ? RETIRED_SAFE : RETIRED_IF_ROWS_FAIL;
+    const uint32_t clock = handover_generation(list, at + RETIRED_CLOCK);
+    bool holds_written = p->b.delays_rows || (clock != 0 && p->b.windows > 0);
+    return holds_written &&
+           (clock != retired_clock(plan, output, &p->b) ||
+            retired_delay_ms(&p->b) > handover_generation(list, at + RETIRED_DELAY_MS));
 }
 
 struct bytes retired_update(const struct comparison *c, const struct handover *old)
 {
-    const struct plan *before = c->before.plan;
+    struct plan *before = c->before.plan;
     struct bytes list = old->retired.size > 0 ? old->retired : bytes_of("", 0);
     uint32_t staying = 0;
     for (size_t i = 0; i < c->after.plan->output_count; i++) {
-        const struct output_pair p = comparison_pair(c, i);
-        bool stands_still = p.a.clock && p.b.within_ms > p.a.within_ms;
-        staying |= p.is_same && !stands_still ? 1U << p.old : 0;
+        staying |= c->pairing.same >> i & 1 ? 1U << c->pairing.old[i] : 0;
     }
     for (size_t i = 0; i < before->output_count; i++) {
         if (!(staying >> i & 1)) {
             const struct shape shape = shape_of(&c->before, &before->outputs[i]);
-            list = arena_format(
-                &c->after.plan->arena, "%u,%u,%u,%u,%u,%u,%.*s",
-                retired_sum(before->outputs[i].target),
-                retired_sum(before->streams[before->outputs[i].stream].name),
-                shape.clock ? c->update->version : handover_generation(old->generations, i),
-                c->update->follows_drain ? RETIRED_DRAINED : retired_clock(before, &shape),
-                retired_delay_ms(&shape), retired_columns(before, false), (int)list.size,
-                (const char *)list.data);
+            const uint32_t clock = retired_clock(before, i, &shape);
+            bool has_history = c->update->follows_drain || (c->update->has_history && clock != 0);
+            list = arena_format(&c->after.plan->arena, "%u,%u,%u,%u,%u,%.*s",
+                                retired_sum(before->outputs[i].target),
+                                retired_sum(before->streams[before->outputs[i].stream].name),
+                                shape.clock ? c->update->version
+                                            : handover_generation(old->generations, i),
+                                has_history ? RETIRED_DRAINED : clock, retired_delay_ms(&shape),
+                                (int)list.size, (const char *)list.data);
         }
     }
     size_t size = 0;

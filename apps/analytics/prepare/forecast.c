@@ -164,8 +164,9 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     if (o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
-    int64_t from_ms =
-        o->report.from_ms == FROM_MS_DRAINED ? o->p->old->handover.reread_ms : o->report.from_ms;
+    const struct handover *last = &o->p->old->handover;
+    int64_t updated_ms = last->reread_ms > last->mixed_ms ? last->reread_ms : last->mixed_ms;
+    int64_t from_ms = o->report.from_ms == FROM_MS_DRAINED ? updated_ms : o->report.from_ms;
     return !(old->op->own_time || old->op->sets_time) || from_ms >= r->from_ms;
 }
 
@@ -352,8 +353,9 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     }
     out->is_running = o.is_running;
     out->has_errors = o.report.errors > 0;
+    out->has_history = o.report.from_ms == FROM_MS_DRAINED;
     out->follows_drain =
-        o.report.from_ms == FROM_MS_DRAINED || o.report.from_ms == FROM_MS_DRAINING;
+        (out->has_history && !o.report.is_undrained) || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {
         list_fates(&o, out);
         warn_of_undeleted_keys(diff, out);
@@ -441,7 +443,7 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         *error = (struct weir_error){
             .status = WEIR_INVALID,
             .text =
-                "an output is added again with changes that could reopen its written windows: first add it as it was, write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
+                "an output is added again and could reopen its written windows: write it to a new stream, or confirm with weirctl sql update --accept-repeats; if its SQL or the columns that are read differ, first return to the former SQL"};
         return WEIR_INVALID;
     }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {

@@ -149,7 +149,7 @@ enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
 static bool foresee_repeats(struct handover_update update, struct transition transition,
                             struct forecast *out)
 {
-    out->reopening = transition.returning.behind;
+    out->reopening = transition.reopening;
     update.mismatched = transition.foreseen;
     if (update.mismatched != 0 && !handover_transition(&update, &transition)) {
         return false;
@@ -190,6 +190,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .body_after = body,
                                                .restated = diff.restated,
                                                .follows_drain = out->follows_drain,
+                                               .has_history = out->has_history,
                                                .has_errors = out->has_errors,
                                                .has_snapshots = has_new_workers};
         struct transition transition = {0};

@@ -40,7 +40,8 @@ struct forecast {
     bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
     uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
     int64_t repeats_from_ms; /* as forecast_repeats_from() */
-    uint32_t reopening;      /* as transition.returning.behind */
+    uint32_t reopening;      /* as in struct transition */
+    bool has_history;        /* as in handover_update */
     bool has_errors;         /* the old version has reported some */
     bool needs_old_version;  /* it may have to recover or drain */
     const char *old_rules;   /* why it does not get the newest rules; NULL: it does */

@@ -16,16 +16,19 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app)
     const struct checkpoint *last = &app->tasks[0].status.checkpoint;
     int64_t from_ms = last->from_ms;
     bool lacks_rows = last->lacks_rows, keeps_mismatch = last->keeps_mismatch;
+    bool follows_drain = checkpoint_follows_drain(last);
     for (uint32_t i = 1; i < app->layout.writers; i++) {
         const struct checkpoint *other = &app->tasks[i].status.checkpoint;
         last = other->time_ms < last->time_ms ? other : last;
         from_ms = other->from_ms < from_ms ? other->from_ms : from_ms;
         lacks_rows |= other->lacks_rows;
         keeps_mismatch |= other->keeps_mismatch;
+        follows_drain |= checkpoint_follows_drain(other);
     }
     return (struct checkpoint){.time_ms = last->time_ms,
                                .from_ms = from_ms,
                                .text_sum = last->text_sum,
+                               .is_undrained = from_ms == FROM_MS_DRAINED && !follows_drain,
                                .lacks_rows = lacks_rows,
                                .keeps_mismatch = keeps_mismatch};
 }

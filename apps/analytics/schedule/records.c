@@ -102,14 +102,15 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
     CODE(c, checkpoint->text_sum);
     /* Format 3. Release 1.0 reads only the lower half, and leaves the upper one 0. */
     uint64_t both = code_number(
-        c, (uint64_t)checkpoint->is_checked << 50 | (uint64_t)checkpoint->keeps_mismatch << 49 |
-               (uint64_t)checkpoint->lacks_rows << 48 | (uint64_t)checkpoint->mismatched << 32 |
-               checkpoint->attempts);
+        c, (uint64_t)checkpoint->is_undrained << 51 | (uint64_t)checkpoint->is_checked << 50 |
+               (uint64_t)checkpoint->keeps_mismatch << 49 | (uint64_t)checkpoint->lacks_rows << 48 |
+               (uint64_t)checkpoint->mismatched << 32 | checkpoint->attempts);
     checkpoint->attempts = (uint32_t)both;
     checkpoint->mismatched = (uint16_t)(both >> 32);
     checkpoint->lacks_rows = both >> 48 & 1;
     checkpoint->keeps_mismatch = both >> 49 & 1;
     checkpoint->is_checked = both >> 50 & 1;
+    checkpoint->is_undrained = both >> 51 & 1;
     CODE(c, checkpoint->snapshot_ms);
     code_bytes(c, checkpoint->snapshot, sizeof(checkpoint->snapshot));
 }

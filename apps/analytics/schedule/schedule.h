@@ -94,9 +94,16 @@ struct checkpoint {
     /* No entry's effect depends on these, since release 1.0 lacks them: */
     uint16_t mismatched; /* as in handover_update, so that every worker drains the same outputs */
     bool is_checked;     /* the drain of this version has begun, so `mismatched` is final */
+    bool
+        is_undrained; /* FROM_MS_DRAINED only says that a rebuild would differ; no window was emptied */
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
 };
+
+static inline bool checkpoint_follows_drain(const struct checkpoint *checkpoint)
+{
+    return checkpoint->from_ms == FROM_MS_DRAINED && !checkpoint->is_undrained;
+}
 
 /* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,
  * although an update may rewind the checkpoint. Zeroed: unknown. */

@@ -251,6 +251,7 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
                                    .millicores_wanted = (uint32_t)(load.writers.millicores_wanted +
                                                                    load.readers.millicores_wanted),
                                    .from_ms = app_checkpoint(app).from_ms,
+                                   .is_undrained = app_checkpoint(app).is_undrained,
                                    .task_count = layout_tasks(&app->layout)};
     for (uint32_t i = 0; i < out->task_count; i++) {
         const struct task_status *status = &app->tasks[i].status;
@@ -280,8 +281,8 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
         out->is_advice = out->is_notice = true;
         (void)snprintf(
             out->trouble, sizeof(out->trouble),
-            "the number of compute tasks stays at %u until the windows that an update drained have closed",
-            app->layout.writers);
+            "the number of compute tasks stays at %u until the windows that an update %s have closed",
+            app->layout.writers, out->is_undrained ? "took over" : "drained");
     }
     return has_worker;
 }

@@ -103,7 +103,9 @@ static void migration_finish(struct run *run)
         return;
     }
     const struct past_drains history = replay_history(run);
-    if (checkpoint->lacks_rows && drain->outputs == 0 && checkpoint->from_ms != FROM_MS_DRAINED) {
+    bool has_history = check_history(run) != HISTORY_NONE;
+    bool is_undrained = drain->outputs == 0 && !checkpoint_follows_drain(checkpoint);
+    if (checkpoint->lacks_rows && is_undrained) {
         clocks_prefer_rebuilt(&m->diff);
     }
     if (!migration_save(run, drain->outputs != 0 ? drain : NULL)) {
@@ -121,7 +123,8 @@ static void migration_finish(struct run *run)
         checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = run->counts.from_ms;
     }
-    if (drain->outputs != 0) {
+    checkpoint->is_undrained = is_undrained;
+    if (drain->outputs != 0 || has_history) {
         checkpoint->from_ms = FROM_MS_DRAINED;
     }
 }
@@ -158,7 +161,7 @@ bool migration_start(struct run *run)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
-        if (run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED &&
+        if (checkpoint_follows_drain(&run->runner->news.status.checkpoint) &&
             !drain_inherit_skips(m->old.plan, run->text.plan, &run->runner->transition.pairing) &&
             !repeats_allowed(run, "shared state needs records that were drained before")) {
             return false;

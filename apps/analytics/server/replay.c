@@ -145,7 +145,8 @@ struct past_drains replay_history(const struct run *run)
     int64_t shortened_ms = 0;
     /* The next entry also covers the time of those that are dropped, so it gets their longest delay. */
     int64_t dropped_ms = INT64_MIN;
-    bool is_exact = m->has_snapshot && !replay_next(checkpoint);
+    const enum update_history own = check_history(run);
+    bool is_exact = m->has_snapshot && !replay_next(checkpoint) && own != HISTORY_WINDOWS;
     bool has_new_delay = changes_delay(&m->diff, &shortened_ms);
     if (checkpoint->from_ms == FROM_MS_DRAINED) {
         is_exact &= checkpoint->drains.items[0].time_ms != 0;
@@ -159,7 +160,8 @@ struct past_drains replay_history(const struct run *run)
             }
         }
     }
-    if (drain->outputs != 0 || dropped_ms != INT64_MIN || (count > 0 && has_new_delay)) {
+    if (drain->outputs != 0 || own == HISTORY_CLOCK || dropped_ms != INT64_MIN ||
+        (count > 0 && has_new_delay)) {
         if (count > 0 && history.items[count - 1].time_ms == m->time_ms) {
             count--; /* two drains at one position are replayed as one */
             dropped_ms = history.items[count].extra_ms;

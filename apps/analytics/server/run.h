@@ -254,6 +254,13 @@ bool check_finish(struct run *run);
 NODISCARD bool check_consent(struct run *run);
 /* Before the snapshot: see mismatch_replace_kept(). */
 void check_kept_windows(struct run *run);
+/* What the migration takes over from the old version, and a later rebuild from the records would not find. */
+enum update_history {
+    HISTORY_NONE,
+    HISTORY_CLOCK,   /* the event time, which a replay restores */
+    HISTORY_WINDOWS, /* which results are closed: only snapshots know that */
+};
+enum update_history check_history(const struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
  * run.has_quiet_outputs. False: the run must end, with run.is_held. */

@@ -119,7 +119,10 @@ bool run_restore(struct run *run)
     if ((checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) &&
         checkpoint->from_ms == FROM_MS_DRAINED && !run->migration.is_replay &&
         run->text.plan->has_state &&
-        !repeats_allowed(run, "drained windows must be refilled for lack of a snapshot")) {
+        !repeats_allowed(
+            run, checkpoint->is_undrained
+                     ? "windows that closed before an update could reopen for lack of a snapshot"
+                     : "drained windows must be refilled for lack of a snapshot")) {
         return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */

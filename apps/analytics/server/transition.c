@@ -31,18 +31,18 @@ static struct common_outputs common_outputs_of(const struct run *run)
 
 struct handover_update migration_update(const struct run *run, int64_t time_ms)
 {
-    return (struct handover_update){.before = run->migration.old.plan,
-                                    .after = run->text.plan,
-                                    .now_ms = time_ms,
-                                    .body_before = &run->migration.old.body,
-                                    .body_after = &run->text.body,
-                                    .mismatched = run->runner->news.status.checkpoint.mismatched,
-                                    .lose_marks = common_outputs_of(run).lose_marks,
-                                    .returning = run->migration.returning,
-                                    .has_snapshots = true,
-                                    .follows_drain = run->runner->news.status.checkpoint.from_ms ==
-                                                     FROM_MS_DRAINED,
-                                    .lacks_starts = run->runner->lacks_starts};
+    return (struct handover_update){
+        .before = run->migration.old.plan,
+        .after = run->text.plan,
+        .now_ms = time_ms,
+        .body_before = &run->migration.old.body,
+        .body_after = &run->text.body,
+        .mismatched = run->runner->news.status.checkpoint.mismatched,
+        .lose_marks = common_outputs_of(run).lose_marks,
+        .returning = run->migration.returning,
+        .has_snapshots = true,
+        .follows_drain = checkpoint_follows_drain(&run->runner->news.status.checkpoint),
+        .lacks_starts = run->runner->lacks_starts};
 }
 
 /* A new output need not get the rows of a rewind, so in doubt it counts as returning. False: out of memory. */
@@ -322,15 +322,13 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
         return false;
     }
     m->is_check = check_is_due(run);
-    m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0 ||
-                                    transition->returning.if_rows_fail != 0);
+    m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
     m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
-                      (m->diff.kept > 0 || drained != 0 || has_closed_results ||
-                       (m->is_check && checkpoint->snapshot_ms == checkpoint->time_ms));
+                      (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check);
     if (m->diff.rebuilt > 0) {
         left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
                       checkpoint->time_ms);
@@ -392,7 +390,7 @@ bool migration_plan(struct run *run, struct position *position)
     if (is_drained && !transition->rewinds) {
         position->time_ms = checkpoint->time_ms;
     }
-    if (!m->has_snapshot && !m->is_check && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
+    if (!m->has_snapshot && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
         migration_release(m);
         return true;
     }
