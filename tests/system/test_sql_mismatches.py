@@ -274,11 +274,7 @@ def test_running_results_count_a_kept_window_once(own_cluster, before, after):
     assert app.sums()[-1] == 5
 
 
-@pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
-@pytest.mark.parametrize("errors", [[], [{"k": "bad"}]], ids=["clean", "error"])
-def test_running_results_keep_a_window_whose_records_have_expired(own_cluster, monkeypatch, errors):
-    c, sql = own_cluster, IN_ORDER + output("s", f"SELECT k, SUM(%s) AS n FROM ({STAGGERED.replace('FROM f', 'FROM t') % 'v'}) GROUP BY k")
-    app = Application(c, sql % "n", *errors, row(1))
+def expire_input(c, monkeypatch):
     c.run("weirctl", "stream", "retention", "f", "1h")
     c.local("term", "analyst-1")
     c.local("down")
@@ -287,6 +283,31 @@ def test_running_results_keep_a_window_whose_records_have_expired(own_cluster, m
     c.local("up", "--bin", c.bin)
     c.load_env()
     wait_for("the expiry", 30, lambda: not c.run("weir", "get", "f").stdout)
+
+
+@pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
+@pytest.mark.parametrize("is_open", [True, False], ids=["open", "closed"])
+def test_an_update_after_a_longer_delay_knows_whether_a_window_has_expired_records(own_cluster, monkeypatch, is_open):
+    c, later = own_cluster, WATERMARKED.replace("'5'", "'9'") + output("s", MINUTES)
+    app, seconds = Application(c, WATERMARKED + output("s", MINUTES % "v"), row(1)), itertools.count(2, 0 if is_open else 100)
+
+    def loses(sql):
+        app.put(row(next(seconds)))
+        result = c.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=sql % "v * v", check=False)
+        return "lost" in result.stdout + result.stderr
+
+    expire_input(c, monkeypatch)
+    wait_for("the verdict", 60, lambda: loses(later) == is_open)
+    app.update(later % "v", row(next(seconds)))
+    assert loses(later) == is_open
+
+
+@pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
+@pytest.mark.parametrize("errors", [[], [{"k": "bad"}]], ids=["clean", "error"])
+def test_running_results_keep_a_window_whose_records_have_expired(own_cluster, monkeypatch, errors):
+    c, sql = own_cluster, IN_ORDER + output("s", f"SELECT k, SUM(%s) AS n FROM ({STAGGERED.replace('FROM f', 'FROM t') % 'v'}) GROUP BY k")
+    app = Application(c, sql % "n", *errors, row(1))
+    expire_input(c, monkeypatch)
     app.put(row(2, v=2))
     c.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=sql % "n * n")
     wait_for("the migration", 90, lambda: "the update keeps" in c.log("analyst-1"))
@@ -364,3 +385,17 @@ def test_a_snapshot_that_is_lost_after_a_longer_gap_needs_consent(own_cluster):
     consent(app, sql.replace("'12'", "'50'"))
     app.put(*END)
     assert app.sums() == [1, 3] and "both versions" in app.trouble()
+
+
+def test_a_failed_update_after_a_longer_delay_is_rolled_back_without_consent(own_cluster):
+    c, sql = own_cluster, WATERMARKED + output("s", MINUTES % "v") + output("u", "SELECT k, v FROM f")
+    app, later = Application(c, sql, row(1, v=4), row(70)), sql.replace("'5'", "'9'")
+    app.update(later, row(71, v=2))
+    c.local("kill", "analyst-1")
+    c.run("weir", "put", "u", stdin=lines([{"k": 0, "v": 0}]))  # as if the worker had been ahead
+    c.run("weirctl", "sql", "update", "a", "-", stdin=later + output("p", "SELECT k FROM f"))
+    c.run("weirctl", "stream", "delete", "p")
+    c.local("start", "analyst-1")
+    wait_for("the failure", 60, lambda: "no stream" in app.trouble())
+    app.update(later, *END)
+    assert (app.sums(), app.sums("u")) == ([4, 3], [4, 1, 2])

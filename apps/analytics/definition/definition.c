@@ -32,6 +32,9 @@ void definition_write(const struct definition_body *body, struct json *out)
         json_number(out, "holds_open", body->handover.holds_open);
         json_text(out, "generations", body->handover.generations);
     }
+    if (body->handover.state_from_ms != 0) {
+        json_signed(out, "state_from_ms", body->handover.state_from_ms);
+    }
     if (body->handover.mixed_ms != 0) {
         json_signed(out, "mixed_ms", body->handover.mixed_ms);
     }
@@ -176,27 +179,29 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
     int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
-    const struct member members[] = {{.name = "sql", .text = &out->sql},
-                                     {.name = "api", .text = &out->api},
-                                     {.name = "from", .text = &from},
-                                     {.name = "begin", .number = &begin},
-                                     {.name = "since_ms", .number = &since_ms},
-                                     {.name = "by_shard", .number = &by_shard},
-                                     {.name = "revision", .number = &revision},
-                                     {.name = "loss_version", .number = &loss_version},
-                                     {.name = "repeats_version", .number = &repeats_version},
-                                     {.name = "reread_ms", .number = &out->handover.reread_ms},
-                                     {.name = "mixed_ms", .number = &out->handover.mixed_ms},
-                                     {.name = "rewind_ms", .number = &out->handover.rewind_ms},
-                                     {.name = "held_ms", .number = &out->handover.held_ms},
-                                     {.name = "holds_open", .number = &holds_open},
-                                     {.name = "reads", .text = &out->reads},
-                                     {.name = "writes", .text = &out->writes},
-                                     {.name = "tasks", .number = &tasks},
-                                     {.name = "compute_tasks", .number = &compute},
-                                     {.name = "tables", .element = read_table, .context = out},
-                                     {.name = "retired", .text = &out->handover.retired},
-                                     {.name = "generations", .text = &out->handover.generations}};
+    const struct member members[] = {
+        {.name = "sql", .text = &out->sql},
+        {.name = "api", .text = &out->api},
+        {.name = "from", .text = &from},
+        {.name = "begin", .number = &begin},
+        {.name = "since_ms", .number = &since_ms},
+        {.name = "by_shard", .number = &by_shard},
+        {.name = "revision", .number = &revision},
+        {.name = "loss_version", .number = &loss_version},
+        {.name = "repeats_version", .number = &repeats_version},
+        {.name = "reread_ms", .number = &out->handover.reread_ms},
+        {.name = "state_from_ms", .number = &out->handover.state_from_ms},
+        {.name = "mixed_ms", .number = &out->handover.mixed_ms},
+        {.name = "rewind_ms", .number = &out->handover.rewind_ms},
+        {.name = "held_ms", .number = &out->handover.held_ms},
+        {.name = "holds_open", .number = &holds_open},
+        {.name = "reads", .text = &out->reads},
+        {.name = "writes", .text = &out->writes},
+        {.name = "tasks", .number = &tasks},
+        {.name = "compute_tasks", .number = &compute},
+        {.name = "tables", .element = read_table, .context = out},
+        {.name = "retired", .text = &out->handover.retired},
+        {.name = "generations", .text = &out->handover.generations}};
     *out = (struct definition_body){0};
     enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
     out->parallelism = (struct parallelism){(uint32_t)tasks, (uint32_t)compute};

@@ -154,6 +154,16 @@ static bool moves_keys(const struct outlook *o, const struct definition_body *bo
             memcmp(before, after, sizeof(after)) != 0);
 }
 
+/* Drained windows began at the update, but those that it took over are older. */
+static int64_t state_from_ms(const struct outlook *o)
+{
+    const struct handover *last = &o->p->old->handover;
+    if (o->report.from_ms != FROM_MS_DRAINED) {
+        return o->report.from_ms;
+    }
+    return o->report.is_undrained ? last->state_from_ms : last->reread_ms;
+}
+
 /* A window in event time stays open while its input is quiet or slow. Only its task knows since when. */
 static bool is_retained(const struct outlook *o, const struct op_diff *old,
                         const struct retained *r)
@@ -164,10 +174,7 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     if (o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
-    const struct handover *last = &o->p->old->handover;
-    int64_t updated_ms = last->reread_ms > last->mixed_ms ? last->reread_ms : last->mixed_ms;
-    int64_t from_ms = o->report.from_ms == FROM_MS_DRAINED ? updated_ms : o->report.from_ms;
-    return !(old->op->own_time || old->op->sets_time) || from_ms >= r->from_ms;
+    return !(old->op->own_time || old->op->sets_time) || state_from_ms(o) >= r->from_ms;
 }
 
 static bool is_lost(const struct outlook *o, const struct op_diff *old)
@@ -352,6 +359,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         status = fetch_report(&o, error);
     }
     out->is_running = o.is_running;
+    out->state_from_ms = state_from_ms(&o);
     out->has_errors = o.report.errors > 0;
     out->has_history = o.report.from_ms == FROM_MS_DRAINED;
     out->follows_drain =

@@ -41,6 +41,7 @@ struct forecast {
     uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
     int64_t repeats_from_ms; /* as forecast_repeats_from() */
     uint32_t reopening;      /* as in struct transition */
+    int64_t state_from_ms;   /* as in struct handover */
     bool has_history;        /* as in handover_update */
     bool has_errors;         /* the old version has reported some */
     bool needs_old_version;  /* it may have to recover or drain */

@@ -119,7 +119,8 @@ bool app_migrates_after_drain(const struct scheduled_app *app)
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         const struct checkpoint *own = &app->tasks[i].status.checkpoint;
         migrates |= own->text_sum != app->profile.text_sum;
-        has_drained |= own->from_ms == FROM_MS_DRAINING || own->from_ms == FROM_MS_DRAINED;
+        has_drained |= own->from_ms == FROM_MS_DRAINING || checkpoint_follows_drain(own) ||
+                       (own->from_ms == FROM_MS_DRAINED && own->is_checked);
     }
     return migrates && has_drained && app->profile.division != DIVISION_UNKNOWN;
 }

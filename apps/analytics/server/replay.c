@@ -242,7 +242,9 @@ void replay_finish(struct run *run)
         /* The windows may have rows that were still buffered then, and that no drain has emitted. */
         if (!repeats_allowed(
                 run,
-                "drained windows must be rebuilt, and event time differs from that of their drain")) {
+                checkpoint->is_undrained
+                    ? "the snapshot is lost, and event time differs from that of the last update"
+                    : "drained windows must be rebuilt, and event time differs from that of their drain")) {
             return;
         }
         checkpoint->drains = (struct past_drains){0};
