@@ -348,7 +348,8 @@ def test_a_correction_brings_rows_back_after_the_report_has_ended(own_cluster):
 
 
 @pytest.mark.parametrize("loss", ["division", "snapshot"])
-@pytest.mark.parametrize(("before", "after", "delay"), [("v", "v + 0", "'59'"), ("v", "v * w", "'5'"), ("v * w", "v + 0 * x", "'5'")], ids=["delay", "rejects", "accepts"])
+@pytest.mark.parametrize(("before", "after", "delay"), [("v", "v + 0", "'59'"), ("v", "v * w", "'5'"), ("v * w", "v + 0 * x", "'5'")],
+                         ids=["delay", "rejects", "accepts"])
 def test_a_later_rebuild_continues_at_the_event_time_of_the_update(own_cluster, before, after, delay, loss):
     c = own_cluster
     app = Application(c, WATERMARKED + output("s", MINUTES % before), row(1, v=4), bad(70))
