@@ -163,6 +163,16 @@ void course_settle(struct course *course);
 /* All its shards have ended, and their children belong to other tasks: any time is now true. */
 void course_idle(struct course *course, int64_t now_ms);
 
+static inline bool mark_is_after(struct weir_mark a, struct weir_mark b)
+{
+    return a.high > b.high || (a.high == b.high && a.low > b.low);
+}
+
+static inline int64_t mark_time(struct weir_mark mark)
+{
+    return (int64_t)(mark.high ^ (uint64_t)1 << 63);
+}
+
 /* Orders the rows of an output whichever task gave them: by time, and the results of windows before
  * the rows of records. */
 int64_t mark_rank(struct weir_mark mark);
