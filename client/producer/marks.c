@@ -42,6 +42,11 @@ bool marks_are_older(const struct weir_producer *producer, const struct weir_rec
     return true;
 }
 
+struct weir_mark marks_highest(const struct weir_producer *producer)
+{
+    return producer->highest;
+}
+
 static void ask(struct marks_reading *reading);
 
 static void finish(struct marks_reading *reading, enum status status, const char *text)

@@ -7,3 +7,6 @@
  * cover it are known to have been stored before that Unix time. Any thread. */
 bool marks_are_older(const struct weir_producer *producer, const struct weir_record *record,
                      uint64_t time_ms);
+
+/* The highest mark of its identity in any shard when it was opened; zeroed: there was none. Any thread. */
+struct weir_mark marks_highest(const struct weir_producer *producer);

@@ -180,13 +180,13 @@ def test_a_rebuild_that_cannot_be_checked_waits_and_loses_no_record(own_cluster)
     assert app.sums() == [1]
 
 
-def test_an_output_that_keeps_its_marks_for_an_added_input_rewinds_under_a_new_name(own_cluster):
+def test_an_output_that_keeps_its_marks_for_an_added_input_is_rewritten(own_cluster):
     old = WATERMARKED + output("s", OVER_SESSIONS % "v")
     app = without_second_input(own_cluster, old, "SELECT k, COUNT(*) AS n FROM q GROUP BY k")
     new = old.replace("SUM(v)", "SUM(1 / v)") + WATERMARKED.replace("f (", "p (") + output("u", MINUTES.replace("FROM f", "FROM p") % "v").replace("'u'", "'r'")
     own_cluster.create("r", 1)
-    expect_wait(app, new, "new names", "--accept-loss", "--accept-repeats")
-    consent(app, new.replace("STREAM s", "STREAM renamed"))
+    expect_wait(app, new, "the old version fails", "--accept-loss")
+    consent(app, new)
     for name in "fp":
         own_cluster.run("weir", "put", name, stdin=lines(END))
     assert wait_for("the row", 60, app.sums) == [1]

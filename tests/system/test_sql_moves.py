@@ -133,6 +133,18 @@ def test_an_output_that_left_just_after_an_update_needs_consent_to_return(own_cl
     assert "is added again and could" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace(old, new), check=False).stderr
 
 
+@pytest.mark.parametrize(("old", "new", "tasks"), [("BY k", "BY k, v", "1"), ("'12'", "'50'", "1"), ("(v)", "(v * w)", "1+2")],
+                         ids=["drain", "gap", "columns"])
+def test_an_output_that_the_last_update_did_not_concern_returns_at_once(own_cluster, old, new, tasks):
+    returning, other = output("s", MINUTES % "v"), output("u", (SESSIONS if tasks == "1" else MINUTES) % "v")
+    app = Application(own_cluster, WATERMARKED + other + returning, *ROWS, tasks=tasks)
+    wait_for("its tasks", 60, lambda: tasks == "1" or "of 3" in own_cluster.log("analyst-1"))
+    for rest in (returning, "", returning):
+        app.update(WATERMARKED + rest + other.replace(old, new), row(101, k=5))
+    app.put(*END)
+    assert app.sums() == [4, 3]
+
+
 def test_the_worker_holds_an_output_whose_former_sql_has_not_run_again(own_cluster):
     c, sql = own_cluster, WATERMARKED + output("s", MINUTES % "v")
     app = Application(c, sql, row(1, v=4), row(70, k=2))

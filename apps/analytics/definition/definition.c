@@ -248,6 +248,7 @@ void definition_report_write(const struct definition_report *report, struct json
     json_string(out, "trouble", report->trouble);
     json_number(out, "is_advice", report->is_advice);
     json_number(out, "is_undrained", report->is_undrained);
+    json_number(out, "spared", report->spared);
     json_number(out, "is_notice", report->is_notice);
     json_number(out, "lacks_correction", report->lacks_correction);
     json_number(out, "millicores_wanted", report->millicores_wanted);
@@ -300,7 +301,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
                                    struct definition_report *out)
 {
     int64_t records = 0, errors = 0, put = 0, version = 0, wanted = 0, gaps = 0;
-    int64_t revision = 0;
+    int64_t revision = 0, spared = 0;
     int64_t is_advice = -1, is_notice = 0, is_undrained = 0, lacks_correction = 0;
     struct bytes trouble = {0};
     const struct member members[] = {{.name = "records", .number = &records},
@@ -313,6 +314,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
                                      {.name = "revision", .number = &revision},
                                      {.name = "is_advice", .number = &is_advice},
                                      {.name = "is_undrained", .number = &is_undrained},
+                                     {.name = "spared", .number = &spared},
                                      {.name = "is_notice", .number = &is_notice},
                                      {.name = "lacks_correction", .number = &lacks_correction},
                                      {.name = "trouble", .text = &trouble},
@@ -330,6 +332,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
     copy_text(trouble, out->trouble, sizeof(out->trouble));
     out->is_advice = is_advice < 0 ? trouble_of_1_0_is_advice(out->trouble) : is_advice != 0;
     out->is_undrained = is_undrained != 0;
+    out->spared = (uint32_t)spared;
     out->is_notice = is_notice != 0;
     out->lacks_correction = lacks_correction != 0;
     return status;

@@ -127,6 +127,7 @@ struct definition_report {
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
     bool is_undrained;     /* as in its checkpoint */
+    uint32_t spared;       /* likewise, of the outputs of `version` */
     uint32_t revision;     /* the newest that the worker runs; 0 up to bc0af23f */
     uint32_t millicores_wanted;
     size_t task_count; /* 0 from workers up to 557dabd */

@@ -54,6 +54,31 @@ static void unmark_closed_rows(struct course *course, size_t stream, size_t coun
     }
 }
 
+bool rewrite_has_stream(const struct rewrite *rewrite, const struct plan *plan, size_t stream)
+{
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if ((rewrite->outputs >> i & 1) && plan->outputs[i].stream == stream) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool course_rewrites(const struct course *course, size_t stream)
+{
+    return course->rewrite_state == REWRITE_RUNNING &&
+           rewrite_has_stream(&course->options.rewrite, course->options.plan, stream);
+}
+
+void course_pass_stored_marks(struct course *course)
+{
+    const struct plan *plan = course->options.plan;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        struct weir_mark *last = &course->last_marks[plan->outputs[i].stream];
+        *last = mark_is_after(course->stored_marks[i], *last) ? course->stored_marks[i] : *last;
+    }
+}
+
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
     struct course *course = context;
@@ -67,10 +92,13 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
         uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
         course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
     }
-    if (!course->is_silent && !course->options.sender) {
+    if (!course_rewrites(course, stream)) {
+        if (course->is_silent || course->options.sender) {
+            return;
+        }
         unmark_closed_rows(course, stream, rows->count);
-        course->options.rows(course->options.context, shard, stream, rows, course->marks);
     }
+    course->options.rows(course->options.context, shard, stream, rows, course->marks);
 }
 
 bool course_init(struct course *course, const struct course_options *options)
@@ -86,6 +114,7 @@ bool course_init(struct course *course, const struct course_options *options)
                         .current = SIZE_MAX,
                         .is_before_epoch = options->resume_ms < options->epoch_ms,
                         .is_in_order = is_in_order,
+                        .rewrite_state = options->rewrite.outputs != 0 ? REWRITE_DUE : REWRITE_NONE,
                         .is_silent = options->resume_ms != 0 && is_in_order && !options->sender};
     course->task = task_new(options->plan, &options->limits, on_rows, course);
     course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
@@ -147,6 +176,11 @@ int64_t course_reach(const struct course *course)
     int64_t reach = task_wants_errors(course->task) ? MS_SECOND : 0;
     for (size_t i = 0; i < plan->operator_count; i++) {
         reach += operator_reach(plan->operators[i], resume_ms);
+    }
+    const struct rewrite *rewrite = &course->options.rewrite;
+    if (rewrite->outputs != 0) { /* it writes before it could find that it is short */
+        return course->trail || reach >= rewrite->from_ms ? resume_ms
+                                                          : resume_ms - rewrite->from_ms + reach;
     }
     if (course->trail) {
         int64_t traced = traced_reach(course);
@@ -308,6 +342,23 @@ static void take_sample(struct course *course, int64_t now_ms)
     course->has_news = false;
 }
 
+static void begin_rewrite(struct course *course)
+{
+    if (course->rewrite_state == REWRITE_DUE && course->last >= course->options.rewrite.from_ms) {
+        settle_task(course, course->options.rewrite.from_ms);
+        course->rewrite_state = REWRITE_RUNNING;
+    }
+}
+
+static void end_rewrite(struct course *course)
+{
+    if (course->rewrite_state == REWRITE_RUNNING &&
+        course->last >= course->options.rewrite.until_ms) {
+        course_pass_stored_marks(course);
+        course->rewrite_state = REWRITE_NONE;
+    }
+}
+
 /* From this moment on rows are given: those of windows that ended before it were given already. */
 static void end_silence(struct course *course)
 {
@@ -383,6 +434,7 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
         /* A leader whose clock was behind: never back. */
         course->last = record->time_ms =
             record->time_ms > course->last ? record->time_ms : course->last;
+        begin_rewrite(course);
         end_silence(course);
         pass_epoch(course);
         sample(course, true);
@@ -412,10 +464,12 @@ void course_settle(struct course *course)
 {
     int64_t time = course_is_at_limit(course) ? limit_of(course) : course_available(course);
     course->last = time > course->last ? time : course->last;
+    begin_rewrite(course);
     end_silence(course);
     pass_epoch(course);
     settle_task(course, course->last);
     pass_update(course);
+    end_rewrite(course);
     course->settled = course->last;
     sample(course, false);
     course->cursor++; /* so that a shard that never runs dry leaves turns to the others */
@@ -427,7 +481,8 @@ bool course_position(const struct course *course, int64_t *out)
     if (!course->is_in_order) {
         return course->last != INT64_MIN && course->last >= course->options.resume_ms;
     }
-    return !course->is_silent && course->last != INT64_MIN && course->last > course->newest;
+    return !course_is_rebuilding(course) && course->last != INT64_MIN &&
+           course->last > course->newest;
 }
 
 void course_halt(struct course *course)

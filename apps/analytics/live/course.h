@@ -17,6 +17,17 @@
 #include "apps/analytics/live/trail.h"
 #include "lib/sql/task/task.h"
 
+/* For a rebuild that may close other windows than the state that it replaces. These outputs get its rows even
+ * before the position, under another identity, so no mark hides one (docs/decisions/0170). */
+struct rewrite {
+    uint32_t outputs; /* bits; 0: there is no rewrite */
+    int64_t from_ms;  /* at least 1, and at most resume_ms */
+    int64_t until_ms; /* at least resume_ms; there is no earlier position */
+};
+bool rewrite_has_stream(const struct rewrite *rewrite, const struct plan *plan, size_t stream);
+
+enum rewrite_state { REWRITE_NONE, REWRITE_DUE, REWRITE_RUNNING };
+
 struct course_options {
     struct plan *plan;
     struct task_limits limits;
@@ -25,10 +36,11 @@ struct course_options {
     /* A position: everything before it was handled and put. What is read of that is only to fill
      * windows that were open then. 0: it begins. */
     int64_t resume_ms;
-    int64_t from_ms;   /* course_from() of that position; 0: not known, so all is read */
-    int64_t floor_ms;  /* no input is read before this time */
-    int64_t epoch_ms;  /* in one order: see `is_before_epoch`; 0: none */
-    unsigned attempts; /* from this position, that ended with `is_short` */
+    int64_t from_ms;        /* course_from() of that position; 0: not known, so all is read */
+    int64_t floor_ms;       /* no input is read before this time */
+    int64_t epoch_ms;       /* in one order: see `is_before_epoch`; 0: none */
+    unsigned attempts;      /* from this position, that ended with `is_short` */
+    struct rewrite rewrite; /* only in one order */
     /* Rows of a stream that the plan exports, with their marks; borrowed for the call. `shard`: the
      * number of the one whose marks they are; SIZE_MAX: of all together. The first rows
      * may have zeroed marks: they are closed results, and must not be put. */
@@ -91,6 +103,9 @@ struct course {
     struct trail *trail;       /* NULL: the lengths of its windows say all */
     struct trail *drain_trail; /* beside it, until course_follows_drain() is false */
     bool follows_drain;
+    enum rewrite_state rewrite_state;
+    /* The owner sets them before any record: the highest of each rewritten output's usual identity. */
+    struct weir_mark stored_marks[PLAN_INPUTS_MAX];
     bool has_news; /* for the trail: a record was put since its last sample */
     struct origins origins;
     struct weir_mark *last_marks; /* of each stream */
@@ -112,6 +127,11 @@ int64_t course_reach(const struct course *course);
 
 /* The time from which it needs records; at least 1. */
 int64_t course_start(const struct course *course);
+
+/* Whether the rows that this stream gets now belong to the rewrite. */
+bool course_rewrites(const struct course *course, size_t stream);
+/* Makes the marks of all further rows higher than `stored_marks`. */
+void course_pass_stored_marks(struct course *course);
 
 /* At a position, as task_save(). */
 bool course_save(struct course *course, bool (*write)(void *context, struct bytes bytes),
@@ -176,6 +196,12 @@ static inline int64_t mark_time(struct weir_mark mark)
 /* Orders the rows of an output whichever task gave them: by time, and the results of windows before
  * the rows of records. */
 int64_t mark_rank(struct weir_mark mark);
+
+/* It has no position meanwhile. */
+static inline bool course_is_rebuilding(const struct course *course)
+{
+    return course->is_silent || course->rewrite_state != REWRITE_NONE;
+}
 
 /* Whether everything before *out was given; and nothing of then or later was read, if in order. */
 bool course_position(const struct course *course, int64_t *out);

@@ -124,6 +124,7 @@ bool course_migrate(struct course *course, const struct task_migration *migratio
             course->last_marks[o->stream] = old[o->old_stream];
         }
     }
+    course_pass_stored_marks(course);
     struct encoder marks = encode_marks(course);
     bool is_saved =
         !marks.failed && task_migrate(course->task, migration, encoded(&marks), write, context);

@@ -76,12 +76,15 @@ bool inputs_reject_more(const struct plan *plan, const struct plan *other)
 uint32_t inputs_beside_state(const struct plan *plan)
 {
     uint32_t with_state = 0;
+    bool reads_errors[PLAN_OPERATORS_MAX] = {0};
+    drain_mark_error_readers(plan, reads_errors);
     for (size_t i = 0; i < plan->input_count; i++) {
         bool follows[PLAN_OPERATORS_MAX] = {0};
         drain_mark_downstream(plan->streams[plan->inputs[i].stream].op, follows);
-        drain_mark_error_readers(plan, follows);
         for (size_t k = 0; k < plan->operator_count; k++) {
-            with_state |= (uint32_t)(follows[k] && !plan->operators[k]->kind->takes_any_order) << i;
+            with_state |= (uint32_t)((follows[k] || reads_errors[k]) &&
+                                     !plan->operators[k]->kind->takes_any_order)
+                          << i;
         }
     }
     return with_state != 0 ? ~with_state : 0;

@@ -94,6 +94,11 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
 /* `from`: the shard whose own marks they have; NULL: they have those of all. */
 void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
                  const struct batch *rows, const struct weir_mark *marks);
+/* In place of that, for the rows of live_options.rewrite. */
+void outputs_rewrite(struct outputs *outputs, size_t stream, const struct batch *rows,
+                     const struct weir_mark *marks);
+/* For course.stored_marks. */
+void outputs_stored_marks(const struct outputs *outputs, struct weir_mark *out);
 /* live_part.ends apply to no further row. */
 void outputs_drop_ends(struct outputs *outputs);
 /* A reader's only output is the exchange. */

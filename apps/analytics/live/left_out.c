@@ -30,6 +30,18 @@ void left_out_plan_refeed(struct left_out *left, const struct plan *plan)
     }
 }
 
+void left_out_plan_all(struct left_out *left, const struct plan *plan,
+                       const struct handover *handover, int64_t until_ms)
+{
+    const int64_t mixed_ms = handover_mixed_until(handover);
+    left_out_plan_refeed(left, plan);
+    left->until_ms = left->late_until_ms = until_ms;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        left->input_until_ms[plan->streams[plan->inputs[i].stream].op->number] =
+            mixed_ms < until_ms ? mixed_ms : until_ms;
+    }
+}
+
 static int64_t records_count_until(const struct left_out *left, const struct op *input)
 {
     return left->feeds_rebuilt[input->number] ? left->input_until_ms[input->number] : 0;

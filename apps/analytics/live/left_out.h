@@ -22,6 +22,9 @@ void left_out_plan(struct left_out *left, const struct plan_diff *diff, const st
                    const struct handover *handover, int64_t until_ms);
 /* In place of that, for task_refeed(). */
 void left_out_plan_refeed(struct left_out *left, const struct plan *plan);
+/* Or for a rebuild without the state that the last update, with this handover, had taken over. */
+void left_out_plan_all(struct left_out *left, const struct plan *plan,
+                       const struct handover *handover, int64_t until_ms);
 /* After any plan_diff_isolate(), and before any record. Returns the time until which it counts the records
  * that do not fit some input; 0: it counts none. */
 int64_t left_out_start(struct left_out *left, const struct plan *plan, struct errors *errors);

@@ -15,8 +15,12 @@ static void on_rows(void *context, size_t shard, size_t stream, const struct bat
     if (!live->course.is_before_epoch) {
         outputs_drop_ends(live->outputs);
     }
-    outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
-                marks);
+    if (course_rewrites(&live->course, stream)) {
+        outputs_rewrite(live->outputs, stream, rows, marks);
+    } else {
+        outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
+                    marks);
+    }
     live->options->rows(live->options->context, stream, rows);
 }
 
@@ -91,7 +95,7 @@ static bool next_record(struct live *live, struct shard *shard)
 
 static bool position_is_due(const struct live *live)
 {
-    return live->options->position && !live->course.is_silent &&
+    return live->options->position && !course_is_rebuilding(&live->course) &&
            clock_steady_ms() >= live->position_due_ms;
 }
 
@@ -240,6 +244,7 @@ static bool run(struct live *live)
     for (size_t i = 0; !live->sender && i < options->plan->table_count; i++) {
         task_put_table(live->course.task, i, options->tables[i]);
     }
+    outputs_stored_marks(live->outputs, live->course.stored_marks);
     if (options->on_start && !options->on_start(options->context, &live->course)) {
         return true;
     }
@@ -293,6 +298,7 @@ static bool init_course(struct live *live)
                                           .floor_ms = shards_floor(options),
                                           .epoch_ms = options->part.epoch_ms,
                                           .attempts = options->attempts,
+                                          .rewrite = options->rewrite,
                                           .rows = on_rows,
                                           .context = live};
     return course_init(&live->course, &course) && (live->sender || live->stage != STAGE_READ);

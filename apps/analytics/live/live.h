@@ -69,6 +69,8 @@ struct live_options {
     struct live_part part;
     /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
     const struct drain *drain;
+    struct rewrite rewrite;   /* it needs an identity */
+    uint32_t text_sum;        /* tells the rewrites of different texts apart */
     uint32_t skipped_outputs; /* bits of those that are neither opened nor written */
     uint32_t optional_inputs; /* bits of those that count as empty if their streams are missing */
     uint32_t idle_ms;         /* between two questions to an idle shard, up to 900; 0: 50 */

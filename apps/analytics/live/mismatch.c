@@ -197,6 +197,18 @@ uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_chec
     return find_outputs(diff, checks, UINT32_MAX, EVIDENCE_NONE, (struct row_errors){0});
 }
 
+uint32_t mismatch_without_state(struct plan *plan, bool has_errors)
+{
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    uint32_t outputs = 0;
+    shape_mark_all_feeders(plan, feeds);
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        const struct op *op = plan->operators[i];
+        outputs |= depends_on_rows(op) || (has_errors && watermark_side_at(op, 0)) ? feeds[i] : 0U;
+    }
+    return outputs;
+}
+
 uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
                           uint32_t outputs, struct row_errors errors)
 {
@@ -253,6 +265,32 @@ bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
         found |= uses[i] == KEPT_SHARED && (!is_rebuilt || (compare(own->op, own->other) & KNOWN));
     }
     return found;
+}
+
+uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *drain)
+{
+    struct plan *plan = diff->after.plan;
+    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    uint32_t outputs = 0;
+    find_kept_uses(diff, drain, uses);
+    shape_mark_all_feeders(plan, feeds);
+    for (uint32_t before = UINT32_MAX; outputs != before;) {
+        before = outputs;
+        for (size_t i = 0; i < plan->operator_count; i++) {
+            if (uses[i] == KEPT_SHARED ||
+                ((feeds[i] & outputs) && depends_on_rows(plan->operators[i]))) {
+                drain_mark_downstream(plan->operators[i], diff->must_rebuild);
+                outputs |= feeds[i];
+            }
+        }
+    }
+    for (size_t i = 0; i < plan->stream_count; i++) {
+        if (plan->streams[i].upsert) { /* only it knows the keys that were written */
+            diff->must_rebuild[plan->streams[i].upsert->number] = false;
+        }
+    }
+    return outputs;
 }
 
 bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,

@@ -19,6 +19,10 @@ struct row_errors {
 /* Bits of the outputs that could mismatch. `checks`: one for each output. */
 uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks);
 
+/* Bits of the outputs for which a rebuild from the records alone may close a window that the present state
+ * holds. `has_errors`: event time may differ too, since some version has rejected records. */
+uint32_t mismatch_without_state(struct plan *plan, bool has_errors);
+
 /* With both plans at the update: those of `outputs` that could lose or repeat records without a drain. */
 uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
                        uint32_t outputs, struct row_errors errors);
@@ -33,3 +37,6 @@ bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *dra
                            bool may_replace);
 /* Whether such a window differs, and other results depend on it. Without `is_rebuilt`: whether one could. */
 bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain, bool is_rebuilt);
+/* Sets diff.must_rebuild for such windows, all that follows them, and the other windows of their outputs that
+ * could differ. Returns bits of those outputs. */
+uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *drain);

@@ -1,9 +1,11 @@
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/crc32c.h"
+#include "client/producer/marks.h"
 #include "lib/sql/task/output.h"
 
 enum {
@@ -22,6 +24,8 @@ struct output {
     size_t own_count, own_capacity;
     char name[WEIR_STREAM_NAME_BYTES];
     int64_t end; /* of live_part.ends; 0: none */
+    bool
+        is_rewrite; /* a second entry of an output, which takes only the rows of live_options.rewrite */
 };
 
 struct outputs {
@@ -31,6 +35,7 @@ struct outputs {
     size_t count;
     struct weir_stream *exchange; /* of a reader */
     uint64_t put, unflushed_bytes;
+    bool has_unflushed_rewrite;
     struct json text;
     pthread_mutex_t lock;
     struct weir_error error; /* under the lock: of the first record that could not be put */
@@ -49,6 +54,9 @@ static bool open_producer(const struct live_options *options, const struct outpu
         (void)snprintf(shard, sizeof(shard), "/%.*s/%.*s/%s",
                        NAME_ARGUMENTS(plan->streams[input->stream].name),
                        NAME_ARGUMENTS(input->source), from->id);
+    } else if (output->is_rewrite) {
+        (void)snprintf(shard, sizeof(shard), "/rewrite.%" PRId64 ".%" PRIx32,
+                       options->rewrite.until_ms, options->text_sum);
     }
     if (options->identity) {
         char suffix[16] = "";
@@ -92,7 +100,8 @@ struct common_outputs live_compare_outputs(const struct plan *old, struct bytes 
     return common;
 }
 
-static bool open_output(struct outputs *outputs, size_t number, struct weir_error *error)
+static bool open_output(struct outputs *outputs, size_t number, bool is_rewrite,
+                        struct weir_error *error)
 {
     const struct live_options *options = outputs->options;
     struct output *output = &outputs->list[outputs->count++];
@@ -101,7 +110,8 @@ static bool open_output(struct outputs *outputs, size_t number, struct weir_erro
     output->stream = &options->plan->streams[output->plan->stream];
     (void)snprintf(output->name, sizeof(output->name), "%.*s", (int)output->plan->target.size,
                    (const char *)output->plan->target.data);
-    for (size_t i = 0; i < SCHEDULE_STREAMS_MAX; i++) {
+    output->is_rewrite = is_rewrite;
+    for (size_t i = 0; !is_rewrite && i < SCHEDULE_STREAMS_MAX; i++) {
         output->end = options->part.ends[i].output == sum ? options->part.ends[i].end : output->end;
     }
     return (options->skipped_outputs >> number & 1) ||
@@ -132,9 +142,11 @@ struct outputs *outputs_open(const struct live_options *options, struct weir_err
     (void)pthread_mutex_init(&outputs->lock, NULL);
     outputs->options = options;
     outputs->text.compact = true;
-    outputs->list = arena_take(&outputs->arena, (count + 1) * sizeof(struct output));
-    for (size_t i = 0; outputs->list && i < count; i++) {
-        if (!(is_reader ? open_exchange(outputs, error) : open_output(outputs, i, error))) {
+    size_t entries = options->rewrite.outputs != 0 ? 2 * count : count;
+    outputs->list = arena_take(&outputs->arena, (entries + 1) * sizeof(struct output));
+    for (size_t i = 0; outputs->list && i < entries; i++) {
+        if (!(is_reader ? open_exchange(outputs, error)
+                        : open_output(outputs, i < count ? i : i - count, i >= count, error))) {
             outputs_close(outputs);
             return NULL;
         }
@@ -249,16 +261,52 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
     }
 }
 
-void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
-                 const struct batch *rows, const struct weir_mark *marks)
+static void put_stream(struct outputs *outputs, bool is_rewrite, const struct shard *from,
+                       size_t stream, const struct batch *rows, const struct weir_mark *marks)
 {
     /* Behind a row that lacks, none may be stored: its mark would hide that one. */
     struct weir_error error;
     for (size_t i = 0; i < outputs->count; i++) {
         const struct drain *drain = outputs->options->drain;
         if (outputs->list[i].plan->stream == stream && outputs->list[i].producer &&
+            outputs->list[i].is_rewrite == is_rewrite &&
             (!drain || (drain->old_outputs >> i & 1)) && outputs_are_good(outputs, &error)) {
             put_rows(outputs, &outputs->list[i], from, rows, marks);
+        }
+    }
+}
+
+static bool is_rewritten(const struct outputs *outputs, size_t stream)
+{
+    const struct live_options *options = outputs->options;
+    return rewrite_has_stream(&options->rewrite, options->plan, stream);
+}
+
+void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,
+                 const struct batch *rows, const struct weir_mark *marks)
+{
+    /* Else an earlier value of a running result could be stored last. */
+    struct weir_error error;
+    if (outputs->has_unflushed_rewrite && is_rewritten(outputs, stream) &&
+        !outputs_flush(outputs, &error)) {
+        fail(outputs, error.status, error.text);
+    }
+    put_stream(outputs, false, from, stream, rows, marks);
+}
+
+void outputs_rewrite(struct outputs *outputs, size_t stream, const struct batch *rows,
+                     const struct weir_mark *marks)
+{
+    put_stream(outputs, true, NULL, stream, rows, marks);
+    outputs->has_unflushed_rewrite = true;
+}
+
+void outputs_stored_marks(const struct outputs *outputs, struct weir_mark *out)
+{
+    const struct plan *plan = outputs->options->plan;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if (is_rewritten(outputs, plan->outputs[i].stream) && outputs->list[i].producer) {
+            out[i] = marks_highest(outputs->list[i].producer);
         }
     }
 }
@@ -315,6 +363,7 @@ bool outputs_flush(struct outputs *outputs, struct weir_error *error)
         }
     }
     outputs->unflushed_bytes = 0;
+    outputs->has_unflushed_rewrite = false;
     return outputs_are_good(outputs, error);
 }
 

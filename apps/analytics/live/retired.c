@@ -137,6 +137,7 @@ struct bytes retired_update(const struct comparison *c, const struct handover *o
             const struct shape shape = shape_of(&c->before, &before->outputs[i]);
             const uint32_t clock = retired_clock(before, i, &shape);
             bool has_history = c->update->follows_drain || (c->update->has_history && clock != 0);
+            has_history &= !(c->update->spared >> i & 1);
             list = arena_format(&c->after.plan->arena, "%u,%u,%u,%u,%u,%.*s",
                                 retired_sum(before->outputs[i].target),
                                 retired_sum(before->streams[before->outputs[i].stream].name),

@@ -113,6 +113,13 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
     }
 }
 
+void shape_mark_all_feeders(struct plan *plan, uint16_t *marks)
+{
+    for (size_t i = 0; i < plan->output_count; i++) {
+        shape_mark_feeders(plan, &plan->outputs[i], (uint16_t)(1U << i), marks);
+    }
+}
+
 static uint32_t format_sum(const struct record_format *format)
 {
     uint32_t sum = record_format_number(format) + 16U * format->has_gzip;

@@ -66,6 +66,9 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
 void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uint16_t bit,
                         uint16_t *marks);
 
+/* The same for all outputs, each with the bit of its index. */
+void shape_mark_all_feeders(struct plan *plan, uint16_t *marks);
+
 bool shape_is_join(const struct op *op); /* of two streams */
 /* A session or stagger window. */
 bool shape_is_session(const struct op *op);

@@ -362,6 +362,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     out->state_from_ms = state_from_ms(&o);
     out->has_errors = o.report.errors > 0;
     out->has_history = o.report.from_ms == FROM_MS_DRAINED;
+    out->spared = o.report.version + 1 == p->version ? o.report.spared : 0;
     out->follows_drain =
         (out->has_history && !o.report.is_undrained) || o.report.from_ms == FROM_MS_DRAINING;
     if (status == WEIR_OK && out->states && plan_diff(diff, may_keep)) {

@@ -191,6 +191,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .restated = diff.restated,
                                                .follows_drain = out->follows_drain,
                                                .has_history = out->has_history,
+                                               .spared = out->spared,
                                                .has_errors = out->has_errors,
                                                .has_snapshots = has_new_workers};
         struct transition transition = {0};

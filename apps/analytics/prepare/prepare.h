@@ -43,6 +43,7 @@ struct forecast {
     uint32_t reopening;      /* as in struct transition */
     int64_t state_from_ms;   /* as in struct handover */
     bool has_history;        /* as in handover_update */
+    uint32_t spared;         /* likewise */
     bool has_errors;         /* the old version has reported some */
     bool needs_old_version;  /* it may have to recover or drain */
     const char *old_rules;   /* why it does not get the newest rules; NULL: it does */

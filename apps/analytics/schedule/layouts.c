@@ -17,8 +17,10 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app)
     int64_t from_ms = last->from_ms;
     bool lacks_rows = last->lacks_rows, keeps_mismatch = last->keeps_mismatch;
     bool follows_drain = checkpoint_follows_drain(last);
+    uint16_t spared = last->spared;
     for (uint32_t i = 1; i < app->layout.writers; i++) {
         const struct checkpoint *other = &app->tasks[i].status.checkpoint;
+        spared &= other->text_sum == last->text_sum ? other->spared : 0;
         last = other->time_ms < last->time_ms ? other : last;
         from_ms = other->from_ms < from_ms ? other->from_ms : from_ms;
         lacks_rows |= other->lacks_rows;
@@ -29,6 +31,7 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app)
                                .from_ms = from_ms,
                                .text_sum = last->text_sum,
                                .is_undrained = from_ms == FROM_MS_DRAINED && !follows_drain,
+                               .spared = spared,
                                .lacks_rows = lacks_rows,
                                .keeps_mismatch = keeps_mismatch};
 }

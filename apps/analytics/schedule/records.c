@@ -99,9 +99,11 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
 {
     CODE(c, checkpoint->time_ms);
     CODE(c, checkpoint->from_ms);
-    CODE(c, checkpoint->text_sum);
-    /* Format 3. Release 1.0 reads only the lower half, and leaves the upper one 0. */
-    uint64_t both = code_number(
+    /* Format 3. Release 1.0 reads only the lower halves, and leaves the upper ones 0. */
+    uint64_t both = code_number(c, (uint64_t)checkpoint->spared << 32 | checkpoint->text_sum);
+    checkpoint->text_sum = (uint32_t)both;
+    checkpoint->spared = (uint16_t)(both >> 32);
+    both = code_number(
         c, (uint64_t)checkpoint->is_undrained << 51 | (uint64_t)checkpoint->is_checked << 50 |
                (uint64_t)checkpoint->keeps_mismatch << 49 | (uint64_t)checkpoint->lacks_rows << 48 |
                (uint64_t)checkpoint->mismatched << 32 | checkpoint->attempts);

@@ -93,6 +93,7 @@ struct checkpoint {
     struct past_drains drains;
     /* No entry's effect depends on these, since release 1.0 lacks them: */
     uint16_t mismatched; /* as in handover_update, so that every worker drains the same outputs */
+    uint16_t spared;     /* bits of the outputs that FROM_MS_DRAINED does not concern */
     bool is_checked;     /* the drain of this version has begun, so `mismatched` is final */
     bool
         is_undrained; /* FROM_MS_DRAINED only says that a rebuild would differ; no window was emptied */

@@ -245,13 +245,17 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
                 const struct scaling *scaling, struct definition_report *out)
 {
     const struct app_load load = app_load(schedule, app, scaling);
+    const struct checkpoint last = app_checkpoint(app);
+    bool is_current =
+        last.text_sum == app->profile.text_sum && app->profile.division != DIVISION_UNKNOWN;
     bool has_worker = false;
     *out =
         (struct definition_report){.version = app->layout.version,
                                    .millicores_wanted = (uint32_t)(load.writers.millicores_wanted +
                                                                    load.readers.millicores_wanted),
-                                   .from_ms = app_checkpoint(app).from_ms,
-                                   .is_undrained = app_checkpoint(app).is_undrained,
+                                   .from_ms = last.from_ms,
+                                   .is_undrained = last.is_undrained,
+                                   .spared = is_current ? last.spared : 0,
                                    .task_count = layout_tasks(&app->layout)};
     for (uint32_t i = 0; i < out->task_count; i++) {
         const struct task_status *status = &app->tasks[i].status;

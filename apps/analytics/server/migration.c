@@ -97,13 +97,22 @@ static void migration_finish(struct run *run)
 {
     const struct migration *m = &run->migration;
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct drain *drain = &run->runner->transition.drain;
-    check_kept_windows(run);
+    const struct transition *transition = &run->runner->transition;
+    const struct drain *drain = &transition->drain;
+    bool keeps_mismatch = !check_kept_windows(run);
     if (!migration_is_sound(run)) {
         return;
     }
-    const struct past_drains history = replay_history(run);
-    bool has_history = check_history(run) != HISTORY_NONE;
+    enum update_history own = HISTORY_NONE;
+    uint16_t spared = 0;
+    if (m->has_snapshot) {
+        own = history_of(&m->diff, transition, check_errors(run),
+                         layout_is_by_key(&run->runner->view.app.layout));
+        spared = history_spares(&m->diff, transition, check_errors(run),
+                                checkpoint->from_ms == FROM_MS_DRAINED ? checkpoint->spared
+                                                                       : UINT32_MAX);
+    }
+    const struct past_drains history = replay_history(run, own);
     bool is_undrained = drain->outputs == 0 && !checkpoint_follows_drain(checkpoint);
     if (checkpoint->lacks_rows && is_undrained) {
         clocks_prefer_rebuilt(&m->diff);
@@ -111,10 +120,12 @@ static void migration_finish(struct run *run)
     if (!migration_save(run, drain->outputs != 0 ? drain : NULL)) {
         return;
     }
+    checkpoint->keeps_mismatch = keeps_mismatch;
     tally_store(run, m->resume_ms);
     repeats_end_wait(run->runner);
     checkpoint->text_sum = run->text.sum;
     checkpoint->drains = history;
+    checkpoint->spared = spared;
     checkpoint->snapshot_ms = m->time_ms;
     checkpoint->time_ms = m->resume_ms;
     checkpoint->mismatched = 0;
@@ -124,7 +135,7 @@ static void migration_finish(struct run *run)
         checkpoint->from_ms = run->counts.from_ms;
     }
     checkpoint->is_undrained = is_undrained;
-    if (drain->outputs != 0 || has_history) {
+    if (drain->outputs != 0 || own != HISTORY_NONE) {
         checkpoint->from_ms = FROM_MS_DRAINED;
     }
 }

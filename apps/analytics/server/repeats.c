@@ -53,7 +53,8 @@ bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
     const int64_t from_ms = forecast_repeats_from(run->text.plan, handover, stored);
     /* Since the update, another task or attempt of this version may have written to a new stream. */
     const struct pairing *pairing = &run->runner->transition.pairing;
-    const uint32_t fresh = handover->rewind_ms != 0 ? pairing->moved | pairing->added : 0;
+    bool rewinds = handover->rewind_ms != 0 && checkpoint->text_sum != run->text.sum;
+    const uint32_t fresh = rewinds ? pairing->moved | pairing->added : 0;
     return are_quiet(run, outputs & ~fresh, from_ms, TIME_NEVER) &&
            are_quiet(run, outputs & fresh, from_ms, handover->rewind_ms);
 }

@@ -135,7 +135,7 @@ static bool describe_drain(const struct migration *m, const struct drain *drain,
     return fits;
 }
 
-struct past_drains replay_history(const struct run *run)
+struct past_drains replay_history(const struct run *run, enum update_history own)
 {
     const struct migration *m = &run->migration;
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
@@ -145,7 +145,6 @@ struct past_drains replay_history(const struct run *run)
     int64_t shortened_ms = 0;
     /* The next entry also covers the time of those that are dropped, so it gets their longest delay. */
     int64_t dropped_ms = INT64_MIN;
-    const enum update_history own = check_history(run);
     bool is_exact = m->has_snapshot && !replay_next(checkpoint) && own != HISTORY_WINDOWS;
     bool has_new_delay = changes_delay(&m->diff, &shortened_ms);
     if (checkpoint->from_ms == FROM_MS_DRAINED) {
@@ -248,6 +247,7 @@ void replay_finish(struct run *run)
             return;
         }
         checkpoint->drains = (struct past_drains){0};
+        checkpoint->snapshot_ms = 0; /* one of an earlier replay would pass for the lost one */
     } else if (migration_save(run, &drain)) {
         checkpoint->snapshot_ms = past->time_ms;
     } else {

@@ -9,11 +9,13 @@
  *     migration.c  taking over the state of the version before
  *     check.c      whether its rebuild holds the same rows
  *     repeats.c    waiting where that could repeat results
+ *     rewrite.c    writing results again where some could be lost
  *     rerun.c      the errors of an update
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
 #pragma once
 
+#include "apps/analytics/live/history.h"
 #include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/live/left_out.h"
 #include "apps/analytics/server/server.h"
@@ -140,6 +142,7 @@ struct run {
     uint32_t version; /* of `text` */
     struct migration migration;
     struct left_out left_out;
+    uint32_t rewritten;                     /* as rewrite.outputs */
     bool is_held, has_quiet_outputs;        /* by repeats_allowed() */
     bool is_stalled;                        /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
@@ -245,22 +248,27 @@ void migration_release(struct migration *migration);
 
 /* After the old version's recovery. True: outputs lack the snapshot for their check, and now count as
  * mismatched, so the run must end. */
-bool check_is_impossible(struct run *run);
+bool check_fail_without_snapshot(struct run *run);
 /* Whether the migration must end with check_finish() before it writes a row. */
 bool check_is_due(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
 NODISCARD bool check_consent(struct run *run);
-/* Before the snapshot: see mismatch_replace_kept(). */
-void check_kept_windows(struct run *run);
-/* What the migration takes over from the old version, and a later rebuild from the records would not find. */
-enum update_history {
-    HISTORY_NONE,
-    HISTORY_CLOCK,   /* the event time, which a replay restores */
-    HISTORY_WINDOWS, /* which results are closed: only snapshots know that */
-};
-enum update_history check_history(const struct run *run);
+/* Whether check_finish() has found a mismatch_in_shared(). */
+bool check_found_shared(const struct run *run);
+/* Before the snapshot; as mismatch_replace_kept(). */
+NODISCARD bool check_kept_windows(struct run *run);
+struct row_errors check_errors(const struct run *run);
+
+/* Whether the run rebuilds windows that an update drained or took over, and cannot replay that. */
+bool rewrite_lacks_history(const struct run *run);
+/* For such a run: adds the outputs that could lose records to run.rewritten. */
+void rewrite_without_history(struct run *run);
+/* With consent to check_found_shared(): rebuilds those windows too, unless input has expired. False: run.error. */
+NODISCARD bool rewrite_shared(struct run *run);
+/* Of a writer, after all other plans for the run. */
+struct rewrite rewrite_plan(struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
  * run.has_quiet_outputs. False: the run must end, with run.is_held. */
@@ -295,7 +303,7 @@ void rerun_end_dry_run(struct run *run);
 void rerun_release(struct rerun *rerun);
 
 /* Of a migration, before migration_save(): the drains for the new version's checkpoint. */
-struct past_drains replay_history(const struct run *run);
+struct past_drains replay_history(const struct run *run, enum update_history own);
 /* The first drain that the checkpoint's snapshot lacks; NULL: none is known. */
 const struct past_drain *replay_next(const struct checkpoint *checkpoint);
 /* If the run's text has such a drain, makes the run its replay, and moves the position there. */

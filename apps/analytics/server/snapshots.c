@@ -116,9 +116,7 @@ bool run_restore(struct run *run)
     if (has_snapshot && !run_read_snapshot(run, run->course->task, restore_course)) {
         return false;
     }
-    if ((checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) &&
-        checkpoint->from_ms == FROM_MS_DRAINED && !run->migration.is_replay &&
-        run->text.plan->has_state &&
+    if (rewrite_lacks_history(run) &&
         !repeats_allowed(
             run, checkpoint->is_undrained
                      ? "windows that closed before an update could reopen for lack of a snapshot"
@@ -127,7 +125,7 @@ bool run_restore(struct run *run)
     }
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =
-        has_snapshot ||
+        has_snapshot || run->rewritten != 0 ||
         task_needs_snapshots(run->text.plan, run->runner->task->server->snapshot_ms);
     run->backlog_ms = course_start(run->course);
     return true;
@@ -151,8 +149,10 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
     if (!runner->view.has_lease || (is_empty && !runner->view.is_settling)) {
         return false;
     }
-    /* The checkpoint that passes deferred errors must no longer depend on their snapshot. */
+    /* The checkpoint that passes deferred errors must no longer depend on their snapshot. And no
+     * rebuild would find the marks that follow a rewrite. */
     if (runner->news.status.defers_errors ||
+        (run->rewritten != 0 && checkpoint->snapshot_ms == 0) ||
         (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms)) {
         return checkpoint->snapshot_ms < checkpoint->time_ms &&
                (run->failed_snapshots == 0 || clock_steady_ms() >= run->snapshot_due_ms);

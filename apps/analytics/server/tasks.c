@@ -331,7 +331,7 @@ static bool on_position(void *context, int64_t time_ms)
     if (checkpoint->text_sum != run->text.sum) {
         checkpoint->snapshot_ms = 0;
         checkpoint->drains = (struct past_drains){0};
-        checkpoint->mismatched = 0;
+        checkpoint->mismatched = checkpoint->spared = 0;
     }
     checkpoint->text_sum = run->text.sum;
     checkpoint->time_ms = time_ms;
@@ -390,6 +390,9 @@ static bool set_position(struct run *run, struct live_options *options)
         }
     }
     replay_plan(run, &position);
+    if (stage_of(runner) != STAGE_READ) {
+        options->rewrite = rewrite_plan(run);
+    }
     options->skipped_outputs |= run->migration.is_dry_run ? UINT32_MAX : 0;
     options->resume_ms = position.time_ms;
     options->from_ms = position.from_ms;
@@ -450,6 +453,7 @@ static void process(struct run *run)
         .on_data_key = on_data_key,
         .context = run,
         .identity = identity,
+        .text_sum = run->text.sum,
         .generations = body->handover.generations,
         .since_ms = body->since_ms,
         .counts = &run->counts,

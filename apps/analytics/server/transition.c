@@ -89,6 +89,9 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
         !repeats_allowed(run, "the text of the old version is gone")) {
         return false;
     }
+    if (stored.from_ms == FROM_MS_DRAINED) {
+        rewrite_without_history(run);
+    }
     if (checkpoint->snapshot_ms != 0) {
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);
         trace(TRACE_WARNING, "sql",
@@ -262,24 +265,15 @@ static void begin_recovery(struct run *run, int64_t position_ms)
 }
 
 /* An updater keeps the marks of a checked output if it is of release 1.0, or for an added input. They would
- * hide rows of the rewind, which no consent to repeats covers. False: as repeats_allowed(). */
-static bool cancel_drain(struct run *run)
+ * hide rows of the rewind. */
+static void cancel_drain(struct run *run)
 {
-    struct runner *runner = run->runner;
-    struct transition *transition = &runner->transition;
-    const uint32_t marked = transition->pairing.same & ~common_outputs_of(run).lose_marks &
-                            transition->checkable & transition->drain.outputs;
-    if (has_had_records(runner) && !repeats_are_ruled_out(run, marked)) {
-        runner->accepts_repeats = false;
-        if (!repeats_are_accepted(
-                run,
-                "the changed outputs also need new names, or they could lose rows without a drain")) {
-            return false;
-        }
-        runner->news.status.checkpoint.keeps_mismatch = true;
+    struct transition *transition = &run->runner->transition;
+    if (has_had_records(run->runner)) {
+        run->rewritten |= transition->pairing.same & ~common_outputs_of(run).lose_marks &
+                          transition->checkable & transition->drain.outputs;
     }
     handover_cancel_drain(transition);
-    return true;
 }
 
 /* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
@@ -290,8 +284,10 @@ static bool drain_first(struct run *run)
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct task_view *view = &runner->view;
     bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
-    if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED) {
-        return cancel_drain(run);
+    if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED ||
+        (runner->transition.drain.outputs & run->rewritten) != 0) {
+        cancel_drain(run);
+        return true;
     }
     if (checkpoint->from_ms != FROM_MS_DRAINED) {
         checkpoint->from_ms = FROM_MS_DRAINING; /* the coordinator then holds further updates */
@@ -317,18 +313,23 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
     const struct transition planned = *transition; /* either step may clear it */
-    if ((has_had_records(run->runner) && check_is_impossible(run)) || !check_consent(run) ||
+    if ((has_had_records(run->runner) && check_fail_without_snapshot(run)) || !check_consent(run) ||
         !check_repeats(run)) {
         return false;
     }
     m->is_check = check_is_due(run);
     m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
+    bool shares = !m->is_check && check_found_shared(run);
+    if (shares && !rewrite_shared(run)) {
+        return false;
+    }
     if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
-    m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
-                      (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check);
+    m->has_snapshot =
+        plan->has_state && checkpoint->snapshot_ms != 0 &&
+        (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check || shares);
     if (m->diff.rebuilt > 0) {
         left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
                       checkpoint->time_ms);

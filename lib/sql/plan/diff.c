@@ -298,7 +298,7 @@ static bool match_all(const struct traced *before, const struct traced *after)
     bool keeps_all = true;
     for (size_t i = 0; i < LIKENESSES * after->count; i++) {
         struct op *op = after->order[i % after->count];
-        if (has_state(op)) {
+        if (has_state(op) && !after->diff->must_rebuild[op->number]) {
             match(before, after, op, likenesses[i / after->count]);
             keeps_all &= i < (LIKENESSES - 1) * after->count || diff_of(after, op)->other ||
                          !(op->own_time || op->sets_time);
@@ -313,7 +313,8 @@ static void match_streams(struct plan_diff *diff, const struct traced *before,
     const struct plan *old = diff->before.plan, *plan = diff->after.plan;
     for (size_t i = 0; i < plan->stream_count; i++) {
         diff->streams[i] = SIZE_MAX;
-        for (size_t k = 0; diff->kept > 0 && k < old->stream_count; k++) {
+        bool may_keep = diff->kept > 0 && !diff->must_rebuild[plan->streams[i].op->number];
+        for (size_t k = 0; may_keep && k < old->stream_count; k++) {
             if (bytes_equal(old->streams[k].name, plan->streams[i].name) &&
                 lineage_of(before, old->streams[k].op)->out.states ==
                     lineage_of(after, plan->streams[i].op)->out.states) {
@@ -329,7 +330,7 @@ static void match_streams(struct plan_diff *diff, const struct traced *before,
             existed |= has_target;
             is_same |= has_target && before->outputs[k] == after->outputs[i];
         }
-        if (!is_same &&
+        if ((!is_same || diff->must_rebuild[stream->op->number]) &&
             (stream->upsert || (stream->is_updating && existed && plan->rules >= SQL_RULES_2))) {
             diff->restated |= 1U << i;
             diff_of(after, stream->op)->restates = true;

@@ -41,6 +41,8 @@ struct diff_side {
 struct plan_diff {
     struct diff_side before, after;
     bool forbids_heirs; /* workers of 1.0 will run the update */
+    bool
+        must_rebuild[PLAN_OPERATORS_MAX]; /* by op.number in the new plan: these count as changed */
     struct arena arena;
     size_t kept, rebuilt, dropped; /* operators with state */
     uint32_t restated;             /* bits of the new plan's outputs */

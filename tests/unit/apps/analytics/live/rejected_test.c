@@ -153,9 +153,13 @@ static void run_version(struct chain *c, const struct version *v)
     world_run(&c->world, v, c->count - 1);
 }
 
-/* `moves`: each version writes to a new stream. `cancels`: as world.cancels_drains, which may repeat records. */
-static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves, bool cancels)
+enum accident { NO_ACCIDENT, FAILED_DRAINS, LOST_SNAPSHOTS };
+
+/* `moves`: each version writes to a new stream. */
+static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves,
+                      enum accident accident)
 {
+    const bool cancels = accident == FAILED_DRAINS;
     static struct chain c;
     struct world *w = &c.world;
     struct text t = {.clock = (enum clock)(seed % CLOCKS),
@@ -183,6 +187,12 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves, 
             assert_true(w->versions[i].mismatched == 0 || c.has_bad_records || t.site == FILTER ||
                         t.site == NOWHERE || cancels);
         }
+        if (accident == LOST_SNAPSHOTS && i > 0 && rng_once_in(&c.rng, 2)) {
+            if (rng_once_in(&c.rng, 2)) {
+                run_version(&c, &w->versions[i]);
+            }
+            world_lose_snapshot(w, &w->versions[i]);
+        }
         run_version(&c, &w->versions[i]);
     }
     for (size_t i = 0; i <= CLOSING; i++) {
@@ -192,7 +202,7 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves, 
     buf_release(&w->state);
     for (size_t id = c.count; id-- > 0;) {
         bool is_lost = c.is_good[id] && w->rows[id] == 0,
-             is_repeated = w->rows[id] > 1 && t.form != PAIRS && !cancels;
+             is_repeated = w->rows[id] > 1 && t.form != PAIRS && !cancels && !w->has_lost_history;
         lost += is_lost;
         repeated += is_repeated;
         first = is_lost || is_repeated ? id : first;
@@ -207,17 +217,27 @@ static bool run_chain(uint64_t seed, size_t versions, bool reports, bool moves, 
 
 static bool is_exact(uint64_t seed, size_t versions, bool reports)
 {
-    return run_chain(seed, versions, reports, false, false);
+    return run_chain(seed, versions, reports, false, NO_ACCIDENT);
 }
 
 static bool moves_exactly(uint64_t seed, size_t versions, bool reports)
 {
-    return run_chain(seed, versions, reports, true, false);
+    return run_chain(seed, versions, reports, true, NO_ACCIDENT);
 }
 
 static bool rewinds_without_loss(uint64_t seed, size_t versions, bool reports)
 {
-    return run_chain(seed, versions, reports, seed % 7 < 2, true);
+    return run_chain(seed, versions, reports, seed % 7 < 2, FAILED_DRAINS);
+}
+
+static bool survives_lost_snapshots(uint64_t seed, size_t versions, bool reports)
+{
+    return run_chain(seed, versions, reports, false, LOST_SNAPSHOTS);
+}
+
+TEST(a_lost_snapshot_loses_no_record_and_repeats_none_without_consent)
+{
+    assert_int_equal(world_count_failures(survives_lost_snapshots, CHAINS), 0);
 }
 
 TEST(a_cancelled_drain_loses_no_record)
@@ -253,4 +273,9 @@ TEST(a_drained_session_stays_closed_in_a_branch_without_rows)
 TEST(a_pair_of_the_old_version_hides_no_row_of_the_same_time)
 {
     assert_true(is_exact(202239, 4, true));
+}
+
+TEST(a_corrected_expression_counts_as_history)
+{
+    assert_true(survives_lost_snapshots(493, 2, true));
 }

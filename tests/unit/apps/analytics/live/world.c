@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "apps/analytics/live/clocks.h"
+#include "apps/analytics/live/history.h"
 #include "apps/analytics/live/left_out.h"
 #include "tests/support/test.h"
 #include "tests/unit/apps/analytics/live/memory_snapshot.h"
@@ -34,13 +35,13 @@ static void on_rows(void *context, size_t shard, size_t stream, const struct bat
 {
     struct world *w = context;
     const struct plan *plan = w->course.options.plan;
+    struct weir_mark *mark = course_rewrites(&w->course, stream) ? &w->rewrite_mark : w->mark;
     (void)shard;
-    for (size_t r = 0; w->mark && stream == plan->outputs[0].stream && r < rows->count; r++) {
-        if (marks[r].high > w->mark->high ||
-            (marks[r].high == w->mark->high && marks[r].low > w->mark->low)) {
+    for (size_t r = 0; mark && stream == plan->outputs[0].stream && r < rows->count; r++) {
+        if (mark_is_after(marks[r], *mark)) {
             struct bytes ids =
                 rows->columns[COLUMN_FIRST + plan->streams[stream].count - 1].cells[r].text;
-            *w->mark = marks[r];
+            *mark = marks[r];
             for (size_t i = 0, id = 0; i < ids.size; i++) {
                 bool is_end = ids.data[i] == ' ';
                 w->rows[id] += is_end;
@@ -58,11 +59,16 @@ static void begin(struct world *w, const struct version *v, struct plan *plan, b
                                            .resume_ms = w->position.time_ms,
                                            .from_ms = w->position.from_ms,
                                            .attempts = v->attempts,
+                                           .rewrite = w->rewrite,
                                            .rows = on_rows,
                                            .context = w};
     w->writer = v;
     w->mark = &w->marks[handover_generation(v->body.handover.generations, 0)];
     assert_true(course_init(&w->course, &options));
+    if (w->rewrite.outputs & 1) {
+        w->course.stored_marks[0] = *w->mark;
+    }
+    w->rewrite = (struct rewrite){0};
     if (restores) {
         assert_int_equal(course_restore(&w->course, options.resume_ms, read_state, &in), STATUS_OK);
     }
@@ -137,7 +143,8 @@ static void save(struct world *w, const struct version *v, const struct task_mig
     }
     w->state.size = 0;
     assert_true(course_migrate(&w->course, migration, marks, write_state, &w->state));
-    w->position.from_ms = v->drains || v->follows_drain ? FROM_MS_DRAINED : TRAIL_BEGINNING;
+    w->is_undrained = !v->drains && !v->follows_drain;
+    w->position.from_ms = v->drains || v->has_history ? FROM_MS_DRAINED : TRAIL_BEGINNING;
     w->position.time_ms = migration->time_ms;
     task_free(unused_task);
     plan_free(unused);
@@ -184,12 +191,13 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     }
     bool is_done = !w->course.is_short && v->is_checked;
     v->attempts += w->course.is_short;
+    const struct row_errors errors = {left.count > 0, w->has_errors || w->lacks_rows};
     if (!w->course.is_short && !v->is_checked) {
-        const struct row_errors errors = {left.count > 0, w->has_errors};
         v->mismatched = mismatch_find(diff, transition->checks, transition->checked, errors);
         v->is_checked = true;
     }
     if (is_done) {
+        v->has_history |= history_of(diff, transition, errors, false) != HISTORY_NONE;
         if (w->lacks_rows && !v->drains && !v->follows_drain) {
             clocks_prefer_rebuilt(diff);
         }
@@ -243,7 +251,7 @@ static bool attempt(struct world *w, struct version *v)
     if (diff.kept == 0 || diff.rebuilt + diff.dropped > 0 || reroutes) {
         w->position = handover_position(&handover, w->position);
     }
-    if (diff.rebuilt > 0 && w->lacks_rows && !v->follows_drain) {
+    if (diff.rebuilt > 0 && w->lacks_rows && !v->has_history) {
         w->position.from_ms = 0;
     }
     if (v->drains && !transition.rewinds) {
@@ -266,7 +274,8 @@ void world_update(struct world *w, struct version *v)
     struct handover *handover = &v->body.handover;
     v->body = v[-1].body;
     v->start = w->count;
-    v->follows_drain = stored.from_ms == FROM_MS_DRAINED;
+    v->has_history = stored.from_ms == FROM_MS_DRAINED;
+    v->follows_drain = v->has_history && !w->is_undrained;
     const struct handover_update change = change_of(w, v);
     assert_true(handover_plan(&change, handover, &(struct transition){0}, &(struct sql_errors){0}));
     memcpy(v->generations, handover->generations.data, handover->generations.size);
@@ -277,6 +286,21 @@ void world_update(struct world *w, struct version *v)
     while (!attempt(w, v)) {
         w->position = stored;
     }
+}
+
+/* As rewrite_plan(). */
+void world_lose_snapshot(struct world *w, const struct version *v)
+{
+    struct plan *plan = plan_of(v);
+    w->state.size = 0;
+    if (w->position.from_ms == FROM_MS_DRAINED) {
+        w->has_lost_history = true;
+        w->rewrite_mark = (struct weir_mark){0};
+        w->rewrite = (struct rewrite){mismatch_without_state(plan, w->has_errors || w->lacks_rows),
+                                      TRAIL_BEGINNING, w->position.time_ms};
+    }
+    w->position.from_ms = 0; /* world_run() reads all records */
+    plan_free(plan);
 }
 
 void world_print(const struct world *w, size_t versions)

@@ -20,7 +20,7 @@ struct version {
     size_t start;      /* its first record */
     unsigned attempts; /* as in course_options */
     uint32_t mismatched;
-    bool is_checked, drains, follows_drain;
+    bool is_checked, drains, follows_drain, has_history;
 };
 
 /* Zeroed, with the records set. Release `state`. */
@@ -30,17 +30,22 @@ struct world {
     size_t count; /* of records that were read */
     struct position position;
     struct buf state; /* empty: there is no snapshot */
-    bool has_errors, lacks_rows;
+    bool has_errors, lacks_rows, is_undrained;
+    bool has_lost_history; /* so results may be repeated */
+    struct rewrite rewrite;
     bool cancels_drains; /* as when they fail */
     struct course course;
     const struct version *writer;
-    struct weir_mark marks[VERSIONS + 1], drain_mark, *mark; /* of the producers' identities */
-    unsigned rows[RECORDS], writers[RECORDS];                /* a count, and bits by version */
+    struct weir_mark marks[VERSIONS + 1], drain_mark, rewrite_mark,
+        *mark;                                /* of the producers' identities */
+    unsigned rows[RECORDS], writers[RECORDS]; /* a count, and bits by version */
 };
 
 /* Up to this record, which must have arrived later than the one before. */
 void world_run(struct world *w, const struct version *v, size_t until);
 void world_update(struct world *w, struct version *v);
+/* Before a world_run(). Drains are not replayed. */
+void world_lose_snapshot(struct world *w, const struct version *v);
 void world_print(const struct world *w, size_t versions);
 
 /* Runs a chain's first versions, and returns whether the results are right. */

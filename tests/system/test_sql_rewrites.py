@@ -1,0 +1,94 @@
+"""A rebuild that may close other windows than the state it replaces writes its results again, and loses no record of key 1."""
+import pytest
+from test_sql_closed import describe, lines, lose_snapshots, rows_of
+from test_sql_mismatches import RISING, SHARED_TOTALS, consent, expect_wait
+from test_sql_update_inputs import END, LENIENT, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
+
+from harness import wait_for
+
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+PLAIN = output("p", "SELECT k, v FROM f")
+
+
+def lose_snapshot(app):
+    lose_snapshots(app.cluster)
+    app.cluster.local("start", "analyst-1")
+
+
+def await_wait(app):
+    wait_for("the wait", 30, lambda: "it waits" in app.trouble())
+
+
+@pytest.mark.parametrize(("updated", "last", "sums"), [("v * v", "v * v", [4, 9]), ("v", "v", [2, 3]), ("v * v", "v * v * v", [4, 27])],
+                         ids=["rebuilt", "kept", "further update"])
+def test_a_window_that_was_taken_over_is_written(own_cluster, updated, last, sums):
+    sql = TABLE + output("s", RISING) + PLAIN
+    app = Application(own_cluster, sql % "v" + STRICT, row(1))
+    app.put(row(70, v=2))
+    app.put(bad(130))
+    app.update(sql % updated + LENIENT, row(71, v=3))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql % last + LENIENT)
+    app.put(*END)
+    assert app.sums() == [1, 1, *sums] and app.sums("p") == [1, 2, 3] and "both versions" in app.trouble()
+
+
+@pytest.mark.parametrize("query", [RISING, f"SELECT k, SUM(n) AS n FROM ({RISING}) GROUP BY k"], ids=["empty", "running"])
+def test_an_output_that_cannot_repeat_results_needs_no_consent(own_cluster, query):
+    sql = TABLE + output("s", query)
+    app = Application(own_cluster, sql % "v / w", row(70, v=2))
+    app.put(row(130, k=2, w=0))
+    app.update(sql % "v * w", row(71, k=3))
+    lose_snapshot(app)
+    app.put(*END)
+    assert app.sums() == [2] and "both versions" not in app.trouble()
+
+
+def test_compute_tasks_write_a_pair_that_only_the_rebuild_finds(own_cluster):
+    join = "SELECT f.k FROM f LEFT JOIN u ON f.k = u.k AND u.ROWTIME BETWEEN f.ROWTIME AND f.ROWTIME + INTERVAL '9' MINUTE"
+    counts = f"SELECT k, COUNT(*) AS n FROM ({join}) AS t GROUP BY k, STEP(t.ROWTIME BY INTERVAL '1' SECOND)"
+    other = output("p", TOTALS.replace("FROM f", "FROM u") + ", STEP(u.ROWTIME BY INTERVAL '1' SECOND)")
+    c, sql = own_cluster, TABLE + TABLE.replace("f (", "u (") + output("s", counts) + other
+    app = Application(c, sql % "w", row(1), tasks="1+2")
+    wait_for("its tasks", 60, lambda: len(describe(c)["tasks"]) >= 3)
+    c.run("weir", "put", "u", stdin=lines([row(2, w="bad"), row(2, k=20)]))
+    app.records += 2
+    app.put(*(row(3, k=k) for k in range(2, 9)))
+    wait_for("the other output", 30, lambda: rows_of(c, "p"))
+    app.update(sql % "v", row(4, k=9))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql % "v")
+    app.put(*END)
+    assert (app.sums(), len(rows_of(c, "p"))) == ([1], 1)
+
+
+def test_the_marks_of_the_lost_state_hide_no_later_row(own_cluster):
+    """The rebuild ends the first session before the one that was written, and closes it only after a crash."""
+    c, sql = own_cluster, WATERMARKED + output("s", SESSIONS % "v")
+    app = Application(c, sql + LENIENT, row(1, v=4), row(3, k=3), row(12, w="bad"), row(21, w="bad"))
+    app.update(sql + STRICT, row(17, k=5))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql + STRICT)
+    app.put(row(17, k=5))
+    for command in ("kill", "start"):
+        c.local(command, "analyst-1")
+    app.put(*END)
+    assert app.sums() == [4]
+
+
+@both_ways
+def test_running_results_that_share_a_window_count_each_record_once(own_cluster, before, after):
+    own_cluster.create("q", 1)
+    shared = TABLE + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {RISING % 'v'};" + output("s", "SELECT k, n FROM z")
+    sql = shared + output("q", SHARED_TOTALS) + output("p", TOTALS.replace("FROM f", "FROM z"))
+    app = Application(own_cluster, sql % "2 * n" + before, row(70, v=3), bad(130))
+    app.put(row(71, k=3) if before == STRICT else bad(131))
+    new = sql % "n * n" + after
+    expect_wait(app, new, "running results")
+    consent(app, new)
+    app.put(row(200, v=2), *END)
+    assert (set(app.sums()), app.sums("q")[-1], app.sums("p")[-1], "may lack or" in app.trouble()) == ({3, 2}, 5, 13, False)
