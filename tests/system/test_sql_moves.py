@@ -3,7 +3,8 @@ import pytest
 from test_sql_closed import describe
 from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, IN_ORDER, MINUTES, ROW_MINUTES, SESSIONS, SORTED, TABLE, TOTALS, WATERMARKED, Application, bad, output, row
+from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, TOTALS, WATERMARKED,
+                                    Application, bad, output, row)
 
 from harness import wait_for
 
@@ -143,6 +144,14 @@ def test_an_output_that_the_last_update_did_not_concern_returns_at_once(own_clus
         app.update(WATERMARKED + rest + other.replace(old, new), row(101, k=5))
     app.put(*END)
     assert app.sums() == [4, 3]
+
+
+def test_an_output_whose_window_a_rejected_record_has_closed_needs_consent_to_return(own_cluster):
+    sql = WATERMARKED + output("s", MINUTES % "v")
+    app = Application(own_cluster, sql + LENIENT, row(70), bad(130))
+    app.update(sql + STRICT, bad(130))
+    app.update(WATERMARKED + STRICT, bad(130))
+    assert "is added again and could" in own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql + STRICT, check=False).stderr
 
 
 def test_the_worker_holds_an_output_whose_former_sql_has_not_run_again(own_cluster):

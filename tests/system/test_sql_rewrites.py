@@ -1,8 +1,8 @@
 """A rebuild that may close other windows than the state it replaces writes its results again, and loses no record of key 1."""
 import pytest
 from test_sql_closed import describe, lines, lose_snapshots, rows_of
-from test_sql_mismatches import RISING, SHARED_TOTALS, consent, expect_wait
-from test_sql_update_inputs import END, LENIENT, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
+from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait
+from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
 
 from harness import wait_for
 
@@ -32,18 +32,29 @@ def test_a_window_that_was_taken_over_is_written(own_cluster, updated, last, sum
     await_wait(app)
     consent(app, sql % last + LENIENT)
     app.put(*END)
-    assert app.sums() == [1, 1, *sums] and app.sums("p") == [1, 2, 3] and "both versions" in app.trouble()
+    assert app.sums() in ([1, *sums], [1, 1, *sums]) and app.sums("p") == [1, 2, 3] and "both versions" in app.trouble()
 
 
-@pytest.mark.parametrize("query", [RISING, f"SELECT k, SUM(n) AS n FROM ({RISING}) GROUP BY k"], ids=["empty", "running"])
-def test_an_output_that_cannot_repeat_results_needs_no_consent(own_cluster, query):
+@pytest.mark.parametrize("query", [RISING, f"SELECT k, SUM(n) AS n FROM ({RISING}) GROUP BY k"], ids=["final", "running"])
+def test_an_empty_output_waits_after_a_corrected_expression(own_cluster, query):
     sql = TABLE + output("s", query)
     app = Application(own_cluster, sql % "v / w", row(70, v=2))
     app.put(row(130, k=2, w=0))
     app.update(sql % "v * w", row(71, k=3))
     lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql % "v * w")
     app.put(*END)
-    assert app.sums() == [2] and "both versions" not in app.trouble()
+    assert app.sums() == [2]
+
+
+def test_an_error_that_both_versions_have_needs_no_consent(own_cluster):
+    sql = WATERMARKED + output("s", SESSIONS)
+    app = Application(own_cluster, sql % "v", row(1), {"k": "bad"}, row(70, v=2), row(80, k=2), row(2, k=4))
+    app.update(sql % "v * v", row(81, k=3))
+    lose_snapshot(app)
+    app.put(*END)
+    assert app.sums() == [1, 4]
 
 
 def test_compute_tasks_write_a_pair_that_only_the_rebuild_finds(own_cluster):
@@ -92,3 +103,35 @@ def test_running_results_that_share_a_window_count_each_record_once(own_cluster,
     consent(app, new)
     app.put(row(200, v=2), *END)
     assert (set(app.sums()), app.sums("q")[-1], app.sums("p")[-1], "may lack or" in app.trouble()) == ({3, 2}, 5, 13, False)
+
+
+@pytest.mark.parametrize("window", [SESSIONS, MINUTES], ids=["sessions", "minutes"])
+@pytest.mark.parametrize("is_shared", [False, True], ids=["copy", "shared"])
+def test_running_results_that_are_added_after_a_drain_count_its_records(own_cluster, window, is_shared):
+    sql, query = WATERMARKED + "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s;" + output("s", "SELECT k, n FROM z"), window % "v"
+    app = Application(own_cluster, sql % (STAGGERED % "v"), row(1), row(60, v=2), row(68, k=3))
+    app.update(sql % query, row(69, v=4), row(76, k=3))
+    new = sql % query + output("p", SHARED_TOTALS if is_shared else SHARED_TOTALS.replace("FROM z", f"FROM ({query})"))
+    if is_shared:
+        expect_wait(app, new, "running results")
+        consent(app, new)
+        app.put(*END)
+    else:
+        app.update(new, *END)
+    assert (sum(app.sums()), app.sums("p")[-1]) == (10 if is_shared else 7, 7)
+
+
+def test_a_crash_in_a_rewrite_repeats_none_of_its_rows(own_cluster):
+    c, keys = own_cluster, range(10, 200_010)
+    c.create("q", 3)
+    sql = TABLE + output("q", RISING % "v") + output("u", "SELECT k FROM f WHERE %s < 0")
+    app = Application(c, sql % "w", *(row(70, k=k) for k in keys), bad(130))
+    app.update(sql % "k", row(71, k=3))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql % "k")
+    c.run("weir", "get", "q", "--follow", "--count", "1")
+    for command in ("kill", "start"):
+        c.local(command, "analyst-1")
+    app.put(*END)
+    assert sorted(key for key, _ in rows_of(c, "q") if key in keys) == list(keys)

@@ -21,7 +21,9 @@ struct drain {
     uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
     uint32_t cancelled;   /* in place of `outputs`: they rewind, and leave no result out */
-    bool defers_errors;   /* state must get them, so the new version emits them */
+    uint32_t
+        earlier; /* bits of the old outputs whose open windows an earlier drain may have emptied */
+    bool defers_errors;               /* state must get them, so the new version emits them */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */
     bool skips[PLAN_OPERATORS_MAX];   /* those of `empties` that get an op.drained_ms */

@@ -3,30 +3,33 @@
 #include "apps/analytics/live/inputs.h"
 #include "lib/sql/operator/standard.h"
 
+/* Only a rebuild from its input shows whether the new version would have rejected a record. */
 static bool has_had_other_rows(const struct plan_diff *diff, struct row_errors errors)
 {
-    return errors.in_rebuild ||
-           (errors.before_update && inputs_differ(diff->before.plan, diff->after.plan));
+    const struct plan *old = diff->before.plan, *plan = diff->after.plan;
+    bool has_unread_input = diff->kept > 0 && (diff->rebuilt == 0 || plan->input_count > 1);
+    return errors.in_rebuild || (errors.before_update && inputs_differ(old, plan)) ||
+           (has_unread_input && inputs_reject_more(plan, old));
 }
 
-/* Bits of the outputs whose windows may have been kept open past a row that only the old version failed on. */
+/* Bits of the outputs whose windows would have ended otherwise, at a row that only the old version failed on. */
 static uint32_t corrected_outputs(const struct plan_diff *diff, struct row_errors errors)
 {
     struct plan *plan = diff->after.plan;
-    uint32_t changed = 0;
-    for (size_t i = 0; errors.before_update && diff->rebuilt > 0 && i < plan->output_count; i++) {
-        changed |= (uint32_t)(diff->streams[plan->outputs[i].stream] == SIZE_MAX) << i;
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    uint32_t outputs = 0;
+    shape_mark_all_feeders(plan, feeds);
+    for (size_t i = 0; errors.before_update && i < plan->operator_count; i++) {
+        outputs |= plan->operators[i]->has_yielded ? feeds[i] : 0U;
     }
-    return changed & mismatch_without_state(plan, false);
+    return outputs;
 }
 
 enum update_history history_of(const struct plan_diff *diff, const struct transition *transition,
                                struct row_errors errors, bool is_by_key)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
-    /* Only a rebuild shows whether the new version would have rejected a record. */
-    bool rows_differ =
-        has_had_other_rows(diff, errors) || (diff->rebuilt == 0 && inputs_reject_more(plan, old));
+    bool rows_differ = has_had_other_rows(diff, errors);
     uint32_t moving = transition->extended | (rows_differ ? mismatch_without_state(plan, false)
                                                           : corrected_outputs(diff, errors));
     if ((moving & ~transition->drain.outputs) != 0) {
@@ -64,4 +67,13 @@ uint16_t history_spares(const struct plan_diff *diff, const struct transition *t
         affected |= (uint32_t)!stays_spared << i;
     }
     return (uint16_t)~affected;
+}
+
+int64_t history_held_from(const struct plan *plan, const struct handover *handover)
+{
+    int64_t from_ms = handover->state_from_ms - handover->held_ms;
+    for (size_t i = 0; from_ms > 0 && i < plan->operator_count; i++) {
+        from_ms -= operator_reach(plan->operators[i], handover->state_from_ms);
+    }
+    return from_ms > TRAIL_BEGINNING ? from_ms : TRAIL_BEGINNING;
 }

@@ -226,9 +226,39 @@ uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *
 enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2 };
 enum kept_use {
     KEPT_HARMLESS,
-    KEPT_REPLACEABLE, /* it depends on its rows, and only rebuilt running results follow it */
+    KEPT_REPLACEABLE, /* a rebuilt copy may differ, and only rebuilt running results follow it */
     KEPT_SHARED,      /* the same, but other results follow it too */
 };
+
+/* Of a kept window. A drain empties it for all its outputs, and for no running results. */
+static bool may_be_drained(const struct plan_diff *diff, const struct drain *drain,
+                           const struct op_diff *own)
+{
+    struct plan *old = diff->before.plan;
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    uint32_t whole = ~drain->earlier;
+    if (drain->earlier == 0 || !own->op->kind->finish || watermark_side_at(own->op, 0) ||
+        shape_is_join(own->op)) {
+        return false;
+    }
+    shape_mark_all_feeders(old, feeds);
+    for (size_t i = 0; i < old->output_count; i++) {
+        whole |= (uint32_t)(old->streams[old->outputs[i].stream].is_updating) << i;
+    }
+    return (feeds[own->other->number] & whole) == 0;
+}
+
+static bool may_differ_if_rebuilt(const struct plan_diff *diff, const struct drain *drain,
+                                  const struct op_diff *own)
+{
+    return own->other && (depends_on_rows(own->op) || may_be_drained(diff, drain, own));
+}
+
+static bool differs_from_kept(const struct plan_diff *diff, const struct drain *drain,
+                              const struct op_diff *own)
+{
+    return may_be_drained(diff, drain, own) || (compare(own->op, own->other) & KNOWN);
+}
 
 static void find_kept_uses(const struct plan_diff *diff, const struct drain *drain,
                            enum kept_use out[PLAN_OPERATORS_MAX])
@@ -243,8 +273,8 @@ static void find_kept_uses(const struct plan_diff *diff, const struct drain *dra
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        if (!own->other || !(feeds[i] & FEEDS_RUNNING) || drain->empties[i] ||
-            !depends_on_rows(own->op)) {
+        if (!(feeds[i] & FEEDS_RUNNING) || drain->empties[i] ||
+            !may_differ_if_rebuilt(diff, drain, own)) {
             continue;
         }
         const struct followers next = followers_of(diff, own->op, feeds);
@@ -262,7 +292,7 @@ bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
     find_kept_uses(diff, drain, uses);
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        found |= uses[i] == KEPT_SHARED && (!is_rebuilt || (compare(own->op, own->other) & KNOWN));
+        found |= uses[i] == KEPT_SHARED && (!is_rebuilt || differs_from_kept(diff, drain, own));
     }
     return found;
 }
@@ -279,7 +309,8 @@ uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *dra
         before = outputs;
         for (size_t i = 0; i < plan->operator_count; i++) {
             if (uses[i] == KEPT_SHARED ||
-                ((feeds[i] & outputs) && depends_on_rows(plan->operators[i]))) {
+                ((feeds[i] & outputs) &&
+                 may_differ_if_rebuilt(diff, drain, &diff->after.operators[i]))) {
                 drain_mark_downstream(plan->operators[i], diff->must_rebuild);
                 outputs |= feeds[i];
             }
@@ -301,7 +332,7 @@ bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *dra
     find_kept_uses(diff, drain, uses);
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         struct op_diff *own = &diff->after.operators[i];
-        if (uses[i] != KEPT_HARMLESS && (compare(own->op, own->other) & KNOWN)) {
+        if (uses[i] != KEPT_HARMLESS && differs_from_kept(diff, drain, own)) {
             bool is_free = may_replace && uses[i] == KEPT_REPLACEABLE;
             own->other = is_free ? NULL : own->other;
             is_exact &= is_free;

@@ -37,13 +37,13 @@ struct row_errors check_errors(const struct run *run)
                          status->checkpoint.lacks_rows};
 }
 
-/* Without errors, a rebuilt copy can only differ because records have expired, which the kept one has. */
+/* Without errors or a drain, a rebuilt copy can only differ because records have expired, which the kept one has. */
 static bool may_differ_from_kept(const struct run *run)
 {
     const struct row_errors errors = check_errors(run);
     return run->migration.task && run->migration.reads_input &&
-           !checkpoint_follows_drain(&run->runner->news.status.checkpoint) &&
-           (errors.in_rebuild || errors.before_update);
+           (errors.in_rebuild || errors.before_update ||
+            run->runner->transition.drain.earlier != 0);
 }
 
 /* Once input has expired, rebuilt results are incomplete anyway. */

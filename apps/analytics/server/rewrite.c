@@ -20,6 +20,11 @@ void rewrite_without_history(struct run *run)
     }
 }
 
+bool rewrite_is_allowed(struct run *run, const char *cause)
+{
+    return run->rewritten != 0 ? repeats_are_accepted(run, cause) : repeats_allowed(run, cause);
+}
+
 bool rewrite_shared(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
@@ -57,6 +62,9 @@ struct rewrite rewrite_plan(struct run *run)
         rewrite.until_ms = m->resume_ms = m->time_ms;
     }
     int64_t from_ms = forecast_repeats_from(run->text.plan, &run->text.body.handover, stored);
+    if (checkpoint->is_undrained && checkpoint->text_sum == run->text.sum) {
+        from_ms = history_held_from(run->text.plan, &run->text.body.handover);
+    }
     from_ms = from_ms < rewrite.until_ms ? from_ms : rewrite.until_ms;
     rewrite.from_ms = from_ms > TRAIL_BEGINNING ? from_ms : TRAIL_BEGINNING;
     return rewrite;

@@ -265,6 +265,8 @@ struct row_errors check_errors(const struct run *run);
 bool rewrite_lacks_history(const struct run *run);
 /* For such a run: adds the outputs that could lose records to run.rewritten. */
 void rewrite_without_history(struct run *run);
+/* After that, as repeats_allowed(). Even an empty stream could get results that went elsewhere, or were filtered out. */
+NODISCARD bool rewrite_is_allowed(struct run *run, const char *cause);
 /* With consent to check_found_shared(): rebuilds those windows too, unless input has expired. False: run.error. */
 NODISCARD bool rewrite_shared(struct run *run);
 /* Of a writer, after all other plans for the run. */

@@ -117,7 +117,7 @@ bool run_restore(struct run *run)
         return false;
     }
     if (rewrite_lacks_history(run) &&
-        !repeats_allowed(
+        !rewrite_is_allowed(
             run, checkpoint->is_undrained
                      ? "windows that closed before an update could reopen for lack of a snapshot"
                      : "drained windows must be refilled for lack of a snapshot")) {

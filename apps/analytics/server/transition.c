@@ -42,6 +42,7 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
         .returning = run->migration.returning,
         .has_snapshots = true,
         .follows_drain = checkpoint_follows_drain(&run->runner->news.status.checkpoint),
+        .spared = run->runner->news.status.checkpoint.spared,
         .lacks_starts = run->runner->lacks_starts};
 }
 
@@ -85,12 +86,12 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     migration_release(m);
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
     bool rewinds = handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms;
-    if ((stored.from_ms == FROM_MS_DRAINED || rewinds) &&
-        !repeats_allowed(run, "the text of the old version is gone")) {
-        return false;
-    }
     if (stored.from_ms == FROM_MS_DRAINED) {
         rewrite_without_history(run);
+    }
+    if ((stored.from_ms == FROM_MS_DRAINED || rewinds) &&
+        !rewrite_is_allowed(run, "the text of the old version is gone")) {
+        return false;
     }
     if (checkpoint->snapshot_ms != 0) {
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, 1);

@@ -161,6 +161,7 @@ static void tumble_rows(struct op *op, unsigned side, const struct rows *given)
         int64_t time = operator_clock(op, batch_time(rows.batch, r));
         if (op->predecessor && ((op->skips_closed_rows && was_closed(t, time, r)) ||
                                 (op->meets_predecessor && overtakes_predecessor(t, time, r)))) {
+            op->has_yielded = true;
             edge_skip(&t->edge, time);
             continue;
         }

@@ -243,6 +243,7 @@ struct op {
     /* In a rebuild, it ignores rows from this event time on, which would close a window that the old plan
      * holds. That plan has rejected them. 0: none. */
     int64_t open_until_ms;
+    bool has_yielded; /* for these reasons, it has ignored a row or moved the end of a window */
     /* It ignores the rows that the watermark has held since before this time, because an update has
      * drained them for its outputs. 0: none. */
     int64_t drained_ms;

@@ -190,6 +190,7 @@ void operator_take(struct op *op, unsigned side, const struct rows *rows)
     while (early.count > 0 &&
            batch_time(rows->batch, rows->selection[early.count - 1]) >= op->open_until_ms) {
         early.count--;
+        op->has_yielded = true;
     }
     take_rows(op, side, &early);
 }

@@ -139,6 +139,7 @@ static bool extend_to_predecessor(struct sessions *s)
     if (group->mark < held.opened || old->aggregation.group.mark <= group->mark) {
         return false;
     }
+    s->op.has_yielded = true;
     group->mark = old->aggregation.group.mark;
     store_group(s, own);
     return true;
@@ -190,9 +191,11 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     const struct window_start held = find_start(s->op.predecessor, encoded(&s->groups.key));
     int64_t open_from = time_earlier(held.time, s->op.predecessor_ms);
     if (s->op.predecessor && s->op.skips_closed_rows && now < open_from) {
+        s->op.has_yielded = true;
         return;
     }
     if (s->op.predecessor && s->is_extended && held.is_known && knows_closed_rows(s)) {
+        s->op.has_yielded |= now < open_from && end >= open_from;
         end = now < open_from ? time_earlier(end, open_from - 1) : end;
     }
     bool is_open = group_load(g, &s->groups, row);
