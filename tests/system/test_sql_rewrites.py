@@ -9,6 +9,7 @@ from harness import wait_for
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 PLAIN = output("p", "SELECT k, v FROM f")
+THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s;" + output("s", "SELECT k, n FROM z")
 
 
 def lose_snapshot(app):
@@ -32,7 +33,7 @@ def test_a_window_that_was_taken_over_is_written(own_cluster, updated, last, sum
     await_wait(app)
     consent(app, sql % last + LENIENT)
     app.put(*END)
-    assert app.sums() in ([1, *sums], [1, 1, *sums]) and app.sums("p") == [1, 2, 3] and "both versions" in app.trouble()
+    assert app.sums() == [1, 1, *sums] and app.sums("p") == [1, 2, 3] and "both versions" in app.trouble()
 
 
 @pytest.mark.parametrize("query", [RISING, f"SELECT k, SUM(n) AS n FROM ({RISING}) GROUP BY k"], ids=["final", "running"])
@@ -94,8 +95,7 @@ def test_the_marks_of_the_lost_state_hide_no_later_row(own_cluster):
 @both_ways
 def test_running_results_that_share_a_window_count_each_record_once(own_cluster, before, after):
     own_cluster.create("q", 1)
-    shared = TABLE + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {RISING % 'v'};" + output("s", "SELECT k, n FROM z")
-    sql = shared + output("q", SHARED_TOTALS) + output("p", TOTALS.replace("FROM f", "FROM z"))
+    sql = TABLE + THROUGH_TABLE % (RISING % "v") + output("q", SHARED_TOTALS) + output("p", TOTALS.replace("FROM f", "FROM z"))
     app = Application(own_cluster, sql % "2 * n" + before, row(70, v=3), bad(130))
     app.put(row(71, k=3) if before == STRICT else bad(131))
     new = sql % "n * n" + after
@@ -108,17 +108,46 @@ def test_running_results_that_share_a_window_count_each_record_once(own_cluster,
 @pytest.mark.parametrize("window", [SESSIONS, MINUTES], ids=["sessions", "minutes"])
 @pytest.mark.parametrize("is_shared", [False, True], ids=["copy", "shared"])
 def test_running_results_that_are_added_after_a_drain_count_its_records(own_cluster, window, is_shared):
-    sql, query = WATERMARKED + "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s;" + output("s", "SELECT k, n FROM z"), window % "v"
+    sql, query = WATERMARKED + THROUGH_TABLE, window % "v"
     app = Application(own_cluster, sql % (STAGGERED % "v"), row(1), row(60, v=2), row(68, k=3))
     app.update(sql % query, row(69, v=4), row(76, k=3))
     new = sql % query + output("p", SHARED_TOTALS if is_shared else SHARED_TOTALS.replace("FROM z", f"FROM ({query})"))
-    if is_shared:
+    waits = is_shared and window == MINUTES  # a shared session ends where its predecessor did
+    if waits:
         expect_wait(app, new, "running results")
         consent(app, new)
         app.put(*END)
     else:
         app.update(new, *END)
-    assert (sum(app.sums()), app.sums("p")[-1]) == (10 if is_shared else 7, 7)
+    assert (sum(app.sums()), app.sums("p")[-1]) == (10 if waits else 7, 7)
+
+
+def test_running_results_count_the_records_of_a_drained_watermark(own_cluster):
+    days, sql = TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' DAY)", WATERMARKED + THROUGH_TABLE % (MINUTES % "v")
+    app = Application(own_cluster, TABLE + THROUGH_TABLE % days, row(1), row(60, v=2), row(68, v=8))
+    app.update(sql, row(69, v=4))
+    expect_wait(app, sql + output("p", SHARED_TOTALS), "running results")
+    consent(app, sql + output("p", SHARED_TOTALS))
+    app.put(*END)
+    assert app.sums("p")[-1] == 15
+
+
+@pytest.mark.parametrize("window", [SESSIONS, MINUTES], ids=["sessions", "minutes"])
+def test_running_results_need_no_consent_once_the_drained_window_has_closed(own_cluster, window):
+    sql = WATERMARKED + THROUGH_TABLE + output("u", SESSIONS.replace("SECOND", "HOUR") % "v")
+    app = Application(own_cluster, sql % (STAGGERED % "v"), row(1), row(60, v=2), row(68, k=3))
+    app.update(sql % (window % "v"), row(69, v=4), row(200, v=8), row(208, k=3))
+    app.update(sql % (window % "v") + output("p", SHARED_TOTALS), *END)
+    assert (sum(app.sums()), app.sums("p")[-1], app.trouble()) == (15, 15, "")
+
+
+def test_running_results_count_a_stagger_window_whose_filter_has_changed(own_cluster):
+    query = STAGGERED.replace("'20'", "'40'").replace("FROM f", "FROM f WHERE w > 0") % "v"
+    app = Application(own_cluster, TABLE + output("s", query.replace("w > 0", "w > 1")), row(1))
+    app.put(row(2, v=2, w=2))
+    app.update(TABLE + output("s", query), row(3, k=3))
+    app.update(TABLE + output("s", query) + output("p", SHARED_TOTALS.replace("FROM z", f"FROM ({query})")), row(4, v=0))
+    assert wait_for("the total", 60, lambda: app.sums("p"))[-1] == 3
 
 
 def test_a_crash_in_a_rewrite_repeats_none_of_its_rows(own_cluster):

@@ -41,7 +41,7 @@ enum { FROM_MS_DRAINING = FROM_MS_DRAINED + 1 };
 
 /* What updates leave for the workers: see live/handover.h. All zero: nothing. */
 struct handover {
-    int64_t state_from_ms; /* as definition_report.from_ms, at the last update; 0: unknown */
+    int64_t state_from_ms; /* as definition_report.from_ms, at the last update */
     /* Cluster times of the last update after which: */
     int64_t reread_ms;        /* ... a position no longer says from when records are needed */
     int64_t mixed_ms;         /* ... other records may be unreadable or late */

@@ -156,8 +156,7 @@ void clocks_advance(const struct plan *plan)
     }
 }
 
-/* Of the rows that the clock holds; TIME_NEVER: there are none. */
-static int64_t oldest_arrival(struct op *op)
+int64_t clock_oldest_arrival(struct op *op)
 {
     int64_t oldest_ms = is_watermark(op) ? watermark_oldest_arrival(op)
                                          : op->kind->since(op, &(struct progress){0});
@@ -173,8 +172,8 @@ void clocks_prefer_rebuilt(const struct plan_diff *diff)
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op_diff *own = &diff->after.operators[i];
         if (own->other && own->op->kind->advance && !own->has_new_table &&
-            oldest_arrival(own->op) != TIME_NEVER &&
-            oldest_arrival(own->op) <= oldest_arrival(own->other)) {
+            clock_oldest_arrival(own->op) != TIME_NEVER &&
+            clock_oldest_arrival(own->op) <= clock_oldest_arrival(own->other)) {
             own->other = NULL;
         }
     }

@@ -20,3 +20,6 @@ void clocks_advance(const struct plan *plan);
 /* After that, if the old clocks may lack rows that an earlier rebuild could not read: the rebuilt ones
  * replace them, unless rows would be lost. Not after a drain, whose rows they would hold again. */
 void clocks_prefer_rebuilt(const struct plan_diff *diff);
+
+/* Of the rows that a watermark or sort holds; TIME_NEVER: there are none. */
+int64_t clock_oldest_arrival(struct op *op);

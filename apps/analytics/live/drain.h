@@ -3,6 +3,7 @@
 #pragma once
 
 #include "apps/analytics/live/pairing.h"
+#include "apps/analytics/live/past_drains.h"
 #include "lib/sql/plan/diff.h"
 #include "lib/sql/task/task.h"
 
@@ -21,8 +22,7 @@ struct drain {
     uint32_t outputs, old_outputs; /* bits, by their index in the new and in the old plan */
     uint32_t overlapping; /* those of `outputs` for which the new plan still holds drained rows */
     uint32_t cancelled;   /* in place of `outputs`: they rewind, and leave no result out */
-    uint32_t
-        earlier; /* bits of the old outputs whose open windows an earlier drain may have emptied */
+    struct earlier_drains earlier;    /* the worker sets them */
     bool defers_errors;               /* state must get them, so the new version emits them */
     bool closes[PLAN_OPERATORS_MAX];  /* by op.number in the old plan */
     bool empties[PLAN_OPERATORS_MAX]; /* and in the new plan */

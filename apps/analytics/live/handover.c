@@ -244,7 +244,6 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     if (out->rewinds && !plan->has_state) {
         out->drain = (struct drain){0};
     }
-    out->drain.earlier = c->update->follows_drain ? ~c->update->spared : 0;
     out->repeating = (out->repeating & ~out->drain.outputs) | out->drain.overlapping;
     if (out->drain.outputs != 0) {
         route_drained_errors(c, &out->errors, &out->drain);

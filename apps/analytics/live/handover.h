@@ -26,7 +26,7 @@ struct handover_update {
     uint32_t returning;  /* added outputs whose streams may have rows of an earlier version */
     bool follows_drain;  /* windows that an earlier update drained may still be open */
     bool has_history;    /* the same with checkpoint.is_undrained; only handover_plan() needs it */
-    uint32_t spared;     /* bits of the old outputs that neither concerns */
+    uint32_t spared;     /* bits of the old outputs that neither concerns; likewise */
     bool has_snapshots;  /* the worker can drain `before` or call handover_close(); 1.0 cannot */
     bool has_errors;     /* as row_errors.before_update, for transition.foreseen */
     bool lacks_starts;   /* some session in the snapshot has not stored its start */

@@ -68,12 +68,3 @@ uint16_t history_spares(const struct plan_diff *diff, const struct transition *t
     }
     return (uint16_t)~affected;
 }
-
-int64_t history_held_from(const struct plan *plan, const struct handover *handover)
-{
-    int64_t from_ms = handover->state_from_ms - handover->held_ms;
-    for (size_t i = 0; from_ms > 0 && i < plan->operator_count; i++) {
-        from_ms -= operator_reach(plan->operators[i], handover->state_from_ms);
-    }
-    return from_ms > TRAIL_BEGINNING ? from_ms : TRAIL_BEGINNING;
-}

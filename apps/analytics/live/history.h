@@ -18,6 +18,3 @@ enum update_history history_of(const struct plan_diff *diff, const struct transi
  * plan; UINT32_MAX: it has no history. */
 uint16_t history_spares(const struct plan_diff *diff, const struct transition *transition,
                         struct row_errors errors, uint32_t before);
-
-/* With history, but no drain: a time before the arrival of each record that waits for its result. */
-int64_t history_held_from(const struct plan *plan, const struct handover *handover);

@@ -230,34 +230,18 @@ enum kept_use {
     KEPT_SHARED,      /* the same, but other results follow it too */
 };
 
-/* Of a kept window. A drain empties it for all its outputs, and for no running results. */
-static bool may_be_drained(const struct plan_diff *diff, const struct drain *drain,
-                           const struct op_diff *own)
-{
-    struct plan *old = diff->before.plan;
-    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
-    uint32_t whole = ~drain->earlier;
-    if (drain->earlier == 0 || !own->op->kind->finish || watermark_side_at(own->op, 0) ||
-        shape_is_join(own->op)) {
-        return false;
-    }
-    shape_mark_all_feeders(old, feeds);
-    for (size_t i = 0; i < old->output_count; i++) {
-        whole |= (uint32_t)(old->streams[old->outputs[i].stream].is_updating) << i;
-    }
-    return (feeds[own->other->number] & whole) == 0;
-}
-
 static bool may_differ_if_rebuilt(const struct plan_diff *diff, const struct drain *drain,
                                   const struct op_diff *own)
 {
-    return own->other && (depends_on_rows(own->op) || may_be_drained(diff, drain, own));
+    return own->other &&
+           (depends_on_rows(own->op) || past_drains_concern(&drain->earlier, diff, own));
 }
 
 static bool differs_from_kept(const struct plan_diff *diff, const struct drain *drain,
                               const struct op_diff *own)
 {
-    return may_be_drained(diff, drain, own) || (compare(own->op, own->other) & KNOWN);
+    return past_drains_are_open(&drain->earlier, diff, own) ||
+           (depends_on_rows(own->op) && (compare(own->op, own->other) & KNOWN));
 }
 
 static void find_kept_uses(const struct plan_diff *diff, const struct drain *drain,

@@ -207,7 +207,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                       body->handover.generations)
                                      .lose_marks;
         body->handover.generations = arena_copy(&p->plan->arena, body->handover.generations);
-        body->handover.state_from_ms = out->follows_drain ? 0 : out->state_from_ms;
+        body->handover.state_from_ms = out->state_from_ms;
         body->handover.retired = arena_copy(&p->plan->arena, body->handover.retired);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
         status = is_planned && !p->plan->arena.failed

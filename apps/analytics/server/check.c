@@ -37,13 +37,13 @@ struct row_errors check_errors(const struct run *run)
                          status->checkpoint.lacks_rows};
 }
 
-/* Without errors or a drain, a rebuilt copy can only differ because records have expired, which the kept one has. */
+/* Without errors or history, a rebuilt copy can only differ because records have expired, which the kept one has. */
 static bool may_differ_from_kept(const struct run *run)
 {
     const struct row_errors errors = check_errors(run);
     return run->migration.task && run->migration.reads_input &&
            (errors.in_rebuild || errors.before_update ||
-            run->runner->transition.drain.earlier != 0);
+            run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED);
 }
 
 /* Once input has expired, rebuilt results are incomplete anyway. */
@@ -91,7 +91,7 @@ bool check_consent(struct run *run)
     static const char reopens[] =
         "an output is added again and could reopen its written windows; or write it to a new stream";
     static const char shares[] =
-        "running results need a shared window to be rebuilt, which repeats its results; or give them a query of their own";
+        "running results need a shared window to be rebuilt, which repeats its results; or return to the old SQL until that window has closed";
     if (!repeats_are_ruled_out(run, run->runner->transition.reopening)) {
         return repeats_are_accepted(run, reopens);
     }

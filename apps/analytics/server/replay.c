@@ -6,16 +6,6 @@
 #include "base/trace.h"
 #include "lib/sql/operator/standard.h"
 
-/* The operator's bit in a past_drain; 0: it has none. */
-static uint64_t bit_of(const struct plan *plan, const struct op *op)
-{
-    uint64_t bit = drain_applies_to(op);
-    for (size_t i = 0; bit != 0 && plan->operators[i] != op; i++) {
-        bit <<= drain_applies_to(plan->operators[i]) ? 1 : 0;
-    }
-    return bit;
-}
-
 /* NULL: the plan has none. */
 static struct op *find_watermark(const struct plan *plan)
 {
@@ -92,8 +82,8 @@ static bool carry_over(const struct plan_diff *diff, const struct drain *drain,
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
         const struct op *kept = drain->empties[i] ? NULL : diff->after.operators[i].other;
-        uint64_t bit = bit_of(plan, op);
-        if (kept && (bit_of(diff->before.plan, kept) & emptied)) {
+        uint64_t bit = past_drain_bit(plan, op);
+        if (kept && (past_drain_bit(diff->before.plan, kept) & emptied)) {
             past->empties |= bit;
             is_exact &= bit != 0;
             drain_mark_downstream(op, reached);
@@ -126,7 +116,7 @@ static bool describe_drain(const struct migration *m, const struct drain *drain,
             out->watermark = time_of(&m->diff.after.operators[i], drain->empties[i]);
         }
         if (drain->empties[i]) {
-            uint64_t bit = bit_of(plan, plan->operators[i]);
+            uint64_t bit = past_drain_bit(plan, plan->operators[i]);
             out->empties |= bit;
             out->skips |= drain->skips[i] ? bit : 0;
             fits &= bit != 0;
@@ -231,7 +221,7 @@ void replay_finish(struct run *run)
     }
     reach_watermark(run, past);
     for (size_t i = 0; i < plan->operator_count; i++) {
-        uint64_t bit = bit_of(plan, plan->operators[i]);
+        uint64_t bit = past_drain_bit(plan, plan->operators[i]);
         drain.empties[i] = (past->empties & bit) != 0;
         if (past->skips & bit) {
             plan->operators[i]->drained_ms = plan->flow.drained_ms = past->time_ms;

@@ -62,9 +62,6 @@ struct rewrite rewrite_plan(struct run *run)
         rewrite.until_ms = m->resume_ms = m->time_ms;
     }
     int64_t from_ms = forecast_repeats_from(run->text.plan, &run->text.body.handover, stored);
-    if (checkpoint->is_undrained && checkpoint->text_sum == run->text.sum) {
-        from_ms = history_held_from(run->text.plan, &run->text.body.handover);
-    }
     from_ms = from_ms < rewrite.until_ms ? from_ms : rewrite.until_ms;
     rewrite.from_ms = from_ms > TRAIL_BEGINNING ? from_ms : TRAIL_BEGINNING;
     return rewrite;

@@ -42,7 +42,6 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
         .returning = run->migration.returning,
         .has_snapshots = true,
         .follows_drain = checkpoint_follows_drain(&run->runner->news.status.checkpoint),
-        .spared = run->runner->news.status.checkpoint.spared,
         .lacks_starts = run->runner->lacks_starts};
 }
 
@@ -76,6 +75,10 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             !plan_transition(run, checkpoint->time_ms)) {
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
+        }
+        if (checkpoint_follows_drain(checkpoint)) {
+            run->runner->transition.drain.earlier =
+                (struct earlier_drains){~(uint32_t)checkpoint->spared, checkpoint->drains};
         }
         return true;
     }

@@ -280,7 +280,6 @@ void world_update(struct world *w, struct version *v)
     assert_true(handover_plan(&change, handover, &(struct transition){0}, &(struct sql_errors){0}));
     memcpy(v->generations, handover->generations.data, handover->generations.size);
     handover->generations = bytes_of_string(v->generations);
-    handover->state_from_ms = v->has_history ? handover->state_from_ms : stored.from_ms;
     handover->retired = (struct bytes){0}; /* no output returns */
     plan_free(change.before);
     plan_free(change.after);
@@ -298,9 +297,7 @@ void world_lose_snapshot(struct world *w, const struct version *v)
         w->has_lost_history = true;
         w->rewrite_mark = (struct weir_mark){0};
         w->rewrite = (struct rewrite){mismatch_without_state(plan, w->has_errors || w->lacks_rows),
-                                      w->is_undrained ? history_held_from(plan, &v->body.handover)
-                                                      : TRAIL_BEGINNING,
-                                      w->position.time_ms};
+                                      TRAIL_BEGINNING, w->position.time_ms};
     }
     w->position.from_ms = 0; /* world_run() reads all records */
     plan_free(plan);
