@@ -1,7 +1,7 @@
 """A rebuild that may close other windows than the state it replaces writes its results again, and loses no record of key 1."""
 import pytest
 from test_sql_closed import describe, lines, lose_snapshots, rows_of
-from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait
+from test_sql_mismatches import OUTER_JOIN, RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait
 from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
 
 from harness import wait_for
@@ -10,6 +10,7 @@ pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 PLAIN = output("p", "SELECT k, v FROM f")
 THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s;" + output("s", "SELECT k, n FROM z")
+BY_ARRIVAL = TABLE + THROUGH_TABLE % (TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' DAY)")
 
 
 def lose_snapshot(app):
@@ -122,12 +123,17 @@ def test_running_results_that_are_added_after_a_drain_count_its_records(own_clus
     assert (sum(app.sums()), app.sums("p")[-1]) == (10 if waits else 7, 7)
 
 
-def test_running_results_count_the_records_of_a_drained_watermark(own_cluster):
-    days, sql = TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' DAY)", WATERMARKED + THROUGH_TABLE % (MINUTES % "v")
-    app = Application(own_cluster, TABLE + THROUGH_TABLE % days, row(1), row(60, v=2), row(68, v=8))
+@pytest.mark.parametrize(("first", "query", "added"), [
+    (BY_ARRIVAL, MINUTES % "v", SHARED_TOTALS),
+    (BY_ARRIVAL, MINUTES % "v", MINUTES.replace("'1'", "'2'") % "v"),
+    (WATERMARKED + THROUGH_TABLE % (STAGGERED % "v"), OUTER_JOIN % 0, SHARED_TOTALS),
+], ids=["watermark", "new window", "outer join"])
+def test_an_added_output_counts_the_records_that_shared_state_has_drained(own_cluster, first, query, added):
+    sql = WATERMARKED + THROUGH_TABLE % query
+    app = Application(own_cluster, first, row(1), row(60, v=2), row(68, v=8))
     app.update(sql, row(69, v=4))
-    expect_wait(app, sql + output("p", SHARED_TOTALS), "running results")
-    consent(app, sql + output("p", SHARED_TOTALS))
+    expect_wait(app, sql + output("p", added), "shared window")
+    consent(app, sql + output("p", added))
     app.put(*END)
     assert app.sums("p")[-1] == 15
 

@@ -221,13 +221,13 @@ uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *
     return find_outputs(diff, checks, outputs, EVIDENCE_STATE, errors);
 }
 
-/* ---- running results ---- */
+/* ---- rebuilt state behind kept windows ---- */
 
-enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2 };
+enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2, FEEDS_ADDED = 4 };
 enum kept_use {
     KEPT_HARMLESS,
-    KEPT_REPLACEABLE, /* a rebuilt copy may differ, and only rebuilt running results follow it */
-    KEPT_SHARED,      /* the same, but other results follow it too */
+    KEPT_REPLACEABLE, /* a rebuilt copy may differ, and only rebuilt running or added results follow it */
+    KEPT_SHARED, /* the same, but other results follow it too */
 };
 
 static bool may_differ_if_rebuilt(const struct plan_diff *diff, const struct drain *drain,
@@ -244,6 +244,17 @@ static bool differs_from_kept(const struct plan_diff *diff, const struct drain *
            (depends_on_rows(own->op) && (compare(own->op, own->other) & KNOWN));
 }
 
+/* Whether it leads to a window of an added output that the rebuild fills with earlier records. */
+static bool fills_added_window(const struct plan_diff *diff, const struct drain *drain,
+                               struct op *op, const uint16_t *feeds)
+{
+    uint16_t filled[PLAN_OPERATORS_MAX] = {0};
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        filled[i] = feeds[i] == FEEDS_ADDED && !drain->empties[i];
+    }
+    return followers_of(diff, op, filled).rebuilds_holder;
+}
+
 static void find_kept_uses(const struct plan_diff *diff, const struct drain *drain,
                            enum kept_use out[PLAN_OPERATORS_MAX])
 {
@@ -251,20 +262,22 @@ static void find_kept_uses(const struct plan_diff *diff, const struct drain *dra
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
-        shape_mark_feeders(plan, output,
-                           plan->streams[output->stream].is_updating ? FEEDS_RUNNING : FEEDS_FINAL,
-                           feeds);
+        uint16_t final = drain->earlier.added >> i & 1 ? FEEDS_ADDED : FEEDS_FINAL;
+        shape_mark_feeders(
+            plan, output, plan->streams[output->stream].is_updating ? FEEDS_RUNNING : final, feeds);
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        if (!(feeds[i] & FEEDS_RUNNING) || drain->empties[i] ||
+        if (!(feeds[i] & (FEEDS_RUNNING | FEEDS_ADDED)) || drain->empties[i] ||
             !may_differ_if_rebuilt(diff, drain, own)) {
             continue;
         }
         const struct followers next = followers_of(diff, own->op, feeds);
-        if (next.rebuilds_other) {
+        if (((feeds[i] & FEEDS_RUNNING) && next.rebuilds_other) ||
+            (past_drains_concern(&drain->earlier, diff, own) &&
+             fills_added_window(diff, drain, own->op, feeds))) {
             out[i] =
-                feeds[i] == FEEDS_RUNNING && !next.keeps_state ? KEPT_REPLACEABLE : KEPT_SHARED;
+                !(feeds[i] & FEEDS_FINAL) && !next.keeps_state ? KEPT_REPLACEABLE : KEPT_SHARED;
         }
     }
 }

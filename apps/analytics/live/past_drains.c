@@ -28,7 +28,8 @@ bool past_drains_concern(const struct earlier_drains *drains, const struct plan_
                          const struct op_diff *own)
 {
     struct plan *old = diff->before.plan;
-    if (drains->outputs == 0 || !own->op->kind->finish || shape_is_join(own->op)) {
+    if (drains->outputs == 0 || !own->op->kind->finish ||
+        (shape_is_join(own->op) && !own->op->awaits_partners)) {
         return false;
     }
     if (drains->list.items[0].time_ms != 0) {

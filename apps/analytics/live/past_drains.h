@@ -8,6 +8,7 @@
 struct earlier_drains {
     uint32_t outputs; /* bits of those that they may concern */
     struct past_drains list;
+    uint32_t added; /* as pairing.added: these outputs of the new plan have had no drained row */
 };
 
 /* The operator's bit in a past_drain; 0: it has none. */

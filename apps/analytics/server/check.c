@@ -91,7 +91,7 @@ bool check_consent(struct run *run)
     static const char reopens[] =
         "an output is added again and could reopen its written windows; or write it to a new stream";
     static const char shares[] =
-        "running results need a shared window to be rebuilt, which repeats its results; or return to the old SQL until that window has closed";
+        "running results or a new output need a shared window to be rebuilt; or return to the old SQL, and retry when later windows have closed";
     if (!repeats_are_ruled_out(run, run->runner->transition.reopening)) {
         return repeats_are_accepted(run, reopens);
     }

@@ -77,8 +77,9 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             return false;
         }
         if (checkpoint_follows_drain(checkpoint)) {
-            run->runner->transition.drain.earlier =
-                (struct earlier_drains){~(uint32_t)checkpoint->spared, checkpoint->drains};
+            struct transition *transition = &run->runner->transition;
+            transition->drain.earlier = (struct earlier_drains){
+                ~(uint32_t)checkpoint->spared, checkpoint->drains, transition->pairing.added};
         }
         return true;
     }
