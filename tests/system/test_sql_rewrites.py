@@ -170,3 +170,11 @@ def test_a_crash_in_a_rewrite_repeats_none_of_its_rows(own_cluster):
         c.local(command, "analyst-1")
     app.put(*END)
     assert sorted(key for key, _ in rows_of(c, "q") if key in keys) == list(keys)
+
+
+@both_ways
+def test_an_added_window_counts_a_stagger_window_that_such_a_record_opens(own_cluster, before, after):
+    sql = WATERMARKED + THROUGH_TABLE % (STAGGERED % "v")
+    app = Application(own_cluster, sql + before, row(1, v=0, w="bad"), row(20), row(31, k=2))
+    app.update(sql + output("p", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '5' MINUTE)") + after, *END)
+    assert (app.sums(), app.sums("p")) == ([1], [1])

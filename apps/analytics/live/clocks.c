@@ -134,6 +134,30 @@ void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain
     }
 }
 
+void clocks_align_stagger(const struct plan *old, const struct op_diff *own, int64_t update_ms)
+{
+    struct op *op = own->op;
+    struct progress progress = {op->own_time ? TIME_NEVER : update_ms, update_ms};
+    for (size_t i = 0; op->own_time && op->follows_watermark && i < old->operator_count; i++) {
+        if (is_watermark(old->operators[i])) {
+            (void)operator_since(old->operators[i], &progress);
+        }
+    }
+    op->predecessor = own->other;
+    op->predecessor_ms = progress.low;
+    op->skips_held_rows = true;
+}
+
+void clocks_close_staggers(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (op->skips_held_rows && op->predecessor_ms == TIME_NEVER) {
+            stagger_close_all(op);
+        }
+    }
+}
+
 static void advance_linked(const struct plan *plan, bool watermark)
 {
     for (size_t i = 0; i < plan->operator_count; i++) {

@@ -14,6 +14,12 @@ void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool f
  * may hold a window that they had closed. */
 void clocks_hold_windows(const struct plan_diff *diff, const struct drain *drain, bool lacks_rows);
 
+/* After both: the rebuilt copy of a kept stagger window will emit just the rows that the kept one has emitted.
+ * It would not by itself, since records of any age decide where a window begins. */
+void clocks_align_stagger(const struct plan *old, const struct op_diff *own, int64_t update_ms);
+/* At the update, while no row is written: ends those copies that only a further row would close. */
+void clocks_close_staggers(const struct plan *plan);
+
 /* At the update: releases the rows that the predecessors of clocks and joins had released. */
 void clocks_advance(const struct plan *plan);
 

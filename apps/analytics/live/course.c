@@ -370,7 +370,11 @@ static void end_silence(struct course *course)
                     course->settled > course->newest ? course->settled : course->newest + 1);
     }
     settle_task(course, course->options.resume_ms);
-    course->is_silent = course->is_short = !has_read_enough(course);
+    course->is_short = !has_read_enough(course);
+    if (course->options.resume_ms == course->closed.time_ms) {
+        clocks_close_staggers(course->options.plan);
+    }
+    course->is_silent = course->is_short;
 }
 
 static void pass_epoch(struct course *course)

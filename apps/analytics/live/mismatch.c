@@ -1,5 +1,6 @@
 #include "apps/analytics/live/mismatch.h"
 
+#include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/shape.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
@@ -46,7 +47,9 @@ static unsigned compare(struct op *op, struct op *old)
 
 /* The state behind an operator of the new plan. */
 struct followers {
-    bool rebuilds_holder, rebuilds_other, keeps_state;
+    bool rebuilds_holder, rebuilds_other;
+    /* Of kept state that its rebuilt copy cannot replace. The first window of a rebuild may lack expired records. */
+    bool keeps_first_window, keeps_other;
 };
 
 /* Only operators with a mark in `feeds` count, by op.number. */
@@ -61,7 +64,9 @@ static struct followers followers_of(const struct plan_diff *diff, struct op *op
         if (!follows[i] || feeds[i] == 0 || next->op->kind->takes_any_order) {
             continue;
         }
-        found.keeps_state |= op_diff_continues(next);
+        bool is_window = shape_is_window(next->op) && !next->op->skips_held_rows;
+        found.keeps_first_window |= op_diff_continues(next) && is_window && next->op->rows_out == 0;
+        found.keeps_other |= op_diff_continues(next) && !is_window;
         found.rebuilds_holder |= !op_diff_continues(next) && next->op->kind->finish;
         found.rebuilds_other |= !op_diff_continues(next) && !drain_applies_to(next->op);
     }
@@ -230,66 +235,113 @@ enum kept_use {
     KEPT_SHARED, /* the same, but other results follow it too */
 };
 
-static bool may_differ_if_rebuilt(const struct plan_diff *diff, const struct drain *drain,
-                                  const struct op_diff *own)
-{
-    return own->other &&
-           (depends_on_rows(own->op) || past_drains_concern(&drain->earlier, diff, own));
-}
+struct kept {
+    const struct plan_diff *diff;
+    const struct drain *drain;
+    /* By op.number; in the last two, 0 leaves the operator out: */
+    uint16_t feeds[PLAN_OPERATORS_MAX];
+    uint16_t filled[PLAN_OPERATORS_MAX]; /* those of added outputs that get earlier records */
+    uint16_t final[PLAN_OPERATORS_MAX];
+};
 
-static bool differs_from_kept(const struct plan_diff *diff, const struct drain *drain,
-                              const struct op_diff *own)
-{
-    return past_drains_are_open(&drain->earlier, diff, own) ||
-           (depends_on_rows(own->op) && (compare(own->op, own->other) & KNOWN));
-}
-
-/* Whether it leads to a window of an added output that the rebuild fills with earlier records. */
-static bool fills_added_window(const struct plan_diff *diff, const struct drain *drain,
-                               struct op *op, const uint16_t *feeds)
-{
-    uint16_t filled[PLAN_OPERATORS_MAX] = {0};
-    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        filled[i] = feeds[i] == FEEDS_ADDED && !drain->empties[i];
-    }
-    return followers_of(diff, op, filled).rebuilds_holder;
-}
-
-static void find_kept_uses(const struct plan_diff *diff, const struct drain *drain,
-                           enum kept_use out[PLAN_OPERATORS_MAX])
+static struct kept kept_of(const struct plan_diff *diff, const struct drain *drain)
 {
     struct plan *plan = diff->after.plan;
-    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    struct kept k = {.diff = diff, .drain = drain};
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
         uint16_t final = drain->earlier.added >> i & 1 ? FEEDS_ADDED : FEEDS_FINAL;
-        shape_mark_feeders(
-            plan, output, plan->streams[output->stream].is_updating ? FEEDS_RUNNING : final, feeds);
+        shape_mark_feeders(plan, output,
+                           plan->streams[output->stream].is_updating ? FEEDS_RUNNING : final,
+                           k.feeds);
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
+        k.final[i] = k.feeds[i] & FEEDS_FINAL;
+        k.filled[i] = (k.feeds[i] & FEEDS_ADDED) && !k.final[i] && !drain->empties[i];
+    }
+    return k;
+}
+
+static bool may_differ_if_rebuilt(const struct kept *k, const struct op_diff *own)
+{
+    return own->other &&
+           (depends_on_rows(own->op) || past_drains_concern(&k->drain->earlier, k->diff, own));
+}
+
+/* With the same rows, only stagger windows can: they depend on records of any age. And a copy that has emitted
+ * nothing only lacks expired records. */
+static bool differs_from_kept(const struct kept *k, const struct op_diff *own,
+                              enum rebuilt_rows rows)
+{
+    struct op *op = own->op;
+    if (rows == REBUILT_SAME_ROWS &&
+        (!shape_is_stagger(op) || followers_of(k->diff, op, k->feeds).keeps_first_window)) {
+        return false;
+    }
+    unsigned harmful = op->rows_out > 0 ? KNOWN : KNOWN & ~(unsigned)MISMATCH_CLOSED;
+    return past_drains_are_open(&k->drain->earlier, k->diff, own) ||
+           (depends_on_rows(op) && (compare(op, own->other) & harmful));
+}
+
+static bool fills_rebuilt_state(const struct kept *k, struct op *op)
+{
+    return ((k->feeds[op->number] & FEEDS_RUNNING) &&
+            followers_of(k->diff, op, k->feeds).rebuilds_other) ||
+           followers_of(k->diff, op, k->filled).rebuilds_holder;
+}
+
+static enum kept_use use_of(const struct kept *k, const struct op_diff *own)
+{
+    struct op *op = own->op;
+    if (k->drain->empties[op->number] || !may_differ_if_rebuilt(k, own) ||
+        !fills_rebuilt_state(k, op)) {
+        return KEPT_HARMLESS;
+    }
+    const struct followers next = followers_of(k->diff, op, k->feeds);
+    return k->final[op->number] || op->skips_held_rows || next.keeps_first_window ||
+                   next.keeps_other
+               ? KEPT_SHARED
+               : KEPT_REPLACEABLE;
+}
+
+/* Whether it matters at which times the rebuild emits its results, since a later window of the old version
+ * has had them. */
+static bool feeds_old_window(const struct kept *k, struct op *op)
+{
+    bool follows[PLAN_OPERATORS_MAX] = {0};
+    bool found = followers_of(k->diff, op, k->final).rebuilds_holder;
+    operator_each_reader(op, drain_mark_downstream, follows);
+    for (size_t i = 0; !found && i < k->diff->after.plan->operator_count; i++) {
+        const struct op_diff *next = &k->diff->after.operators[i];
+        found =
+            follows[i] && next->other && next->op->kind->finish && fills_rebuilt_state(k, next->op);
+    }
+    return found;
+}
+
+void mismatch_align_staggers(const struct plan_diff *diff, const struct drain *drain,
+                             int64_t update_ms)
+{
+    const struct kept k = kept_of(diff, drain);
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        if (!(feeds[i] & (FEEDS_RUNNING | FEEDS_ADDED)) || drain->empties[i] ||
-            !may_differ_if_rebuilt(diff, drain, own)) {
-            continue;
-        }
-        const struct followers next = followers_of(diff, own->op, feeds);
-        if (((feeds[i] & FEEDS_RUNNING) && next.rebuilds_other) ||
-            (past_drains_concern(&drain->earlier, diff, own) &&
-             fills_added_window(diff, drain, own->op, feeds))) {
-            out[i] =
-                !(feeds[i] & FEEDS_FINAL) && !next.keeps_state ? KEPT_REPLACEABLE : KEPT_SHARED;
+        struct op *op = own->op;
+        if (shape_is_stagger(op) && use_of(&k, own) == KEPT_SHARED && !op->skips_closed_rows &&
+            !past_drains_concern(&drain->earlier, diff, own) && !feeds_old_window(&k, op)) {
+            clocks_align_stagger(diff->before.plan, own, update_ms);
         }
     }
 }
 
-bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain, bool is_rebuilt)
+bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
+                        enum rebuilt_rows rows)
 {
-    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
+    const struct kept k = kept_of(diff, drain);
     bool found = false;
-    find_kept_uses(diff, drain, uses);
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
         const struct op_diff *own = &diff->after.operators[i];
-        found |= uses[i] == KEPT_SHARED && (!is_rebuilt || differs_from_kept(diff, drain, own));
+        found |= use_of(&k, own) == KEPT_SHARED &&
+                 (rows == REBUILT_NOT_YET || differs_from_kept(&k, own, rows));
     }
     return found;
 }
@@ -297,17 +349,16 @@ bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
 uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *drain)
 {
     struct plan *plan = diff->after.plan;
-    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
+    const struct kept k = kept_of(diff, drain);
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
     uint32_t outputs = 0;
-    find_kept_uses(diff, drain, uses);
     shape_mark_all_feeders(plan, feeds);
     for (uint32_t before = UINT32_MAX; outputs != before;) {
         before = outputs;
         for (size_t i = 0; i < plan->operator_count; i++) {
-            if (uses[i] == KEPT_SHARED ||
-                ((feeds[i] & outputs) &&
-                 may_differ_if_rebuilt(diff, drain, &diff->after.operators[i]))) {
+            const struct op_diff *own = &diff->after.operators[i];
+            if (use_of(&k, own) == KEPT_SHARED ||
+                ((feeds[i] & outputs) && may_differ_if_rebuilt(&k, own))) {
                 drain_mark_downstream(plan->operators[i], diff->must_rebuild);
                 outputs |= feeds[i];
             }
@@ -321,19 +372,20 @@ uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *dra
     return outputs;
 }
 
-bool mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
-                           bool may_replace)
+void mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
+                           enum rebuilt_rows rows)
 {
-    enum kept_use uses[PLAN_OPERATORS_MAX] = {0};
-    bool is_exact = true;
-    find_kept_uses(diff, drain, uses);
+    const struct kept k = kept_of(diff, drain);
+    bool replaced[PLAN_OPERATORS_MAX] = {0};
     for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        struct op_diff *own = &diff->after.operators[i];
-        if (uses[i] != KEPT_HARMLESS && differs_from_kept(diff, drain, own)) {
-            bool is_free = may_replace && uses[i] == KEPT_REPLACEABLE;
-            own->other = is_free ? NULL : own->other;
-            is_exact &= is_free;
+        const struct op_diff *own = &diff->after.operators[i];
+        if (use_of(&k, own) == KEPT_REPLACEABLE && differs_from_kept(&k, own, rows)) {
+            drain_mark_downstream(own->op, replaced);
         }
     }
-    return is_exact;
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        if (replaced[i] && k.feeds[i] != 0) {
+            diff->after.operators[i].other = NULL;
+        }
+    }
 }

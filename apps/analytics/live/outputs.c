@@ -23,9 +23,8 @@ struct output {
     struct weir_producer **own;
     size_t own_count, own_capacity;
     char name[WEIR_STREAM_NAME_BYTES];
-    int64_t end; /* of live_part.ends; 0: none */
-    bool
-        is_rewrite; /* a second entry of an output, which takes only the rows of live_options.rewrite */
+    int64_t end;     /* of live_part.ends; 0: none */
+    bool is_rewrite; /* an output's second entry, for the rows of live_options.rewrite */
 };
 
 struct outputs {
@@ -100,6 +99,12 @@ struct common_outputs live_compare_outputs(const struct plan *old, struct bytes 
     return common;
 }
 
+static bool is_rewritten(const struct outputs *outputs, size_t stream)
+{
+    const struct live_options *options = outputs->options;
+    return rewrite_has_stream(&options->rewrite, options->plan, stream);
+}
+
 static bool open_output(struct outputs *outputs, size_t number, bool is_rewrite,
                         struct weir_error *error)
 {
@@ -115,6 +120,7 @@ static bool open_output(struct outputs *outputs, size_t number, bool is_rewrite,
         output->end = options->part.ends[i].output == sum ? options->part.ends[i].end : output->end;
     }
     return (options->skipped_outputs >> number & 1) ||
+           (is_rewrite && !is_rewritten(outputs, output->plan->stream)) ||
            open_producer(options, output, NULL, &output->producer, error);
 }
 
@@ -274,12 +280,6 @@ static void put_stream(struct outputs *outputs, bool is_rewrite, const struct sh
             put_rows(outputs, &outputs->list[i], from, rows, marks);
         }
     }
-}
-
-static bool is_rewritten(const struct outputs *outputs, size_t stream)
-{
-    const struct live_options *options = outputs->options;
-    return rewrite_has_stream(&options->rewrite, options->plan, stream);
 }
 
 void outputs_put(struct outputs *outputs, const struct shard *from, size_t stream,

@@ -29,9 +29,14 @@ bool shape_is_join(const struct op *op)
     return is_kind(op, "join");
 }
 
+bool shape_is_stagger(const struct op *op)
+{
+    return is_kind(op, "stagger window");
+}
+
 bool shape_is_session(const struct op *op)
 {
-    return is_kind(op, "session window") || is_kind(op, "stagger window");
+    return is_kind(op, "session window") || shape_is_stagger(op);
 }
 
 bool shape_is_window(const struct op *op)
@@ -211,8 +216,8 @@ static void add_holder(struct shape *shape, struct op *op)
     shape->has_join |= shape_is_join(op);
     shape->has_sort |= is_kind(op, "ORDER BY");
     shape->delayers += is_delayer(op);
-    shape->has_stagger |= is_kind(op, "stagger window");
-    if (is_kind(op, "stagger window") || (is_kind(op, "window") && op->is_open_ended)) {
+    shape->has_stagger |= shape_is_stagger(op);
+    if (shape_is_stagger(op) || (is_kind(op, "window") && op->is_open_ended)) {
         shape->opener = op;
     }
     if (is_keyed && shape->keyed_count++ < SHAPE_KEYED_MAX) {

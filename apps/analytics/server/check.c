@@ -25,7 +25,8 @@ bool check_is_due(const struct run *run)
         return false;
     }
     return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
-           (diff->rebuilt > 0 && mismatch_in_shared(diff, &runner->transition.drain, false));
+           (diff->rebuilt > 0 &&
+            mismatch_in_shared(diff, &runner->transition.drain, REBUILT_NOT_YET));
 }
 
 struct row_errors check_errors(const struct run *run)
@@ -37,21 +38,18 @@ struct row_errors check_errors(const struct run *run)
                          status->checkpoint.lacks_rows};
 }
 
-/* Without errors or history, a rebuilt copy can only differ because records have expired, which the kept one has. */
-static bool may_differ_from_kept(const struct run *run)
+static enum rebuilt_rows rebuilt_rows_of(const struct run *run)
 {
     const struct row_errors errors = check_errors(run);
-    return run->migration.task && run->migration.reads_input &&
-           (errors.in_rebuild || errors.before_update ||
-            run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED);
+    bool has_history = run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED;
+    return errors.in_rebuild || errors.before_update || has_history ? REBUILT_OTHER_ROWS
+                                                                    : REBUILT_SAME_ROWS;
 }
 
-/* Once input has expired, rebuilt results are incomplete anyway. */
-static bool harms_running_results(const struct run *run)
+static bool shared_state_differs(const struct run *run)
 {
-    return may_differ_from_kept(run) &&
-           mismatch_in_shared(&run->migration.diff, &run->runner->transition.drain, true) &&
-           run_check_retained(run, &(struct weir_error){0}) != WEIR_INVALID;
+    return mismatch_in_shared(&run->migration.diff, &run->runner->transition.drain,
+                              rebuilt_rows_of(run));
 }
 
 bool check_finish(struct run *run)
@@ -73,36 +71,61 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = harms_running_results(run);
+    checkpoint->keeps_mismatch = shared_state_differs(run);
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
 }
 
-bool check_found_shared(const struct run *run)
+static bool found_shared(const struct run *run)
 {
     const struct plan_diff *diff = &run->migration.diff;
     return run->runner->news.status.checkpoint.keeps_mismatch && diff->rebuilt > 0 &&
-           mismatch_in_shared(diff, &run->runner->transition.drain, false);
+           mismatch_in_shared(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
+}
+
+/* Consent to repeats is none to a loss, so it does not cover a rebuild from a part of the input. */
+static bool check_shared(struct run *run)
+{
+    static const char shares[] =
+        "running results or a new output need a shared window to be rebuilt; or return to the old SQL, and retry when later windows have closed";
+    static const char lacks_input[] =
+        "it waits because running results or a new output need a shared window to be rebuilt, but input may have expired: return to the old SQL and retry when later windows have closed, or give them their own copy of its query";
+    struct weir_error error = {0};
+    enum weir_status status = run_check_retained(run, &error);
+    if (status == WEIR_INVALID) {
+        return run_wait_is_over(run, lacks_input);
+    }
+    if (status != WEIR_OK) {
+        run->error = error;
+        return false;
+    }
+    run->rebuilds_shared = repeats_are_accepted(run, shares);
+    return run->rebuilds_shared;
 }
 
 bool check_consent(struct run *run)
 {
     static const char reopens[] =
         "an output is added again and could reopen its written windows; or write it to a new stream";
-    static const char shares[] =
-        "running results or a new output need a shared window to be rebuilt; or return to the old SQL, and retry when later windows have closed";
-    if (!repeats_are_ruled_out(run, run->runner->transition.reopening)) {
-        return repeats_are_accepted(run, reopens);
-    }
-    return !check_found_shared(run) || repeats_are_accepted(run, shares);
+    return (!found_shared(run) || check_shared(run)) &&
+           (repeats_are_ruled_out(run, run->runner->transition.reopening) ||
+            repeats_are_accepted(run, reopens));
 }
 
-bool check_kept_windows(struct run *run)
+bool check_kept_windows(struct run *run, bool *out_differ)
 {
-    const struct plan_diff *diff = &run->migration.diff;
-    const struct drain *drain = &run->runner->transition.drain;
-    return !may_differ_from_kept(run) || mismatch_replace_kept(diff, drain, false) ||
-           (run_check_retained(run, &(struct weir_error){0}) == WEIR_OK &&
-            mismatch_replace_kept(diff, drain, true));
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    *out_differ = false;
+    if (!run->migration.task || !run->migration.reads_input) {
+        return true;
+    }
+    *out_differ = shared_state_differs(run);
+    mismatch_replace_kept(&run->migration.diff, &run->runner->transition.drain,
+                          rebuilt_rows_of(run));
+    if (*out_differ && !checkpoint->keeps_mismatch) {
+        checkpoint->keeps_mismatch = migration_is_sound(run);
+        return false;
+    }
+    return true;
 }

@@ -40,6 +40,7 @@ static bool find_closed_results(struct run *run)
         clocks_hold_windows(&m->diff, &run->runner->transition.drain,
                             run->runner->news.status.checkpoint.lacks_rows);
     }
+    mismatch_align_staggers(&m->diff, &run->runner->transition.drain, m->time_ms);
     return true;
 }
 
@@ -99,8 +100,8 @@ static void migration_finish(struct run *run)
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct transition *transition = &run->runner->transition;
     const struct drain *drain = &transition->drain;
-    bool keeps_mismatch = !check_kept_windows(run);
-    if (!migration_is_sound(run)) {
+    bool keeps_mismatch;
+    if (!check_kept_windows(run, &keeps_mismatch) || !migration_is_sound(run)) {
         return;
     }
     enum update_history own = HISTORY_NONE;

@@ -28,15 +28,6 @@ bool rewrite_is_allowed(struct run *run, const char *cause)
 bool rewrite_shared(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
-    struct weir_error error = {0};
-    enum weir_status status = run_check_retained(run, &error);
-    if (status == WEIR_INVALID) {
-        return true;
-    }
-    if (status != WEIR_OK) {
-        run->error = error;
-        return false;
-    }
     run->rewritten |= mismatch_rebuild_shared(diff, &run->runner->transition.drain);
     if (!plan_diff(diff, true)) {
         run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};

@@ -142,9 +142,10 @@ struct run {
     uint32_t version; /* of `text` */
     struct migration migration;
     struct left_out left_out;
-    uint32_t rewritten;                     /* as rewrite.outputs */
-    bool is_held, has_quiet_outputs;        /* by repeats_allowed() */
-    bool is_stalled;                        /* see report_stall() */
+    uint32_t rewritten;              /* as rewrite.outputs */
+    bool rebuilds_shared;            /* check_consent() has got it for a mismatch_in_shared() */
+    bool is_held, has_quiet_outputs; /* by repeats_allowed() */
+    bool is_stalled;                 /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
     struct live_counts counts, counted;
@@ -255,10 +256,9 @@ bool check_is_due(const struct run *run);
 bool check_finish(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
 NODISCARD bool check_consent(struct run *run);
-/* Whether check_finish() has found a mismatch_in_shared(). */
-bool check_found_shared(const struct run *run);
-/* Before the snapshot; as mismatch_replace_kept(). */
-NODISCARD bool check_kept_windows(struct run *run);
+/* Before the snapshot: calls mismatch_replace_kept(), and tells whether shared windows differ. False: the run
+ * must end, since check_consent() has yet to learn of that. */
+NODISCARD bool check_kept_windows(struct run *run, bool *out_differ);
 struct row_errors check_errors(const struct run *run);
 
 /* Whether the run rebuilds windows that an update drained or took over, and cannot replay that. */
@@ -267,7 +267,7 @@ bool rewrite_lacks_history(const struct run *run);
 void rewrite_without_history(struct run *run);
 /* After that, as repeats_allowed(). Even an empty stream could get results that went elsewhere, or were filtered out. */
 NODISCARD bool rewrite_is_allowed(struct run *run, const char *cause);
-/* With consent to check_found_shared(): rebuilds those windows too, unless input has expired. False: run.error. */
+/* For run.rebuilds_shared: plans the rebuild of those windows. False: run.error. */
 NODISCARD bool rewrite_shared(struct run *run);
 /* Of a writer, after all other plans for the run. */
 struct rewrite rewrite_plan(struct run *run);
@@ -281,6 +281,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
+/* For a wait that no consent ends. True: unread records could expire. False: as repeats_allowed(). */
+NODISCARD bool run_wait_is_over(struct run *run, const char *trouble);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

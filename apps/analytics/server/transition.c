@@ -76,11 +76,10 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
-        if (checkpoint_follows_drain(checkpoint)) {
-            struct transition *transition = &run->runner->transition;
-            transition->drain.earlier = (struct earlier_drains){
-                ~(uint32_t)checkpoint->spared, checkpoint->drains, transition->pairing.added};
-        }
+        struct transition *transition = &run->runner->transition;
+        transition->drain.earlier = (struct earlier_drains){
+            checkpoint_follows_drain(checkpoint) ? ~(uint32_t)checkpoint->spared : 0,
+            checkpoint->drains, transition->pairing.added};
         return true;
     }
     if (status != WEIR_NOT_FOUND) {
@@ -324,7 +323,7 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     }
     m->is_check = check_is_due(run);
     m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
-    bool shares = !m->is_check && check_found_shared(run);
+    bool shares = !m->is_check && run->rebuilds_shared;
     if (shares && !rewrite_shared(run)) {
         return false;
     }

@@ -240,6 +240,7 @@ struct op {
     /* Whichever rows it gets, a clock ends at predecessor_ms, and open windows stay open. */
     bool meets_predecessor;
     bool skips_closed_rows; /* those of the windows that the predecessor has closed */
+    bool skips_held_rows; /* the others instead; no stagger window then ends after predecessor_ms */
     /* In a rebuild, it ignores rows from this event time on, which would close a window that the old plan
      * holds. That plan has rejected them. 0: none. */
     int64_t open_until_ms;

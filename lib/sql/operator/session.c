@@ -12,8 +12,9 @@ struct sessions {
     /* The end and the key of each window, by its id: stagger windows close in the order in which they
      * were opened. Sessions are sorted by their end first; it is updated only when it has come. */
     struct map timers;
-    int64_t first_end; /* of the first timer */
-    bool was_overdue;  /* it has closed a window that its predecessor holds */
+    int64_t first_end;   /* of the first timer */
+    bool was_overdue;    /* it has closed a window that its predecessor holds */
+    int64_t last_row_ms; /* only with op.skips_held_rows */
 };
 
 /* For the present group. */
@@ -114,7 +115,8 @@ static void close_group(struct sessions *s)
     struct flow *flow = s->op.flow;
     /* Without its start, the open session may have held the rows of any earlier one. */
     const struct window_start held = find_start(s->op.predecessor, encoded(&s->groups.key));
-    if (flow->is_overdue || (held.is_known && g->group.mark <= held.time)) {
+    if (flow->is_overdue || s->op.skips_held_rows ||
+        (held.is_known && g->group.mark <= held.time)) {
         group_emit(g, &g->group, g->group.mark);
         return;
     }
@@ -145,13 +147,11 @@ static bool extend_to_predecessor(struct sessions *s)
     return true;
 }
 
-static void sessions_time(struct op *op, int64_t now)
+/* No result gets a time after `latest`. */
+static void close_due(struct op *op, int64_t now, int64_t latest)
 {
     struct sessions *s = CONTAINER_OF(op, struct sessions, op);
     struct aggregation *g = &s->aggregation;
-    if (sessions_next(op) > now) {
-        return;
-    }
     for (;;) {
         s->first_end = map_first(&s->timers) ? integer_decode(&s->timers.found) : TIME_NEVER;
         raw_encode(map_key(&s->groups), s->timers.found.rest);
@@ -164,12 +164,25 @@ static void sessions_time(struct op *op, int64_t now)
         if (g->group.mark > s->first_end || extend_to_predecessor(s)) {
             set_timer(s);
         } else {
+            g->group.mark = time_earlier(g->group.mark, latest);
             close_group(s);
             forget_members(s);
             map_delete(&s->groups);
         }
     }
     aggregation_flush(g);
+}
+
+static void sessions_time(struct op *op, int64_t now)
+{
+    if (sessions_next(op) <= now) {
+        close_due(op, now, TIME_NEVER);
+    }
+}
+
+void stagger_close_all(struct op *op)
+{
+    close_due(op, TIME_NEVER, CONTAINER_OF(op, struct sessions, op)->last_row_ms);
 }
 
 /* Whether it knows the time that its predecessor had reached, and so which rows that has emitted. */
@@ -193,6 +206,13 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     if (s->op.predecessor && s->op.skips_closed_rows && now < open_from) {
         s->op.has_yielded = true;
         return;
+    }
+    if (s->op.predecessor && s->op.skips_held_rows) {
+        s->last_row_ms = now;
+        if (now >= open_from) {
+            return;
+        }
+        end = time_earlier(end, s->op.predecessor_ms);
     }
     if (s->op.predecessor && s->is_extended && held.is_known && knows_closed_rows(s)) {
         s->op.has_yielded |= now < open_from && end >= open_from;

@@ -108,6 +108,8 @@ struct op *session_new(struct arena *arena, const struct terms *keys, int64_t ga
                        const struct aggregate *aggregates, size_t count);
 /* Of the open sessions or stagger windows; TIME_NEVER: there is none. It reads all of them. */
 int64_t session_oldest_start(struct op *op);
+/* With op.skips_held_rows: emits the open windows at the time of its last row. */
+void stagger_close_all(struct op *op);
 
 /* ---- results that are updated ---- */
 

@@ -1,0 +1,96 @@
+"""Updates of an application that is older than the retention of its input. Each retained record of key 1 counts once."""
+import os
+
+import pytest
+from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input
+from test_sql_rewrites import BY_ARRIVAL, THROUGH_TABLE, await_wait, lose_snapshot
+from test_sql_update_errors import replace
+from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
+
+from harness.base import FAKETIME
+
+pytestmark = [pytest.mark.cluster(controllers=1, analysts=1), pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")]
+
+SHARED_MINUTES = SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '5' MINUTE)"
+
+
+@pytest.fixture
+def aged(own_cluster, monkeypatch):
+    def start(sql, *expired):
+        app = Application(own_cluster, sql, *expired)
+        expire_input(own_cluster, monkeypatch)
+        return app
+    return start
+
+
+def with_copy(sql, query):
+    return sql.replace("FROM z", f"FROM ({query}) AS z")
+
+
+def test_a_new_window_waits_until_the_watermark_has_passed_a_drain(aged):
+    sql = WATERMARKED + THROUGH_TABLE % (MINUTES % "v")
+    new = sql + output("p", MINUTES.replace("'1'", "'2'") % "v")
+    app = aged(BY_ARRIVAL.replace("'1' DAY", "'10' MINUTE"), row(0, k=7))
+    app.put(row(1), row(60, v=2), row(68, v=8))
+    app.update(sql, row(69, v=4))
+    expect_wait(app, new, "input may have expired", "--accept-repeats")
+    app.update(sql, row(80, k=2))
+    app.update(new, *END)
+    assert (sum(app.sums()), app.sums("p"), app.trouble()) == (15, [15], "")
+
+
+@pytest.mark.parametrize("window", [SESSIONS, MINUTES], ids=["sessions", "minutes"])
+def test_running_results_with_their_own_window_count_drained_records(aged, window):
+    sql, query = WATERMARKED + THROUGH_TABLE, window % "v"
+    app = aged(sql % (STAGGERED % "v"), row(0, k=7))
+    app.put(row(1), row(60, v=2), row(68, k=3))
+    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=sql % query)
+    app.update(sql % query, row(69, v=4), row(76, k=3))
+    app.update(sql % query + output("p", with_copy(SHARED_TOTALS, query)), *END)
+    assert (sum(app.sums()), app.sums("p")[-1], app.trouble()) == (7, 7, "")
+
+
+@pytest.mark.parametrize(("table", "source"), [(WATERMARKED, "f"), (IN_ORDER, "t"), (SORTED, "t")], ids=["watermark", "in order", "sorted"])
+@pytest.mark.parametrize("until", [25, 33], ids=["reopened", "closed"])
+def test_added_outputs_count_a_stagger_window_that_an_expired_record_has_placed(aged, table, source, until):
+    """The old version's windows begin at 0 and 22, and a rebuild's at 10."""
+    query = STAGGERED.replace("FROM f", f"FROM {source}") % "v"
+    sql = table + THROUGH_TABLE % query
+    app = aged(sql, row(0, v=0))
+    app.cluster.create("q", 1)
+    app.put(row(10), row(22, v=2), row(until - 1, k=2), row(until + (0 if table == IN_ORDER else 5), k=2))
+    app.update(sql + output("p", SHARED_TOTALS) + output("u", SHARED_MINUTES) + output("q", with_copy(SHARED_TOTALS, query)),
+               row(40, v=4), *END, row(990, k=9))
+    assert (app.sums(), app.sums("p")[-1], app.sums("u"), app.sums("q")[-1], app.trouble()) == ([1, 6], 7, [7], 7, "")
+
+
+def test_running_results_need_their_own_copy_of_a_window_over_such_stagger_windows(aged):
+    chain = with_copy(SHARED_MINUTES.replace("'5' MINUTE", "'1' SECOND"), STAGGERED % "v")
+    sql = WATERMARKED + THROUGH_TABLE % chain
+    app = aged(sql, row(0, v=0))
+    app.put(row(10), row(22, v=2), row(38, k=2))
+    expect_wait(app, sql + output("p", SHARED_TOTALS), "their own copy")
+    app.update(sql + output("p", with_copy(SHARED_TOTALS, chain)), row(40, v=4), *END)
+    assert (app.sums(), app.sums("p")[-1], app.trouble()) == ([1, 6], 7, "")
+
+
+@pytest.mark.parametrize("window", [SESSIONS, STAGGERED, RISING], ids=["sessions", "stagger", "monotonic"])
+def test_a_shared_window_with_expired_records_causes_no_wait(aged, window):
+    sql = WATERMARKED + THROUGH_TABLE % (window % "v")
+    app = aged(sql, {"k": "bad"}, row(1), row(7, k=2))
+    app.update(sql + output("p", SHARED_TOTALS), row(8, v=2), *END)
+    assert (app.sums(), app.sums("p")[-1], app.trouble()) == ([3], 3, "")
+
+
+def test_a_rewrite_loses_no_retained_record(aged):
+    sql = TABLE + output("s", RISING % "v")
+    app = aged(sql + STRICT, row(1))
+    app.put(row(70, v=2))
+    app.put(bad(130))
+    replace(app.cluster, sql + LENIENT)
+    app.put(row(71, v=3))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql + LENIENT)
+    app.put(*END)
+    assert app.sums() == [1, 2, 3]
