@@ -138,6 +138,8 @@ set(threaded
 # given that port next.
 set(listening lib/http/server.* lib/process/.* proto/net/.* controller/raft/node.* controller/rpc/.* client/handle/.*
     apps/topics/push/.*)
+# In three parts, each of which ends well within the time limit under a sanitizer.
+set(long apps/analytics/live/handover apps/analytics/live/rejected)
 
 function(weir_unit_test path)
     get_filename_component(folder ${path} DIRECTORY)
@@ -183,6 +185,12 @@ function(weir_unit_test path)
         set_target_properties(${program}_test PROPERTIES EXCLUDE_FROM_ALL ON)
         return()
     endif()
+    if(path IN_LIST long)
+        foreach(part 1 2 3)
+            add_test(NAME unit/${path}/${part} COMMAND ${program}_test ${part} 3)
+        endforeach()
+        return()
+    endif()
     add_test(NAME unit/${path} COMMAND ${program}_test)
     weir_matches(listens ${path} ${listening})
     if(listens)
@@ -199,6 +207,7 @@ endforeach()
 # What is said above must mean something.
 weir_require_matches(threaded ${tests})
 weir_require_matches(listening ${tests})
+weir_require_matches(long ${tests})
 get_property(paths GLOBAL PROPERTY weir_test_paths)
 foreach(path IN LISTS paths)
     if(NOT IS_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/${path} AND NOT path IN_LIST tests)
