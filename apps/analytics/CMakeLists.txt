@@ -8,7 +8,7 @@ weir_library(analytics_schedule
     LINK analytics_definition sql_operator weir_headers)
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
-            live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c
+            live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c
     LINK analytics_exchange analytics_schedule weir_client)
 

@@ -2,10 +2,10 @@
 import os
 
 import pytest
-from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input
+from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input, restart_later
 from test_sql_rewrites import BY_ARRIVAL, THROUGH_TABLE, await_wait, lose_snapshot
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
+from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
 
 from harness.base import FAKETIME
 
@@ -27,6 +27,9 @@ def with_copy(sql, query):
     return sql.replace("FROM z", f"FROM ({query}) AS z")
 
 
+STAGGER_SECONDS = with_copy(SHARED_MINUTES.replace("'5' MINUTE", "'1' SECOND"), STAGGERED % "v")
+
+
 def test_a_new_window_waits_until_the_watermark_has_passed_a_drain(aged):
     sql = WATERMARKED + THROUGH_TABLE % (MINUTES % "v")
     new = sql + output("p", MINUTES.replace("'1'", "'2'") % "v")
@@ -44,8 +47,8 @@ def test_running_results_with_their_own_window_count_drained_records(aged, windo
     sql, query = WATERMARKED + THROUGH_TABLE, window % "v"
     app = aged(sql % (STAGGERED % "v"), row(0, k=7))
     app.put(row(1), row(60, v=2), row(68, k=3))
-    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=sql % query)
-    app.update(sql % query, row(69, v=4), row(76, k=3))
+    replace(app.cluster, sql % query, "--accept-loss")
+    app.put(row(69, v=4), row(76, k=3))
     app.update(sql % query + output("p", with_copy(SHARED_TOTALS, query)), *END)
     assert (sum(app.sums()), app.sums("p")[-1], app.trouble()) == (7, 7, "")
 
@@ -64,13 +67,13 @@ def test_added_outputs_count_a_stagger_window_that_an_expired_record_has_placed(
     assert (app.sums(), app.sums("p")[-1], app.sums("u"), app.sums("q")[-1], app.trouble()) == ([1, 6], 7, [7], 7, "")
 
 
-def test_running_results_need_their_own_copy_of_a_window_over_such_stagger_windows(aged):
-    chain = with_copy(SHARED_MINUTES.replace("'5' MINUTE", "'1' SECOND"), STAGGERED % "v")
-    sql = WATERMARKED + THROUGH_TABLE % chain
+@pytest.mark.parametrize("until", [30, 38], ids=["reopened", "closed"])
+def test_running_results_need_their_own_copy_of_a_window_over_such_stagger_windows(aged, until):
+    sql = WATERMARKED + THROUGH_TABLE % STAGGER_SECONDS
     app = aged(sql, row(0, v=0))
-    app.put(row(10), row(22, v=2), row(38, k=2))
+    app.put(row(10), row(22, v=2), row(until, k=2))
     expect_wait(app, sql + output("p", SHARED_TOTALS), "their own copy")
-    app.update(sql + output("p", with_copy(SHARED_TOTALS, chain)), row(40, v=4), *END)
+    app.update(sql + output("p", with_copy(SHARED_TOTALS, STAGGER_SECONDS)), row(40, v=4), *END)
     assert (app.sums(), app.sums("p")[-1], app.trouble()) == ([1, 6], 7, "")
 
 
@@ -94,3 +97,50 @@ def test_a_rewrite_loses_no_retained_record(aged):
     consent(app, sql + LENIENT)
     app.put(*END)
     assert app.sums() == [1, 2, 3]
+
+
+def test_a_window_that_is_older_than_the_input_hides_where_stagger_windows_begin(aged):
+    sql = WATERMARKED + THROUGH_TABLE % with_copy(SHARED_MINUTES, STAGGERED % "v")
+    app = aged(sql, {"k": "bad"}, row(0, v=8))
+    app.put(row(10), row(22, v=2), row(30, k=2))
+    app.update(sql + output("p", SHARED_TOTALS), row(40, v=4), *END)
+    assert (app.sums(), app.sums("p"), app.trouble()) == ([15], [15], "")
+
+
+def test_a_session_with_expired_records_is_not_replaced(aged):
+    sessions = with_copy(SHARED_TOTALS + ", SESSION(z.ROWTIME, INTERVAL '60' SECOND)", STAGGERED % "v")
+    app = aged(WATERMARKED + output("s", sessions), row(0, v=100), row(30, k=3), row(40, k=4))
+    app.put(row(41, k=2), *(row(seconds, k=k) for seconds in range(50, 151, 10) for k in (1, 4)))
+    expect_wait(app, WATERMARKED + output("p", with_copy(SHARED_TOTALS, sessions)), "input may have expired")
+    replace(app.cluster, WATERMARKED + output("s", sessions), "--accept-loss")
+    app.put(*END)
+    assert app.sums() == [111]
+
+
+def test_the_wait_ends_before_unread_records_expire(aged, monkeypatch):
+    sql = WATERMARKED + THROUGH_TABLE % STAGGER_SECONDS
+    app = aged(sql, row(0, v=0))
+    app.put(row(10), row(22, v=2), row(38, k=2))
+    expect_wait(app, sql + output("p", SHARED_TOTALS), "input may have expired")
+    restart_later(app.cluster, monkeypatch, "+125m")
+    app.put(row(40, v=4), *END)
+    assert app.sums() == [1, 6] and "may lack or repeat" in app.trouble()
+
+
+def test_a_stagger_window_that_returns_needs_consent(aged):
+    sql = WATERMARKED + output("s", STAGGERED % "v")
+    app = aged(sql, row(0))
+    app.put(row(10), row(27, k=2))
+    replace(app.cluster, WATERMARKED + LENIENT, "--accept-loss")
+    app.put(row(28, k=2))
+    assert "added again" in app.cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql, check=False).stderr
+
+
+@pytest.mark.parametrize("table", [IN_ORDER, SORTED], ids=["in order", "sorted"])
+def test_a_record_that_an_expired_one_made_late_reopens_no_window(aged, table):
+    sql = table + output("s", ROW_MINUTES)
+    app = aged(sql % "v", row(1), row(70, k=2), row(80, k=2))
+    app.put(row(2, v=2))
+    replace(app.cluster, sql % "ABS(v)", "--accept-loss")
+    app.put(row(81, v=4), *END)
+    assert app.sums() == [1, 4]

@@ -274,14 +274,18 @@ def test_running_results_count_a_kept_window_once(own_cluster, before, after):
     assert app.sums()[-1] == 5
 
 
-def expire_input(c, monkeypatch):
-    c.run("weirctl", "stream", "retention", "f", "1h")
+def restart_later(c, monkeypatch, offset):
     c.local("term", "analyst-1")
     c.local("down")
-    for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+90m", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+    for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
         monkeypatch.setenv(key, value)
     c.local("up", "--bin", c.bin)
     c.load_env()
+
+
+def expire_input(c, monkeypatch):
+    c.run("weirctl", "stream", "retention", "f", "1h")
+    restart_later(c, monkeypatch, "+90m")
     wait_for("the expiry", 30, lambda: not c.run("weir", "get", "f").stdout)
 
 

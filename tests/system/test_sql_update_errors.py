@@ -232,9 +232,9 @@ def start_with(c, sql, rows, errors):
     wait_for("the first errors", 60, lambda: checkpointed(c) == len(rows) and sums_of(c, "w") == Counter(errors))
 
 
-def replace(c, sql):
+def replace(c, sql, *options):
     runs = c.log("analyst-1").count("resuming")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)
+    c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql)
     wait_for("the end of the old version", 60, lambda: c.log("analyst-1").count("resuming") > runs)
 
 

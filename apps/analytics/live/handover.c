@@ -221,7 +221,7 @@ static bool find_transition(const struct comparison *c, struct transition *out)
                                                plan->streams[plan->outputs[i].stream].op->has_state;
         out->reroutes |= moves_results;
         out->repeating |= (uint32_t)is_inexact << i;
-        out->reopening |= (uint32_t)retired_is_behind(c, i, &p) << i;
+        out->reopening |= (uint32_t)retired_is_behind(c, &diff, i, &p) << i;
         add_history(out, &p, (uint32_t)!is_updating << i);
         rewinding |= (uint32_t)rewinds << i;
         add_needs(&out->needs, &p, c->update->now_ms);

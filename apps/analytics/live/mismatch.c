@@ -1,20 +1,14 @@
 #include "apps/analytics/live/mismatch.h"
 
-#include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/shape.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
 
-enum {
-    KNOWN = MISMATCH_CLOSED | MISMATCH_REOPENED | MISMATCH_PAIRED,
-    POSSIBLE = MISMATCH_IF_FEWER | MISMATCH_IF_MORE,
-};
+enum { POSSIBLE = MISMATCH_IF_FEWER | MISMATCH_IF_MORE };
 
 /* ---- operators ---- */
 
-/* Whether it depends on the other rows when it emits one. Arrival time and the watermark end alike in both
- * versions. */
-static bool depends_on_rows(const struct op *op)
+bool mismatch_is_possible(const struct op *op)
 {
     if (!op->kind->finish || watermark_side_at(op, 0) || shape_is_join(op)) {
         return op->awaits_partners;
@@ -33,7 +27,7 @@ static int64_t progress_of(struct op *op)
     return progress.low;
 }
 
-static unsigned compare(struct op *op, struct op *old)
+unsigned mismatch_compare(struct op *op, struct op *old)
 {
     if (op->kind->compare) {
         return op->kind->compare(op, old);
@@ -45,16 +39,8 @@ static unsigned compare(struct op *op, struct op *old)
     return own_ms > old_ms ? MISMATCH_CLOSED : MISMATCH_REOPENED;
 }
 
-/* The state behind an operator of the new plan. */
-struct followers {
-    bool rebuilds_holder, rebuilds_other;
-    /* Of kept state that its rebuilt copy cannot replace. The first window of a rebuild may lack expired records. */
-    bool keeps_first_window, keeps_other;
-};
-
-/* Only operators with a mark in `feeds` count, by op.number. */
-static struct followers followers_of(const struct plan_diff *diff, struct op *op,
-                                     const uint16_t *feeds)
+struct followers mismatch_followers(const struct plan_diff *diff, struct op *op,
+                                    const uint16_t *feeds)
 {
     bool follows[PLAN_OPERATORS_MAX] = {0};
     struct followers found = {0};
@@ -64,9 +50,6 @@ static struct followers followers_of(const struct plan_diff *diff, struct op *op
         if (!follows[i] || feeds[i] == 0 || next->op->kind->takes_any_order) {
             continue;
         }
-        bool is_window = shape_is_window(next->op) && !next->op->skips_held_rows;
-        found.keeps_first_window |= op_diff_continues(next) && is_window && next->op->rows_out == 0;
-        found.keeps_other |= op_diff_continues(next) && !is_window;
         found.rebuilds_holder |= !op_diff_continues(next) && next->op->kind->finish;
         found.rebuilds_other |= !op_diff_continues(next) && !drain_applies_to(next->op);
     }
@@ -84,22 +67,22 @@ struct checked_output {
 /* Whether other rows could move its results into other rebuilt windows, whose state would not show it. */
 static bool moves_results(const struct checked_output *o, struct op *op)
 {
-    return op->has_moving_ends && followers_of(o->diff, op, o->after).rebuilds_holder;
+    return op->has_moving_ends && mismatch_followers(o->diff, op, o->after).rebuilds_holder;
 }
 
 /* The mismatches of a new operator that the transition does not cope with. */
 static unsigned harmful_bits(const struct checked_output *o, const struct op_diff *own)
 {
     struct op *op = own->op;
-    if (o->after[op->number] == 0 || !depends_on_rows(op) ||
-        (own->other && !followers_of(o->diff, op, o->after).rebuilds_holder)) {
+    if (o->after[op->number] == 0 || !mismatch_is_possible(op) ||
+        (own->other && !mismatch_followers(o->diff, op, o->after).rebuilds_holder)) {
         return 0;
     }
     if (!o->check->rewinds || moves_results(o, op)) {
-        return KNOWN | POSSIBLE;
+        return MISMATCH_KNOWN | POSSIBLE;
     }
     if (op->has_moving_ends && !shape_is_session(op)) {
-        return op->skips_closed_rows ? MISMATCH_REOPENED | POSSIBLE : KNOWN | POSSIBLE;
+        return op->skips_closed_rows ? MISMATCH_REOPENED | POSSIBLE : MISMATCH_KNOWN | POSSIBLE;
     }
     return op->awaits_partners ? MISMATCH_PAIRED : 0;
 }
@@ -118,7 +101,7 @@ static unsigned likeness(const struct checked_output *o, const struct op_diff *o
 {
     const struct lineage *a = &o->diff->before.lineages[old->number];
     const struct lineage *b = &o->diff->after.lineages[own->op->number];
-    if (o->before[old->number] == 0 || old->kind != own->op->kind || !depends_on_rows(old) ||
+    if (o->before[old->number] == 0 || old->kind != own->op->kind || !mismatch_is_possible(old) ||
         (own->other && own->other != old)) {
         return 0;
     }
@@ -146,7 +129,7 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
     const unsigned best = best_likeness(o, own);
     unsigned harmful = harmful_bits(o, own), found = 0;
     bool has_match = false;
-    harmful &= KNOWN | (errors.in_rebuild ? MISMATCH_IF_FEWER : 0U) |
+    harmful &= MISMATCH_KNOWN | (errors.in_rebuild ? MISMATCH_IF_FEWER : 0U) |
                (errors.before_update ? MISMATCH_IF_MORE : 0U);
     /* A longer window is meant to be complete. */
     if (!(best & SAME_LENGTH) && !own->op->has_moving_ends) {
@@ -155,7 +138,7 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
     for (size_t i = 0; i < o->diff->before.plan->operator_count; i++) {
         struct op *old = o->diff->before.operators[i].op;
         if (likeness(o, own, old) == best) {
-            unsigned bits = compare(own->op, old) & harmful;
+            unsigned bits = mismatch_compare(own->op, old) & harmful;
             found |= bits;
             has_match |= bits == 0;
         }
@@ -209,7 +192,8 @@ uint32_t mismatch_without_state(struct plan *plan, bool has_errors)
     shape_mark_all_feeders(plan, feeds);
     for (size_t i = 0; i < plan->operator_count; i++) {
         const struct op *op = plan->operators[i];
-        outputs |= depends_on_rows(op) || (has_errors && watermark_side_at(op, 0)) ? feeds[i] : 0U;
+        outputs |=
+            mismatch_is_possible(op) || (has_errors && watermark_side_at(op, 0)) ? feeds[i] : 0U;
     }
     return outputs;
 }
@@ -224,168 +208,4 @@ uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *
                        uint32_t outputs, struct row_errors errors)
 {
     return find_outputs(diff, checks, outputs, EVIDENCE_STATE, errors);
-}
-
-/* ---- rebuilt state behind kept windows ---- */
-
-enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2, FEEDS_ADDED = 4 };
-enum kept_use {
-    KEPT_HARMLESS,
-    KEPT_REPLACEABLE, /* a rebuilt copy may differ, and only rebuilt running or added results follow it */
-    KEPT_SHARED, /* the same, but other results follow it too */
-};
-
-struct kept {
-    const struct plan_diff *diff;
-    const struct drain *drain;
-    /* By op.number; in the last two, 0 leaves the operator out: */
-    uint16_t feeds[PLAN_OPERATORS_MAX];
-    uint16_t filled[PLAN_OPERATORS_MAX]; /* those of added outputs that get earlier records */
-    uint16_t final[PLAN_OPERATORS_MAX];
-};
-
-static struct kept kept_of(const struct plan_diff *diff, const struct drain *drain)
-{
-    struct plan *plan = diff->after.plan;
-    struct kept k = {.diff = diff, .drain = drain};
-    for (size_t i = 0; i < plan->output_count; i++) {
-        const struct plan_output *output = &plan->outputs[i];
-        uint16_t final = drain->earlier.added >> i & 1 ? FEEDS_ADDED : FEEDS_FINAL;
-        shape_mark_feeders(plan, output,
-                           plan->streams[output->stream].is_updating ? FEEDS_RUNNING : final,
-                           k.feeds);
-    }
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        k.final[i] = k.feeds[i] & FEEDS_FINAL;
-        k.filled[i] = (k.feeds[i] & FEEDS_ADDED) && !k.final[i] && !drain->empties[i];
-    }
-    return k;
-}
-
-static bool may_differ_if_rebuilt(const struct kept *k, const struct op_diff *own)
-{
-    return own->other &&
-           (depends_on_rows(own->op) || past_drains_concern(&k->drain->earlier, k->diff, own));
-}
-
-/* With the same rows, only stagger windows can: they depend on records of any age. And a copy that has emitted
- * nothing only lacks expired records. */
-static bool differs_from_kept(const struct kept *k, const struct op_diff *own,
-                              enum rebuilt_rows rows)
-{
-    struct op *op = own->op;
-    if (rows == REBUILT_SAME_ROWS &&
-        (!shape_is_stagger(op) || followers_of(k->diff, op, k->feeds).keeps_first_window)) {
-        return false;
-    }
-    unsigned harmful = op->rows_out > 0 ? KNOWN : KNOWN & ~(unsigned)MISMATCH_CLOSED;
-    return past_drains_are_open(&k->drain->earlier, k->diff, own) ||
-           (depends_on_rows(op) && (compare(op, own->other) & harmful));
-}
-
-static bool fills_rebuilt_state(const struct kept *k, struct op *op)
-{
-    return ((k->feeds[op->number] & FEEDS_RUNNING) &&
-            followers_of(k->diff, op, k->feeds).rebuilds_other) ||
-           followers_of(k->diff, op, k->filled).rebuilds_holder;
-}
-
-static enum kept_use use_of(const struct kept *k, const struct op_diff *own)
-{
-    struct op *op = own->op;
-    if (k->drain->empties[op->number] || !may_differ_if_rebuilt(k, own) ||
-        !fills_rebuilt_state(k, op)) {
-        return KEPT_HARMLESS;
-    }
-    const struct followers next = followers_of(k->diff, op, k->feeds);
-    return k->final[op->number] || op->skips_held_rows || next.keeps_first_window ||
-                   next.keeps_other
-               ? KEPT_SHARED
-               : KEPT_REPLACEABLE;
-}
-
-/* Whether it matters at which times the rebuild emits its results, since a later window of the old version
- * has had them. */
-static bool feeds_old_window(const struct kept *k, struct op *op)
-{
-    bool follows[PLAN_OPERATORS_MAX] = {0};
-    bool found = followers_of(k->diff, op, k->final).rebuilds_holder;
-    operator_each_reader(op, drain_mark_downstream, follows);
-    for (size_t i = 0; !found && i < k->diff->after.plan->operator_count; i++) {
-        const struct op_diff *next = &k->diff->after.operators[i];
-        found =
-            follows[i] && next->other && next->op->kind->finish && fills_rebuilt_state(k, next->op);
-    }
-    return found;
-}
-
-void mismatch_align_staggers(const struct plan_diff *diff, const struct drain *drain,
-                             int64_t update_ms)
-{
-    const struct kept k = kept_of(diff, drain);
-    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        const struct op_diff *own = &diff->after.operators[i];
-        struct op *op = own->op;
-        if (shape_is_stagger(op) && use_of(&k, own) == KEPT_SHARED && !op->skips_closed_rows &&
-            !past_drains_concern(&drain->earlier, diff, own) && !feeds_old_window(&k, op)) {
-            clocks_align_stagger(diff->before.plan, own, update_ms);
-        }
-    }
-}
-
-bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
-                        enum rebuilt_rows rows)
-{
-    const struct kept k = kept_of(diff, drain);
-    bool found = false;
-    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        const struct op_diff *own = &diff->after.operators[i];
-        found |= use_of(&k, own) == KEPT_SHARED &&
-                 (rows == REBUILT_NOT_YET || differs_from_kept(&k, own, rows));
-    }
-    return found;
-}
-
-uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *drain)
-{
-    struct plan *plan = diff->after.plan;
-    const struct kept k = kept_of(diff, drain);
-    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
-    uint32_t outputs = 0;
-    shape_mark_all_feeders(plan, feeds);
-    for (uint32_t before = UINT32_MAX; outputs != before;) {
-        before = outputs;
-        for (size_t i = 0; i < plan->operator_count; i++) {
-            const struct op_diff *own = &diff->after.operators[i];
-            if (use_of(&k, own) == KEPT_SHARED ||
-                ((feeds[i] & outputs) && may_differ_if_rebuilt(&k, own))) {
-                drain_mark_downstream(plan->operators[i], diff->must_rebuild);
-                outputs |= feeds[i];
-            }
-        }
-    }
-    for (size_t i = 0; i < plan->stream_count; i++) {
-        if (plan->streams[i].upsert) { /* only it knows the keys that were written */
-            diff->must_rebuild[plan->streams[i].upsert->number] = false;
-        }
-    }
-    return outputs;
-}
-
-void mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
-                           enum rebuilt_rows rows)
-{
-    const struct kept k = kept_of(diff, drain);
-    bool replaced[PLAN_OPERATORS_MAX] = {0};
-    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        const struct op_diff *own = &diff->after.operators[i];
-        if (use_of(&k, own) == KEPT_REPLACEABLE && differs_from_kept(&k, own, rows)) {
-            drain_mark_downstream(own->op, replaced);
-        }
-    }
-    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
-        if (replaced[i] && k.feeds[i] != 0) {
-            diff->after.operators[i].other = NULL;
-        }
-    }
 }

@@ -30,24 +30,21 @@ uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *
 uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
                           uint32_t outputs, struct row_errors errors);
 
-/* Rebuilt running results and the windows of added outputs count what the rebuilt copy of a kept window emits,
- * and continue with what the kept one holds. These functions see to it that each record is in one of the two. */
+/* ---- single operators ---- */
 
-enum rebuilt_rows {
-    REBUILT_NOT_YET,
-    REBUILT_SAME_ROWS, /* as the old version had, less the oldest */
-    REBUILT_OTHER_ROWS,
+enum { MISMATCH_KNOWN = MISMATCH_CLOSED | MISMATCH_REOPENED | MISMATCH_PAIRED };
+
+/* Whether it depends on the other rows when it emits one. Arrival time and the watermark end alike in both
+ * versions. */
+bool mismatch_is_possible(const struct op *op);
+/* Bits of enum mismatch, with both at the update. */
+unsigned mismatch_compare(struct op *op, struct op *old);
+
+/* The state behind an operator of the new plan. */
+struct followers {
+    bool rebuilds_holder, rebuilds_other;
 };
 
-/* Calls clocks_align_stagger() for the shared stagger windows. */
-void mismatch_align_staggers(const struct plan_diff *diff, const struct drain *drain,
-                             int64_t update_ms);
-/* Before the state is saved: copies that hold other rows replace the kept windows that are not shared. */
-void mismatch_replace_kept(const struct plan_diff *diff, const struct drain *drain,
-                           enum rebuilt_rows rows);
-/* Before that: whether a window differs on which other results depend. REBUILT_NOT_YET: whether one could. */
-bool mismatch_in_shared(const struct plan_diff *diff, const struct drain *drain,
-                        enum rebuilt_rows rows);
-/* Sets diff.must_rebuild for such windows, all that follows them, and the other windows of their outputs that
- * could differ. Returns bits of those outputs. */
-uint32_t mismatch_rebuild_shared(struct plan_diff *diff, const struct drain *drain);
+/* Only operators with a mark in `feeds` count, by op.number. */
+struct followers mismatch_followers(const struct plan_diff *diff, struct op *op,
+                                    const uint16_t *feeds);

@@ -105,7 +105,21 @@ static size_t retired_find(struct bytes list, const struct plan *plan,
     return found;
 }
 
-bool retired_is_behind(const struct comparison *c, size_t output, const struct output_pair *p)
+/* Whether the update keeps all windows of an output. */
+static bool keeps_windows(const struct plan_diff *diff, const struct plan_output *output)
+{
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    bool are_kept = true;
+    shape_mark_feeders(diff->after.plan, output, 1, feeds);
+    for (size_t i = 0; i < diff->after.plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        are_kept &= feeds[i] == 0 || own->other || !shape_is_window(own->op);
+    }
+    return are_kept;
+}
+
+bool retired_is_behind(const struct comparison *c, const struct plan_diff *diff, size_t output,
+                       const struct output_pair *p)
 {
     struct plan *plan = c->after.plan;
     if (p->old != SIZE_MAX || !c->update->body_before ||
@@ -116,6 +130,10 @@ bool retired_is_behind(const struct comparison *c, size_t output, const struct o
     const size_t at = retired_find(list, plan, &plan->outputs[output]);
     if (at == SIZE_MAX) {
         return false;
+    }
+    /* Records of any age decide where a stagger window begins. */
+    if (p->b.has_stagger && !keeps_windows(diff, &plan->outputs[output])) {
+        return true;
     }
     const uint32_t clock = handover_generation(list, at + RETIRED_CLOCK);
     bool holds_written = p->b.delays_rows || (clock != 0 && p->b.windows > 0);

@@ -10,7 +10,8 @@ uint32_t retired_generation(const struct comparison *c, const struct handover *o
                             const struct output_pair *p);
 
 /* Whether the rebuild of an output that is added again could hold records whose results it has written. */
-bool retired_is_behind(const struct comparison *c, size_t output, const struct output_pair *p);
+bool retired_is_behind(const struct comparison *c, const struct plan_diff *diff, size_t output,
+                       const struct output_pair *p);
 
 /* The list after the update, in the new plan's arena. Without memory, that arena has failed. */
 struct bytes retired_update(const struct comparison *c, const struct handover *old);

@@ -69,8 +69,8 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
 /* The same for all outputs, each with the bit of its index. */
 void shape_mark_all_feeders(struct plan *plan, uint16_t *marks);
 
-bool shape_is_join(const struct op *op);
-bool shape_is_stagger(const struct op *op); /* of two streams */
+bool shape_is_join(const struct op *op); /* of two streams */
+bool shape_is_stagger(const struct op *op);
 /* A session or stagger window. */
 bool shape_is_session(const struct op *op);
 /* Those, and any other window of a GROUP BY. */

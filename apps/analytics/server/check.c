@@ -1,5 +1,6 @@
 /* Compares a rebuild with the old version's state, before either has written a row of the update. The next
  * runs drain the outputs for which they hold different rows (docs/decisions/0170). */
+#include "apps/analytics/live/kept.h"
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
@@ -26,7 +27,7 @@ bool check_is_due(const struct run *run)
     }
     return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
            (diff->rebuilt > 0 &&
-            mismatch_in_shared(diff, &runner->transition.drain, REBUILT_NOT_YET));
+            kept_shared_differs(diff, &runner->transition.drain, REBUILT_NOT_YET));
 }
 
 struct row_errors check_errors(const struct run *run)
@@ -48,8 +49,8 @@ static enum rebuilt_rows rebuilt_rows_of(const struct run *run)
 
 static bool shared_state_differs(const struct run *run)
 {
-    return mismatch_in_shared(&run->migration.diff, &run->runner->transition.drain,
-                              rebuilt_rows_of(run));
+    return kept_shared_differs(&run->migration.diff, &run->runner->transition.drain,
+                               rebuilt_rows_of(run));
 }
 
 bool check_finish(struct run *run)
@@ -81,7 +82,7 @@ static bool found_shared(const struct run *run)
 {
     const struct plan_diff *diff = &run->migration.diff;
     return run->runner->news.status.checkpoint.keeps_mismatch && diff->rebuilt > 0 &&
-           mismatch_in_shared(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
+           kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
 }
 
 /* Consent to repeats is none to a loss, so it does not cover a rebuild from a part of the input. */
@@ -121,8 +122,7 @@ bool check_kept_windows(struct run *run, bool *out_differ)
         return true;
     }
     *out_differ = shared_state_differs(run);
-    mismatch_replace_kept(&run->migration.diff, &run->runner->transition.drain,
-                          rebuilt_rows_of(run));
+    kept_replace(&run->migration.diff, &run->runner->transition.drain, rebuilt_rows_of(run));
     if (*out_differ && !checkpoint->keeps_mismatch) {
         checkpoint->keeps_mismatch = migration_is_sound(run);
         return false;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "apps/analytics/live/clocks.h"
+#include "apps/analytics/live/kept.h"
 #include "apps/analytics/live/shape.h"
 #include "apps/analytics/server/run.h"
 #include "lib/sql/operator/standard.h"
@@ -40,7 +41,7 @@ static bool find_closed_results(struct run *run)
         clocks_hold_windows(&m->diff, &run->runner->transition.drain,
                             run->runner->news.status.checkpoint.lacks_rows);
     }
-    mismatch_align_staggers(&m->diff, &run->runner->transition.drain, m->time_ms);
+    kept_align_staggers(&m->diff, &run->runner->transition.drain, m->time_ms);
     return true;
 }
 

@@ -1,4 +1,5 @@
 /* Chooses the outputs of a struct rewrite. Each cause has asked for consent before the run writes a row. */
+#include "apps/analytics/live/kept.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 
@@ -28,7 +29,7 @@ bool rewrite_is_allowed(struct run *run, const char *cause)
 bool rewrite_shared(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
-    run->rewritten |= mismatch_rebuild_shared(diff, &run->runner->transition.drain);
+    run->rewritten |= kept_rebuild_shared(diff, &run->runner->transition.drain);
     if (!plan_diff(diff, true)) {
         run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
         return false;

@@ -143,7 +143,7 @@ struct run {
     struct migration migration;
     struct left_out left_out;
     uint32_t rewritten;              /* as rewrite.outputs */
-    bool rebuilds_shared;            /* check_consent() has got it for a mismatch_in_shared() */
+    bool rebuilds_shared;            /* check_consent() has consent after kept_shared_differs() */
     bool is_held, has_quiet_outputs; /* by repeats_allowed() */
     bool is_stalled;                 /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
@@ -256,7 +256,7 @@ bool check_is_due(const struct run *run);
 bool check_finish(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
 NODISCARD bool check_consent(struct run *run);
-/* Before the snapshot: calls mismatch_replace_kept(), and tells whether shared windows differ. False: the run
+/* Before the snapshot: calls kept_replace(), and tells whether shared windows differ. False: the run
  * must end, since check_consent() has yet to learn of that. */
 NODISCARD bool check_kept_windows(struct run *run, bool *out_differ);
 struct row_errors check_errors(const struct run *run);

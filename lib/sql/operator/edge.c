@@ -248,6 +248,8 @@ static bool has_overtaken(const struct edge *a, const struct edge *b)
 unsigned edge_compare(const struct edge *edge, const struct edge *old)
 {
     bool closes = has_overtaken(edge, old), reopens = has_overtaken(old, edge);
+    /* Also with rows that only it has accepted. */
+    reopens |= edge->is_open && edge->end <= old->opened;
     if (edge->is_open && old->is_open && edge->opened == old->opened && edge->fell != old->opened &&
         hash_values(edge) == hash_values(old)) {
         return reopens ? MISMATCH_IF_FEWER : 0;

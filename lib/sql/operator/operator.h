@@ -219,6 +219,7 @@ struct op {
     size_t retraction; /* the column that marks retractions among them; 0: none */
     const bool *shown; /* which of them the error stream shows; NULL: all */
     size_t rows_in, rows_out;
+    int64_t first_ms; /* of a window, once `rows_in` counts a row: the time of the first */
     /* Of what handles the rows: */
     struct arena texts; /* of the present batch */
     struct arena condition_texts;

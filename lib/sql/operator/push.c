@@ -156,6 +156,9 @@ struct rows operator_choose(struct op *op, struct expression *condition, const s
 
 struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *selection)
 {
+    if (op->rows_in == 0 && op->kind->next_time && batch->count > 0) {
+        op->first_ms = operator_clock(op, batch_time(batch, 0));
+    }
     op->rows_in += op->flow->dry_run ? 0 : batch->count;
     return operator_choose(op, op->where, batch, selection);
 }
