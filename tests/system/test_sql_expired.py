@@ -107,14 +107,35 @@ def test_a_window_that_is_older_than_the_input_hides_where_stagger_windows_begin
     assert (app.sums(), app.sums("p"), app.trouble()) == ([15], [15], "")
 
 
-def test_a_session_with_expired_records_is_not_replaced(aged):
+@pytest.mark.parametrize("way", ["old SQL", "other gap"])
+def test_a_session_with_expired_records_is_not_replaced(aged, way):
     sessions = with_copy(SHARED_TOTALS + ", SESSION(z.ROWTIME, INTERVAL '60' SECOND)", STAGGERED % "v")
     app = aged(WATERMARKED + output("s", sessions), row(0, v=100), row(30, k=3), row(40, k=4))
     app.put(row(41, k=2), *(row(seconds, k=k) for seconds in range(50, 151, 10) for k in (1, 4)))
     expect_wait(app, WATERMARKED + output("p", with_copy(SHARED_TOTALS, sessions)), "input may have expired")
-    replace(app.cluster, WATERMARKED + output("s", sessions), "--accept-loss")
+    last = output("s", sessions) if way == "old SQL" else output("p", with_copy(SHARED_TOTALS, sessions.replace("'60'", "'61'")))
+    replace(app.cluster, WATERMARKED + last, "--accept-loss")
     app.put(*END)
-    assert app.sums() == [111]
+    assert (app.sums(), app.sums("p")) == (([111], []) if way == "old SQL" else ([], [11]))
+
+
+def test_a_stagger_window_keeps_its_expired_records_if_that_of_another_key_differs(aged):
+    query = STAGGERED.replace("FROM f", "FROM t") % "v"
+    app = aged(IN_ORDER + output("s", query), row(0, k=2), row(15, v=2))
+    app.put(row(16, k=2), row(25, k=3))
+    app.update(IN_ORDER + output("p", with_copy(SHARED_TOTALS, query)), row(26, v=4), *END)
+    assert app.sums("p") == [6]
+
+
+def test_a_copy_that_has_only_a_late_record_replaces_no_window(aged):
+    old, new = IN_ORDER + output("s", ROW_MINUTES % "v"), IN_ORDER + output("p", with_copy(SHARED_TOTALS, ROW_MINUTES % "v"))
+    app = aged(old, row(70, v=2))
+    app.put(row(2, k=2))
+    expect_wait(app, new, "input may have expired")
+    replace(app.cluster, old, "--accept-loss")
+    app.put(row(71, v=4))
+    app.update(new, *END)
+    assert app.sums("p") == [6]
 
 
 def test_the_wait_ends_before_unread_records_expire(aged, monkeypatch):

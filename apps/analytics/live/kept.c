@@ -9,7 +9,7 @@ enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2, FEEDS_ADDED = 4 };
 enum kept_use {
     KEPT_HARMLESS,
     KEPT_REPLACEABLE, /* a rebuilt copy may differ, and only rebuilt running or added results follow it */
-    KEPT_SHARED, /* the same, but other results follow it too */
+    KEPT_SHARED, /* the same, but other results or expired records need the kept one */
 };
 
 struct kept {
@@ -87,8 +87,8 @@ static bool results_may_be_counted(const struct kept *k, struct op *op)
     return walk.is_counted;
 }
 
-/* With the same rows, only stagger windows can: they depend on records of any age. And a copy that has emitted
- * nothing only lacks expired records. */
+/* With the same rows, only stagger windows can differ: they depend on records of any age. A copy that has
+ * emitted nothing has closed no window, and only lacks expired records. */
 static bool differs_from_kept(const struct kept *k, const struct op_diff *own)
 {
     struct op *op = own->op;
@@ -101,27 +101,32 @@ static bool differs_from_kept(const struct kept *k, const struct op_diff *own)
            (is_compared && (mismatch_compare(op, own->other) & harmful));
 }
 
-/* Of kept state behind a window that is replaced: whether it can be too, and no expired record is lost. */
-static bool may_follow_replacement(const struct kept *k, const struct op_diff *own)
-{
-    const struct op *op = own->op;
-    if (k->rows == REBUILT_NOT_YET || !shape_is_window(op) || op->skips_held_rows) {
-        return false;
-    }
-    for (size_t i = 0; i < k->diff->after.plan->operator_count; i++) {
-        if (k->final[i] && k->diff->after.operators[i].other == own->other) {
-            return true; /* the state continues there */
-        }
-    }
-    int64_t since = holds_since(own->other);
-    return since == TIME_NEVER || (op->rows_in > 0 && since > op->first_ms);
-}
-
 static bool fills_rebuilt_state(const struct kept *k, struct op *op)
 {
     return ((k->feeds[op->number] & FEEDS_RUNNING) &&
             mismatch_followers(k->diff, op, k->feeds).rebuilds_other) ||
            mismatch_followers(k->diff, op, k->filled).rebuilds_holder;
+}
+
+/* Whether kept state can give way to its rebuilt copy, and no expired record is lost. */
+static bool is_expendable(const struct kept *k, const struct op_diff *own)
+{
+    struct op *op = own->op;
+    for (size_t i = 0;
+         own->other && drain_applies_to(op) && i < k->diff->after.plan->operator_count; i++) {
+        const struct op_diff *twin = &k->diff->after.operators[i];
+        if (twin != own && twin->other == own->other && k->feeds[i] != 0 &&
+            (k->final[i] || !fills_rebuilt_state(k, twin->op))) {
+            return true; /* the state continues there */
+        }
+    }
+    if (k->rows == REBUILT_NOT_YET || !shape_is_window(op)) {
+        return false;
+    }
+    /* A copy that is still before that time has had only late rows. */
+    int64_t since = holds_since(own->other);
+    return since == TIME_NEVER ||
+           (op->rows_in > 0 && since > op->first_ms && op->kind->next_time(op) > since);
 }
 
 static enum kept_use use_of(const struct kept *k, const struct op_diff *own)
@@ -132,12 +137,13 @@ static enum kept_use use_of(const struct kept *k, const struct op_diff *own)
         return KEPT_HARMLESS;
     }
     bool follows[PLAN_OPERATORS_MAX] = {0};
-    bool is_shared = k->final[op->number] || op->skips_held_rows;
+    bool is_shared = k->final[op->number] || op->skips_held_rows ||
+                     (k->diff->lacks_input && !is_expendable(k, own));
     operator_each_reader(op, drain_mark_downstream, follows);
     for (size_t i = 0; !is_shared && i < k->diff->after.plan->operator_count; i++) {
         const struct op_diff *next = &k->diff->after.operators[i];
         is_shared = follows[i] && k->feeds[i] != 0 && op_diff_continues(next) &&
-                    !may_follow_replacement(k, next);
+                    (next->op->skips_held_rows || !is_expendable(k, next));
     }
     return is_shared ? KEPT_SHARED : KEPT_REPLACEABLE;
 }

@@ -16,7 +16,7 @@ void kept_align_staggers(const struct plan_diff *diff, const struct drain *drain
                          int64_t update_ms);
 /* Before the state is saved: copies that hold other rows replace the kept windows that are not shared. */
 void kept_replace(const struct plan_diff *diff, const struct drain *drain, enum rebuilt_rows rows);
-/* Before that: whether a window differs on which other results depend. REBUILT_NOT_YET: whether one could. */
+/* Before that: whether a window differs that cannot be replaced. REBUILT_NOT_YET: whether one could. */
 bool kept_shared_differs(const struct plan_diff *diff, const struct drain *drain,
                          enum rebuilt_rows rows);
 /* Sets diff.must_rebuild for such windows, all that follows them, and the other windows of their outputs that

@@ -15,6 +15,24 @@ bool check_fail_without_snapshot(struct run *run)
     return true;
 }
 
+bool check_find_expiry(struct run *run)
+{
+    struct plan_diff *diff = &run->migration.diff;
+    struct weir_error error = {0};
+    diff->lacks_input = true;
+    if (diff->rebuilt == 0 ||
+        !kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET)) {
+        return true; /* it makes no difference */
+    }
+    enum weir_status status = run_check_retained(run, &error);
+    if (status != WEIR_OK && status != WEIR_INVALID) {
+        run->error = error;
+        return false;
+    }
+    diff->lacks_input = status == WEIR_INVALID;
+    return true;
+}
+
 bool check_is_due(const struct run *run)
 {
     const struct runner *runner = run->runner;
@@ -85,21 +103,15 @@ static bool found_shared(const struct run *run)
            kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
 }
 
-/* Consent to repeats is none to a loss, so it does not cover a rebuild from a part of the input. */
+/* A rebuild from a part of the input could lose records, which consent to repeats does not cover. */
 static bool check_shared(struct run *run)
 {
     static const char shares[] =
         "running results or a new output need a shared window to be rebuilt; or return to the old SQL, and retry when later windows have closed";
     static const char lacks_input[] =
         "it waits because running results or a new output need a shared window to be rebuilt, but input may have expired: return to the old SQL and retry when later windows have closed, or give them their own copy of its query";
-    struct weir_error error = {0};
-    enum weir_status status = run_check_retained(run, &error);
-    if (status == WEIR_INVALID) {
+    if (run->migration.diff.lacks_input) {
         return run_wait_is_over(run, lacks_input);
-    }
-    if (status != WEIR_OK) {
-        run->error = error;
-        return false;
     }
     run->rebuilds_shared = repeats_are_accepted(run, shares);
     return run->rebuilds_shared;

@@ -250,6 +250,8 @@ void migration_release(struct migration *migration);
 /* After the old version's recovery. True: outputs lack the snapshot for their check, and now count as
  * mismatched, so the run must end. */
 bool check_fail_without_snapshot(struct run *run);
+/* After the transition is planned: sets plan_diff.lacks_input. False: run.error. */
+NODISCARD bool check_find_expiry(struct run *run);
 /* Whether the migration must end with check_finish() before it writes a row. */
 bool check_is_due(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */

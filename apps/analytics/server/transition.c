@@ -80,7 +80,7 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
         transition->drain.earlier = (struct earlier_drains){
             checkpoint_follows_drain(checkpoint) ? ~(uint32_t)checkpoint->spared : 0,
             checkpoint->drains, transition->pairing.added};
-        return true;
+        return check_find_expiry(run);
     }
     if (status != WEIR_NOT_FOUND) {
         run->error = error;
@@ -309,6 +309,22 @@ static bool drain_first(struct run *run)
     return runner->drain_state == DRAIN_DONE;
 }
 
+/* False: this run must end. */
+static bool drain_and_rewrite(struct run *run, const struct transition *planned)
+{
+    const struct drain *drain = &run->runner->transition.drain;
+    if ((run->rebuilds_shared && !rewrite_shared(run)) ||
+        (drain->outputs != 0 && !drain_first(run))) {
+        return false;
+    }
+    if (drain->outputs == planned->drain.outputs) {
+        return true;
+    }
+    /* The state that it would have emptied is kept after all, and may differ too. */
+    return check_find_expiry(run) && check_consent(run) &&
+           (!run->rebuilds_shared || rewrite_shared(run));
+}
+
 /* Checks for repeats, drains, and plans for the errors of the rebuild. False: this run must end. */
 static bool end_old_version(struct run *run, bool rewinds, bool has_closed_results)
 {
@@ -323,17 +339,13 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     }
     m->is_check = check_is_due(run);
     m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
-    bool shares = !m->is_check && run->rebuilds_shared;
-    if (shares && !rewrite_shared(run)) {
-        return false;
-    }
-    if (!m->is_check && transition->drain.outputs != 0 && !drain_first(run)) {
+    if (!m->is_check && !drain_and_rewrite(run, &planned)) {
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
-    m->has_snapshot =
-        plan->has_state && checkpoint->snapshot_ms != 0 &&
-        (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check || shares);
+    m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
+                      (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check ||
+                       run->rebuilds_shared);
     if (m->diff.rebuilt > 0) {
         left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
                       checkpoint->time_ms);
