@@ -1,7 +1,7 @@
 """A rebuild that may close other windows than the state it replaces writes its results again, and loses no record of key 1."""
 import pytest
 from test_sql_closed import describe, lines, lose_snapshots, rows_of
-from test_sql_mismatches import OUTER_JOIN, RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait
+from test_sql_mismatches import OUTER_JOIN, RISING, SHARED_SESSIONS, SHARED_TOTALS, STAGGERED, consent, expect_wait
 from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
 
 from harness import wait_for
@@ -177,4 +177,19 @@ def test_an_added_window_counts_a_stagger_window_that_such_a_record_opens(own_cl
     sql = WATERMARKED + THROUGH_TABLE % (STAGGERED % "v")
     app = Application(own_cluster, sql + before, row(1, v=0, w="bad"), row(20), row(31, k=2))
     app.update(sql + output("p", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '5' MINUTE)") + after, *END)
+    assert (app.sums(), app.sums("p")) == ([1], [1])
+
+
+def test_a_window_that_a_failed_drain_leaves_is_checked(own_cluster):
+    """The drain needs the deleted stream of an output that moves."""
+    c, minutes = own_cluster, SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '%d' MINUTE)"
+    old = SHARED_SESSIONS + output("s", "SELECT k, n FROM z") + output("q", SESSIONS % "2 * v") + LENIENT
+    new = SHARED_SESSIONS + output("s", minutes % 1) + output("r", SESSIONS.replace("BY k", "BY k, v") % "2 * v") + STRICT + output("p", minutes % 5)
+    for name in "qr":
+        c.create(name, 1)
+    app = Application(c, old, row(1), row(10, v=0, w="bad"), row(20, v=0, w="bad"), row(27, k=2))
+    c.run("weirctl", "stream", "delete", "q")
+    expect_wait(app, new, "shared window")
+    consent(app, new)
+    app.put(*END)
     assert (app.sums(), app.sums("p")) == ([1], [1])

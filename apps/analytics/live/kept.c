@@ -112,8 +112,10 @@ static bool fills_rebuilt_state(const struct kept *k, struct op *op)
 static bool is_expendable(const struct kept *k, const struct op_diff *own)
 {
     struct op *op = own->op;
-    for (size_t i = 0;
-         own->other && drain_applies_to(op) && i < k->diff->after.plan->operator_count; i++) {
+    if (!own->other || !drain_applies_to(op)) {
+        return false;
+    }
+    for (size_t i = 0; i < k->diff->after.plan->operator_count; i++) {
         const struct op_diff *twin = &k->diff->after.operators[i];
         if (twin != own && twin->other == own->other && k->feeds[i] != 0 &&
             (k->final[i] || !fills_rebuilt_state(k, twin->op))) {

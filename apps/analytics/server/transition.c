@@ -215,7 +215,8 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
     *outputs |= !migrates && transition->needs.rewind_ms != 0 ? renews_after(&run->text, 0) : 0;
     if (runner->drain_state == DRAIN_FAILED) {
         *outputs = migrates ? transition->drain.outputs : *outputs;
-        return runner->old_trouble;
+        return runner->old_trouble[0] != '\0' ? runner->old_trouble
+                                              : "the old version could not be drained";
     }
     if (!has_had_records(runner)) {
         return NULL;
