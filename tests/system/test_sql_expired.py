@@ -165,3 +165,12 @@ def test_a_record_that_an_expired_one_made_late_reopens_no_window(aged, table):
     replace(app.cluster, sql % "ABS(v)", "--accept-loss")
     app.put(row(81, v=4), *END)
     assert app.sums() == [1, 4]
+
+
+@pytest.mark.parametrize("old", [WATERMARKED + output("s", MINUTES % "v"), BY_ARRIVAL], ids=["event time", "arrival time"])
+def test_an_update_warns_of_a_window_that_is_longer_than_the_retention(aged, old):
+    sql = old.replace("'1' MINUTE", "%s").replace("'1' DAY", "%s")
+    app = aged(sql % "'1' SECOND", row(1))
+    for length, warns in [("'5' MINUTE", False), ("'1' DAY", True)]:
+        result = app.cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", "--accept-loss", stdin=sql % length)
+        assert ("longer than this input is retained" in result.stderr) == warns

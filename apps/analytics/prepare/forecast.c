@@ -4,6 +4,7 @@
 
 #include "apps/analytics/definition/status.h"
 #include "apps/analytics/live/handover.h"
+#include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
@@ -230,6 +231,29 @@ static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *
     }
 }
 
+/* Of a rebuilt window of a fixed length. */
+static void warn_of_long_window(const struct outlook *o, const struct op_diff *own,
+                                struct forecast *out)
+{
+    const struct plan *old = o->diff->before.plan, *plan = o->diff->after.plan;
+    if (op_diff_continues(own) || !shape_is_window(own->op) || shape_is_session(own->op)) {
+        return;
+    }
+    const int64_t from_ms = o->p->now_ms - operator_reach(own->op, o->p->now_ms);
+    for (size_t i = 0; i < plan->input_count; i++) {
+        for (size_t k = 0; (own->inputs >> i & 1) && k < old->input_count; k++) {
+            if (bytes_equal(old->inputs[k].source, plan->inputs[i].source) && o->inputs[k].stream &&
+                o->inputs[k].from_ms != 0 && o->inputs[k].from_ms > from_ms) {
+                sql_error_add(
+                    &out->warnings, plan->inputs[i].source_place, NULL,
+                    "warning: the window of line %u is longer than this input is retained, so its first results may lack expired records",
+                    own->op->line);
+                return;
+            }
+        }
+    }
+}
+
 /* Only an operator that keeps its state knows the keys that an output has. */
 static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast *out)
 {
@@ -264,6 +288,7 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);
+        warn_of_long_window(o, own, out);
         if (op_diff_continues(own) && !own->rereads && (o->has_snapshots || !own->has_new_table)) {
             add_fate(o, out, FATE_KEPT, own->op);
         } else if (!own->op->kind->takes_any_order && !replaces_lost(out, own->op)) {
@@ -357,6 +382,9 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     if (!o.has_snapshots && !p->starts_over &&
         (diff->before.plan->has_state || p->old->handover.retired.size > 0)) {
         status = fetch_report(&o, error);
+    }
+    if (!o.has_snapshots && may_keep && diff->before.plan->has_state) {
+        (void)fetch_inputs(&o, &(struct weir_error){0}); /* only for warnings */
     }
     out->is_running = o.is_running;
     out->state_from_ms = state_from_ms(&o);
