@@ -9,7 +9,7 @@ weir_library(analytics_schedule
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
-            live/course_state.c live/history.c live/past_drains.c
+            live/course_state.c live/history.c live/past_drains.c live/shifts.c
     LINK analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
@@ -24,6 +24,6 @@ weir_library(analytics_server
     SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
             server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
             server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c server/rerun.c
-            server/transition.c server/check.c server/rewrite.c
+            server/transition.c server/check.c server/rewrite.c server/staggers.c
     LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests)

@@ -18,7 +18,7 @@ weir_library(sql_operator
             operator/strings.c operator/calendar.c operator/nested.c operator/arrays.c operator/unnest.c operator/zones.c
             operator/letters.c operator/pattern.c operator/operator.c operator/push.c operator/stream.c operator/keyed.c operator/aggregate.c operator/edge.c
             operator/clock.c operator/flink.c operator/url.c
-            operator/groups.c operator/overflow.c operator/session.c operator/slide.c operator/ring.c operator/join.c operator/join_compare.c operator/distinct.c operator/forest.c
+            operator/groups.c operator/overflow.c operator/session.c operator/pauses.c operator/slide.c operator/ring.c operator/join.c operator/join_compare.c operator/distinct.c operator/forest.c
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/delay.c operator/peers.c operator/frontier.c operator/overlap.c operator/temporal.c operator/upsert.c
             operator/table.c operator/table_rows.c operator/inherit.c operator/top_table.c operator/top_window.c

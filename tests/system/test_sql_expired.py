@@ -2,11 +2,13 @@
 import os
 
 import pytest
+from test_sql_closed import lines
 from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input, restart_later
 from test_sql_rewrites import BY_ARRIVAL, THROUGH_TABLE, await_wait, lose_snapshot
-from test_sql_update_errors import replace
+from test_sql_update_errors import checkpointed, replace
 from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
 
+from harness import wait_for
 from harness.base import FAKETIME
 
 pytestmark = [pytest.mark.cluster(controllers=1, analysts=1), pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")]
@@ -138,14 +140,23 @@ def test_a_copy_that_has_only_a_late_record_replaces_no_window(aged):
     assert app.sums("p") == [6]
 
 
-def test_the_wait_ends_before_unread_records_expire(aged, monkeypatch):
+@pytest.mark.parametrize("has_paused", [True, False], ids=["paused", "active"])
+def test_the_old_version_continues_before_unread_records_expire(aged, monkeypatch, has_paused):
     sql = WATERMARKED + THROUGH_TABLE % STAGGER_SECONDS
     app = aged(sql, row(0, v=0))
     app.put(row(10), row(22, v=2), row(38, k=2))
     expect_wait(app, sql + output("p", SHARED_TOTALS), "input may have expired")
+    unread = [row(40, v=4), row(200 if has_paused else 50, k=2)]
+    app.cluster.run("weir", "put", "f", stdin=lines(unread))
+    app.records += len(unread)
     restart_later(app.cluster, monkeypatch, "+125m")
-    app.put(row(40, v=4), *END)
-    assert app.sums() == [1, 6] and "may lack or repeat" in app.trouble()
+    wait_for("the old version", 60, lambda: checkpointed(app.cluster) == app.records)
+    assert app.sums() == [1, 6]
+    if not has_paused:
+        await_wait(app)
+        replace(app.cluster, sql + output("p", with_copy(SHARED_TOTALS, STAGGER_SECONDS)))
+    app.put(row(300, v=8), *END)
+    assert (app.sums(), app.sums("p")[-1], app.trouble()) == ([1, 6, 8], 15, "")
 
 
 def test_a_stagger_window_that_returns_needs_consent(aged):

@@ -371,6 +371,10 @@ static void end_silence(struct course *course)
     }
     settle_task(course, course->options.resume_ms);
     course->is_short = !has_read_enough(course);
+    if (!course->is_short && course->closed.time_ms == 0) {
+        course->shifted_outputs = shifts_finish(&course->shifts, course->options.resume_ms);
+        course->is_short = course->shifted_outputs != 0;
+    }
     if (course->options.resume_ms == course->closed.time_ms) {
         clocks_close_staggers(course->options.plan);
     }
@@ -403,6 +407,7 @@ static void pass_update(struct course *course)
         course->options.plan->operators[i]->open_until_ms = 0;
     }
     task_settle(course->task, INT64_MIN); /* emits the errors */
+    (void)shifts_finish(&course->shifts, closed->time_ms);
     closed->is_passed = true;
 }
 
@@ -442,6 +447,10 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
         end_silence(course);
         pass_epoch(course);
         sample(course, true);
+        if (shifts_are_complete(&course->shifts, course->last)) {
+            settle_task(course, course->last);
+            shifts_mark_complete(&course->shifts);
+        }
     }
     course->newest = record->time_ms > course->newest ? record->time_ms : course->newest;
     course->bytes += record->is_foreign ? sizeof(record->event_ms) : record->data.size;

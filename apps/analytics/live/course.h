@@ -14,6 +14,7 @@
 #include "apps/analytics/exchange/exchange.h"
 #include "apps/analytics/live/drain.h"
 #include "apps/analytics/live/merge.h"
+#include "apps/analytics/live/shifts.h"
 #include "apps/analytics/live/trail.h"
 #include "lib/sql/task/task.h"
 
@@ -97,6 +98,10 @@ struct course {
     /* At resume_ms its windows proved to need older records than were read: it gives nothing, and
      * a new course must try again. So it is when a window that was read in part set the time. */
     bool is_short;
+    /* The owner may start this watch. It ends at closed.time_ms, or else at resume_ms. In that case the outputs
+     * that it finds need a rewrite, and make the course short. */
+    struct shifts shifts;
+    uint32_t shifted_outputs;
     bool is_before_epoch; /* the rows that it gives now were due at epoch_ms or earlier */
     bool is_halting;
     bool is_in_order;          /* each shard waits for the others */

@@ -82,6 +82,8 @@ struct position handover_position(const struct handover *handover, struct positi
 
 /* Records from before this time may have met a version for which others were unreadable or late; 0: none. */
 int64_t handover_mixed_until(const struct handover *handover);
+/* Up to this time, an update may have drained windows or taken them over; 0: none has. */
+int64_t handover_rewound_until(const struct handover *handover);
 
 /* For `before` with its state at the position `now_ms`: gives operators of `after` their predecessors,
  * so `before` must last until a course with `out` has reached that position. `last_ms`: the time of the

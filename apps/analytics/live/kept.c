@@ -3,7 +3,7 @@
 #include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/mismatch.h"
 #include "apps/analytics/live/shape.h"
-#include "lib/sql/operator/standard.h"
+#include "apps/analytics/live/shifts.h"
 
 enum { FEEDS_RUNNING = 1, FEEDS_FINAL = 2, FEEDS_ADDED = 4 };
 enum kept_use {
@@ -47,16 +47,6 @@ static bool may_differ_if_rebuilt(const struct kept *k, const struct op_diff *ow
            (mismatch_is_possible(own->op) || past_drains_concern(&k->drain->earlier, k->diff, own));
 }
 
-/* Of a window: it holds no earlier row. TIME_NEVER: it holds none. */
-static int64_t holds_since(struct op *op)
-{
-    if (shape_is_session(op)) {
-        return session_oldest_start(op);
-    }
-    return op->is_open_ended ? operator_since(op, &(struct progress){0})
-                             : shape_open_since(&(struct shape){.holder = op});
-}
-
 struct result_walk {
     const struct kept *kept;
     int64_t first_ms; /* of the rows that the results stem from */
@@ -75,7 +65,7 @@ static void follow_results(struct op *op, void *context)
     walk->is_counted |= op->sets_time || (!op->kind->takes_any_order && !op_diff_continues(own));
     bool is_tumbling = strcmp(op->kind->name, "window") == 0 && !op->is_open_ended;
     if (!own->other || !is_tumbling || op->rows_out > 0 ||
-        holds_since(own->other) > walk->first_ms) {
+        shape_holds_since(own->other) > walk->first_ms) {
         operator_each_reader(op, follow_results, walk);
     }
 }
@@ -87,6 +77,33 @@ static bool results_may_be_counted(const struct kept *k, struct op *op)
     return walk.is_counted;
 }
 
+static bool fills_rebuilt_state(const struct kept *k, struct op *op)
+{
+    return ((k->feeds[op->number] & FEEDS_RUNNING) &&
+            mismatch_followers(k->diff, op, k->feeds).rebuilds_other) ||
+           mismatch_followers(k->diff, op, k->filled).rebuilds_holder;
+}
+
+/* One whose copy fills rebuilt state. */
+static bool feeds_kept_window(const struct kept *k, struct op *op)
+{
+    bool follows[PLAN_OPERATORS_MAX] = {0}, found = false;
+    operator_each_reader(op, drain_mark_downstream, follows);
+    for (size_t i = 0; !found && i < k->diff->after.plan->operator_count; i++) {
+        const struct op_diff *next = &k->diff->after.operators[i];
+        found =
+            follows[i] && next->other && next->op->kind->finish && fills_rebuilt_state(k, next->op);
+    }
+    return found;
+}
+
+/* Whether its closed results may be in other later windows than those of the kept one. */
+static bool moves_closed_results(const struct kept *k, struct op *op)
+{
+    return (shifts_concern(op) || (op->has_moving_ends && k->rows == REBUILT_OTHER_RECORDS)) &&
+           feeds_kept_window(k, op) && results_may_be_counted(k, op);
+}
+
 /* With the same rows, only stagger windows can differ: they depend on records of any age. A copy that has
  * emitted nothing has closed no window, and only lacks expired records. */
 static bool differs_from_kept(const struct kept *k, const struct op_diff *own)
@@ -94,18 +111,11 @@ static bool differs_from_kept(const struct kept *k, const struct op_diff *own)
     struct op *op = own->op;
     bool is_compared = shape_is_stagger(op)
                            ? results_may_be_counted(k, op)
-                           : k->rows == REBUILT_OTHER_ROWS && mismatch_is_possible(op);
+                           : k->rows != REBUILT_SAME_ROWS && mismatch_is_possible(op);
     unsigned harmful =
         op->rows_out > 0 ? MISMATCH_KNOWN : MISMATCH_KNOWN & ~(unsigned)MISMATCH_CLOSED;
-    return past_drains_are_open(&k->drain->earlier, k->diff, own) ||
+    return past_drains_are_open(&k->drain->earlier, k->diff, own) || moves_closed_results(k, op) ||
            (is_compared && (mismatch_compare(op, own->other) & harmful));
-}
-
-static bool fills_rebuilt_state(const struct kept *k, struct op *op)
-{
-    return ((k->feeds[op->number] & FEEDS_RUNNING) &&
-            mismatch_followers(k->diff, op, k->feeds).rebuilds_other) ||
-           mismatch_followers(k->diff, op, k->filled).rebuilds_holder;
 }
 
 /* Whether kept state can give way to its rebuilt copy, and no expired record is lost. */
@@ -126,7 +136,7 @@ static bool is_expendable(const struct kept *k, const struct op_diff *own)
         return false;
     }
     /* A copy that is still before that time has had only late rows. */
-    int64_t since = holds_since(own->other);
+    int64_t since = shape_holds_since(own->other);
     return since == TIME_NEVER ||
            (op->rows_in > 0 && since > op->first_ms && op->kind->next_time(op) > since);
 }
@@ -154,15 +164,7 @@ static enum kept_use use_of(const struct kept *k, const struct op_diff *own)
  * has had them. */
 static bool feeds_old_window(const struct kept *k, struct op *op)
 {
-    bool follows[PLAN_OPERATORS_MAX] = {0};
-    bool found = mismatch_followers(k->diff, op, k->final).rebuilds_holder;
-    operator_each_reader(op, drain_mark_downstream, follows);
-    for (size_t i = 0; !found && i < k->diff->after.plan->operator_count; i++) {
-        const struct op_diff *next = &k->diff->after.operators[i];
-        found =
-            follows[i] && next->other && next->op->kind->finish && fills_rebuilt_state(k, next->op);
-    }
-    return found;
+    return mismatch_followers(k->diff, op, k->final).rebuilds_holder || feeds_kept_window(k, op);
 }
 
 void kept_align_staggers(const struct plan_diff *diff, const struct drain *drain, int64_t update_ms)

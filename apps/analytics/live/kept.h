@@ -9,6 +9,7 @@ enum rebuilt_rows {
     REBUILT_NOT_YET,
     REBUILT_SAME_ROWS, /* as the old version had, less the oldest */
     REBUILT_OTHER_ROWS,
+    REBUILT_OTHER_RECORDS, /* also, some may have been rejected by only one version */
 };
 
 /* Calls clocks_align_stagger() for the shared stagger windows. */

@@ -184,6 +184,7 @@ static struct live_counts counts_of(const struct live *live)
                                 .put = outputs_count(live->outputs),
                                 .time_ms = live->course.last,
                                 .is_short = live->course.is_short,
+                                .shifted_outputs = live->course.shifted_outputs,
                                 .has_gap = live->has_gap};
 }
 

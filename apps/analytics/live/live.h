@@ -87,7 +87,8 @@ struct live_counts {
     int64_t time_ms;     /* up to which all shards were read */
     int64_t from_ms;     /* while `position` is called: from when its windows need records */
     bool is_short; /* it put nothing, and must run again with a new plan, to read older records */
-    bool has_gap;  /* the exchange is gone, or lacks rows */
+    uint32_t shifted_outputs; /* or to rewrite these, as in struct course */
+    bool has_gap;             /* the exchange is gone, or lacks rows */
 };
 
 /* For output_end.output: changes with the producer identity of this output of the plan. Never 0. */

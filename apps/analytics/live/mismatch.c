@@ -1,6 +1,7 @@
 #include "apps/analytics/live/mismatch.h"
 
 #include "apps/analytics/live/shape.h"
+#include "apps/analytics/live/shifts.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
 
@@ -155,7 +156,8 @@ static bool mismatches(const struct checked_output *o, const struct op_diff *own
                        enum evidence evidence, struct row_errors errors)
 {
     const unsigned best = harmful_bits(o, own) != 0 ? best_likeness(o, own) : 0;
-    bool rows_may_differ = errors.in_rebuild || errors.before_update || !(best & SAME_ROWS);
+    bool rows_may_differ =
+        errors.in_rebuild || errors.before_update || !(best & SAME_ROWS) || shifts_concern(own->op);
     return best != 0 &&
            (evidence == EVIDENCE_NONE || (rows_may_differ && moves_results(o, own->op)) ||
             (evidence == EVIDENCE_STATE && check_operator(o, own, errors) != 0));

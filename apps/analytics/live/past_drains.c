@@ -75,12 +75,8 @@ bool past_drains_are_open(const struct earlier_drains *drains, const struct plan
     if (op->kind->advance) {
         return clock_oldest_arrival(op) < clock_oldest_arrival(own->other);
     }
-    int64_t since = INT64_MIN;
-    if (shape_is_session(op)) {
-        since = session_oldest_start(op);
-    } else if (shape_is_window(op) && !op->is_open_ended) {
-        since = shape_open_since(&(struct shape){.holder = op});
-    }
+    bool is_known = shape_is_session(op) || (shape_is_window(op) && !op->is_open_ended);
+    int64_t since = is_known ? shape_holds_since(op) : INT64_MIN;
     return since != TIME_NEVER &&
            since <= drained_until(&drains->list, diff->before.plan, own->other);
 }

@@ -38,6 +38,11 @@ int64_t handover_mixed_until(const struct handover *handover)
     return handover->mixed_ms != 0 ? handover->mixed_ms + NOTICE_MS : 0;
 }
 
+int64_t handover_rewound_until(const struct handover *handover)
+{
+    return handover->rewind_ms != 0 ? handover->rewind_ms + NOTICE_MS : 0;
+}
+
 uint32_t handover_generation(struct bytes generations, size_t output)
 {
     uint32_t number = 0;

@@ -326,6 +326,15 @@ int64_t shape_open_since(const struct shape *shape)
     return end == TIME_NEVER ? end : time_before(end, operator_reach(op, time_before(end, 1)));
 }
 
+int64_t shape_holds_since(struct op *op)
+{
+    if (shape_is_session(op)) {
+        return session_oldest_start(op);
+    }
+    return op->is_open_ended ? operator_since(op, &(struct progress){0})
+                             : shape_open_since(&(struct shape){.holder = op});
+}
+
 bool shape_have_same_rows(const struct lineage *a, const struct lineage *b)
 {
     return a->in[0].hash == b->in[0].hash && a->in[1].hash == b->in[1].hash;

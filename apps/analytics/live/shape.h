@@ -78,6 +78,8 @@ bool shape_is_window(const struct op *op);
 
 /* Of a restored plan: the start of the oldest window that `holder` has open; TIME_NEVER: it has none. */
 int64_t shape_open_since(const struct shape *shape);
+/* Of any window: it holds no earlier row. TIME_NEVER: it holds none. */
+int64_t shape_holds_since(struct op *op);
 
 /* Whether two operators get the same rows, after their filters. */
 bool shape_have_same_rows(const struct lineage *a, const struct lineage *b);

@@ -207,20 +207,27 @@ static bool replaces_lost(const struct forecast *out, const struct op *op)
     return false;
 }
 
+/* Of an input of the new version; NULL: the old one has read no record of it that has expired. */
+static const struct retained *find_expired(const struct outlook *o, const struct plan_input *input)
+{
+    const struct plan *old = o->diff->before.plan;
+    for (size_t i = 0; i < old->input_count; i++) {
+        if (bytes_equal(old->inputs[i].source, input->source) && o->inputs[i].from_ms != 0) {
+            return &o->inputs[i];
+        }
+    }
+    return NULL;
+}
+
 /* Of a table that the new version holds, and that needs records which the old one has read. */
 static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *own,
                                  struct forecast *out)
 {
-    const struct plan *old = o->diff->before.plan, *plan = o->diff->after.plan;
+    const struct plan *plan = o->diff->after.plan;
     uint32_t inputs = op_diff_continues(own) && !own->lacks_columns ? 0 : own->table_inputs;
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct plan_input *input = &plan->inputs[i];
-        bool has_expired = false;
-        for (size_t k = 0; (inputs >> i & 1) && k < old->input_count; k++) {
-            has_expired |=
-                bytes_equal(old->inputs[k].source, input->source) && o->inputs[k].from_ms != 0;
-        }
-        if (has_expired) {
+        if ((inputs >> i & 1) && find_expired(o, input)) {
             sql_error_add(
                 &out->warnings, input->source_place, "put the table's rows into its stream again",
                 "warning: records of this table have expired, so the query of line %u %s",
@@ -235,21 +242,19 @@ static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *
 static void warn_of_long_window(const struct outlook *o, const struct op_diff *own,
                                 struct forecast *out)
 {
-    const struct plan *old = o->diff->before.plan, *plan = o->diff->after.plan;
+    const struct plan *plan = o->diff->after.plan;
     if (op_diff_continues(own) || !shape_is_window(own->op) || shape_is_session(own->op)) {
         return;
     }
     const int64_t from_ms = o->p->now_ms - operator_reach(own->op, o->p->now_ms);
     for (size_t i = 0; i < plan->input_count; i++) {
-        for (size_t k = 0; (own->inputs >> i & 1) && k < old->input_count; k++) {
-            if (bytes_equal(old->inputs[k].source, plan->inputs[i].source) && o->inputs[k].stream &&
-                o->inputs[k].from_ms != 0 && o->inputs[k].from_ms > from_ms) {
-                sql_error_add(
-                    &out->warnings, plan->inputs[i].source_place, NULL,
-                    "warning: the window of line %u is longer than this input is retained, so its first results may lack expired records",
-                    own->op->line);
-                return;
-            }
+        const struct retained *r = find_expired(o, &plan->inputs[i]);
+        if ((own->inputs >> i & 1) && r && r->stream && r->from_ms > from_ms) {
+            sql_error_add(
+                &out->warnings, plan->inputs[i].source_place, NULL,
+                "warning: the window of line %u is longer than this input is retained, so its first results may lack expired records",
+                own->op->line);
+            return;
         }
     }
 }

@@ -80,12 +80,14 @@ static bool is_failing(const struct task_status *status)
     return status->trouble[0] != '\0' && !status->is_advice;
 }
 
-/* Whether one task writes, in one order. One that still migrates has not passed the old version's checkpoint. */
+/* Whether one task writes, in one order. One that still migrates has not passed the old version's checkpoint,
+ * unless its update is postponed. */
 static bool is_single_writer(const struct scheduled_app *app)
 {
+    const struct checkpoint *checkpoint = &app->tasks[0].status.checkpoint;
     return app->layout.writers == 1 && app->profile.division != DIVISION_UNKNOWN &&
            app->profile.division != DIVISION_BY_SHARD &&
-           app->tasks[0].status.checkpoint.text_sum == app->profile.text_sum;
+           (checkpoint->text_sum == app->profile.text_sum || checkpoint->keeps_mismatch);
 }
 
 /* By shard, a checkpoint is that of the slowest shard, even after an orderly stop. */

@@ -1,5 +1,6 @@
 /* Compares a rebuild with the old version's state, before either has written a row of the update. The next
  * runs drain the outputs for which they hold different rows (docs/decisions/0170). */
+#include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/kept.h"
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
@@ -15,13 +16,19 @@ bool check_fail_without_snapshot(struct run *run)
     return true;
 }
 
+static bool shared_state_could_differ(const struct run *run)
+{
+    const struct plan_diff *diff = &run->migration.diff;
+    return diff->rebuilt > 0 &&
+           kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
+}
+
 bool check_find_expiry(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
     struct weir_error error = {0};
     diff->lacks_input = true;
-    if (diff->rebuilt == 0 ||
-        !kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET)) {
+    if (!shared_state_could_differ(run)) {
         return true; /* it makes no difference */
     }
     enum weir_status status = run_check_retained(run, &error);
@@ -39,13 +46,11 @@ bool check_is_due(const struct run *run)
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     bool is_decided = runner->checked_ms == checkpoint->time_ms || checkpoint->mismatched != 0 ||
                       checkpoint->is_checked;
-    const struct plan_diff *diff = &run->migration.diff;
     if (is_decided || checkpoint->snapshot_ms == 0) {
         return false;
     }
     return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
-           (diff->rebuilt > 0 &&
-            kept_shared_differs(diff, &runner->transition.drain, REBUILT_NOT_YET));
+           shared_state_could_differ(run);
 }
 
 struct row_errors check_errors(const struct run *run)
@@ -61,8 +66,12 @@ static enum rebuilt_rows rebuilt_rows_of(const struct run *run)
 {
     const struct row_errors errors = check_errors(run);
     bool has_history = run->runner->news.status.checkpoint.from_ms == FROM_MS_DRAINED;
-    return errors.in_rebuild || errors.before_update || has_history ? REBUILT_OTHER_ROWS
-                                                                    : REBUILT_SAME_ROWS;
+    if (!errors.in_rebuild && !errors.before_update) {
+        return has_history ? REBUILT_OTHER_ROWS : REBUILT_SAME_ROWS;
+    }
+    return has_history || inputs_differ(run->migration.old.plan, run->text.plan)
+               ? REBUILT_OTHER_RECORDS
+               : REBUILT_OTHER_ROWS;
 }
 
 static bool shared_state_differs(const struct run *run)
@@ -96,13 +105,6 @@ bool check_finish(struct run *run)
     return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
 }
 
-static bool found_shared(const struct run *run)
-{
-    const struct plan_diff *diff = &run->migration.diff;
-    return run->runner->news.status.checkpoint.keeps_mismatch && diff->rebuilt > 0 &&
-           kept_shared_differs(diff, &run->runner->transition.drain, REBUILT_NOT_YET);
-}
-
 /* A rebuild from a part of the input could lose records, which consent to repeats does not cover. */
 static bool check_shared(struct run *run)
 {
@@ -111,7 +113,8 @@ static bool check_shared(struct run *run)
     static const char lacks_input[] =
         "it waits because running results or a new output need a shared window to be rebuilt, but input may have expired: return to the old SQL and retry when later windows have closed, or give them their own copy of its query";
     if (run->migration.diff.lacks_input) {
-        return run_wait_is_over(run, lacks_input);
+        run_wait(run, lacks_input);
+        return false;
     }
     run->rebuilds_shared = repeats_are_accepted(run, shares);
     return run->rebuilds_shared;
@@ -121,7 +124,9 @@ bool check_consent(struct run *run)
 {
     static const char reopens[] =
         "an output is added again and could reopen its written windows; or write it to a new stream";
-    return (!found_shared(run) || check_shared(run)) &&
+    bool differs =
+        run->runner->news.status.checkpoint.keeps_mismatch && shared_state_could_differ(run);
+    return (!differs || check_shared(run)) &&
            (repeats_are_ruled_out(run, run->runner->transition.reopening) ||
             repeats_are_accepted(run, reopens));
 }

@@ -203,6 +203,9 @@ static void finish_recovery(struct run *run, int64_t position_ms)
             run->runner->news.status.ahead_version = 0;
         }
         checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
+        if (checkpoint->keeps_mismatch && position_ms != checkpoint->time_ms) {
+            checkpoint->keeps_mismatch = run->runner->has_tried_recovery = false;
+        }
         checkpoint->is_checked &= position_ms == checkpoint->time_ms;
         checkpoint->mismatched = checkpoint->is_checked ? checkpoint->mismatched : 0;
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
@@ -216,7 +219,11 @@ bool migration_continues(struct run *run, int64_t position_ms)
     struct migration *m = &run->migration;
     m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
                         run->runner->transition.drain.outputs == 0;
-    if (position_ms < m->time_ms && m->new_positions < NEW_POSITIONS_MAX) {
+    bool is_postponed =
+        m->is_recovery && !m->is_replay && run->runner->news.status.checkpoint.keeps_mismatch;
+    bool ends_early =
+        is_postponed ? run->course->is_halting : m->new_positions >= NEW_POSITIONS_MAX;
+    if (position_ms < m->time_ms && !ends_early) {
         return true;
     }
     if (m->is_check && !check_finish(run)) {

@@ -95,11 +95,13 @@ bool repeats_are_accepted(struct run *run, const char *cause)
     return false;
 }
 
-bool run_wait_is_over(struct run *run, const char *trouble)
+void run_wait(struct run *run, const char *trouble)
 {
-    run->is_held = !input_may_expire(run);
-    (void)snprintf(run->runner->hold, sizeof(run->runner->hold), "%s", run->is_held ? trouble : "");
-    return !run->is_held;
+    (void)snprintf(run->runner->hold, sizeof(run->runner->hold), "%s", trouble);
+    run->is_held = true;
+    if (input_may_expire(run)) {
+        migration_postpone(run);
+    }
 }
 
 bool run_warning_lasts(bool *flag, uint64_t *until_ms)

@@ -46,6 +46,7 @@ struct rewrite rewrite_plan(struct run *run)
         rewrite_without_history(run);
         m->reads_input = true; /* else a migration would end before it has asked for consent */
     }
+    run->rewritten |= staggers_to_rewrite(run);
     if (run->rewritten == 0 || m->is_dry_run) {
         return (struct rewrite){0};
     }

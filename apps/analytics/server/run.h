@@ -10,6 +10,7 @@
  *     check.c      whether its rebuild holds the same rows
  *     repeats.c    waiting where that could repeat results
  *     rewrite.c    writing results again where some could be lost
+ *     staggers.c   whether a rebuild may shift stagger windows
  *     rerun.c      the errors of an update
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
@@ -87,7 +88,9 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    int64_t checked_ms; /* the position at which check_finish() has chosen no drain */
+    int64_t checked_ms;       /* the position at which check_finish() has chosen no drain */
+    uint32_t shifted_outputs; /* as in struct course ... */
+    int64_t shifted_ms;       /* ... at this position */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */
@@ -228,6 +231,9 @@ bool targets_to_skip(struct run *run, uint32_t *out);
 bool migration_plan(struct run *run, struct position *position);
 /* In its place, for a checkpoint of the same text: a rollback may have given the outputs new marks. */
 bool migration_plan_same_text(struct run *run);
+/* With checkpoint.keeps_mismatch: lets the old version catch up with its input, if it can. The update is then
+ * checked again. */
+void migration_postpone(struct run *run);
 /* From migration.old to the run's text, at this position. */
 struct handover_update migration_update(const struct run *run, int64_t time_ms);
 /* Before the first record. False: the run must end, because it needs no input or has run.error. */
@@ -274,6 +280,12 @@ NODISCARD bool rewrite_shared(struct run *run);
 /* Of a writer, after all other plans for the run. */
 struct rewrite rewrite_plan(struct run *run);
 
+/* Before the first record: starts course.shifts if it is needed. */
+void staggers_watch(struct run *run);
+void staggers_end_run(struct run *run);
+/* Bits of the outputs for which an earlier run without the snapshot has found a possible shift. */
+uint32_t staggers_to_rewrite(const struct run *run);
+
 /* Before a step that could write results again. True sets task_status.may_repeat, or
  * run.has_quiet_outputs. False: the run must end, with run.is_held. */
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
@@ -283,8 +295,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
-/* For a wait that no consent ends. True: unread records could expire. False: as repeats_allowed(). */
-NODISCARD bool run_wait_is_over(struct run *run, const char *trouble);
+/* For a wait that no consent ends. The run must end, with run.is_held. */
+void run_wait(struct run *run, const char *trouble);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

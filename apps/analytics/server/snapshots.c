@@ -123,6 +123,12 @@ bool run_restore(struct run *run)
                      : "drained windows must be refilled for lack of a snapshot")) {
         return false;
     }
+    if (staggers_to_rewrite(run) != 0 &&
+        !repeats_are_accepted(
+            run, "stagger windows could begin at other records for lack of a snapshot")) {
+        return false;
+    }
+    staggers_watch(run);
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =
         has_snapshot || run->rewritten != 0 ||

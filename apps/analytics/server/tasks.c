@@ -473,6 +473,7 @@ static void process(struct run *run)
     if (live_run(&options, &run->counts, &error) != WEIR_OK) {
         run->error = error;
     }
+    staggers_end_run(run);
     publish_counts(run);
 }
 

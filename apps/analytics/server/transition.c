@@ -269,6 +269,21 @@ static void begin_recovery(struct run *run, int64_t position_ms)
     run->runner->quiet_outputs = 0; /* it may write rows and then fail */
 }
 
+/* A drain fixes the position, and several tasks must all change at the same one. The schedule must have the flag
+ * and the limit first, to know how far a crash may have left rows. */
+void migration_postpone(struct run *run)
+{
+    const struct task_view *view = &run->runner->view;
+    struct task_status *status = &run->runner->news.status;
+    if (layout_tasks(&view->app.layout) > 1 || status->checkpoint.is_checked) {
+        return;
+    }
+    status->wanted_ms = view->now_ms;
+    if (view->stored.keeps_mismatch && view->app.limit_ms > view->now_ms - MS_MINUTE) {
+        begin_recovery(run, view->app.limit_ms < view->now_ms ? view->app.limit_ms : view->now_ms);
+    }
+}
+
 /* An updater keeps the marks of a checked output if it is of release 1.0, or for an added input. They would
  * hide rows of the rewind. */
 static void cancel_drain(struct run *run)

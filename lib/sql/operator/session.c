@@ -1,6 +1,7 @@
 /* Windows that each key opens for itself, with its first row. A stagger window has a fixed length; a
  * session is extended by each row. */
 #include "lib/sql/operator/aggregation.h"
+#include "lib/sql/operator/pauses.h"
 #include "lib/sql/operator/standard.h"
 
 struct sessions {
@@ -15,6 +16,7 @@ struct sessions {
     int64_t first_end;   /* of the first timer */
     bool was_overdue;    /* it has closed a window that its predecessor holds */
     int64_t last_row_ms; /* only with op.skips_held_rows */
+    struct pauses pauses;
 };
 
 /* For the present group. */
@@ -173,8 +175,14 @@ static void close_due(struct op *op, int64_t now, int64_t latest)
     aggregation_flush(g);
 }
 
+struct pauses *stagger_pauses(struct op *op)
+{
+    return &CONTAINER_OF(op, struct sessions, op)->pauses;
+}
+
 static void sessions_time(struct op *op, int64_t now)
 {
+    stagger_pauses(op)->clock_ms = now;
     if (sessions_next(op) <= now) {
         close_due(op, now, TIME_NEVER);
     }
@@ -201,6 +209,9 @@ static void add_row(struct sessions *s, size_t row, int64_t time)
     struct aggregation *g = &s->aggregation;
     int64_t end = time + s->length_ms, now = operator_clock(&s->op, time);
     aggregation_key(g, map_key(&s->groups), row);
+    if (s->pauses.is_active) {
+        pauses_add_row(&s->pauses, encoded(&s->groups.key), now, s->length_ms);
+    }
     const struct window_start held = find_start(s->op.predecessor, encoded(&s->groups.key));
     int64_t open_from = time_earlier(held.time, s->op.predecessor_ms);
     if (s->op.predecessor && s->op.skips_closed_rows && now < open_from) {
@@ -316,6 +327,7 @@ static void sessions_describe(struct op *op, struct lineage *l)
 
 static void sessions_release(struct op *op)
 {
+    pauses_release(stagger_pauses(op));
     aggregation_release(&CONTAINER_OF(op, struct sessions, op)->aggregation);
 }
 

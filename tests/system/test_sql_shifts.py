@@ -1,0 +1,72 @@
+"""Rebuilds that close stagger windows or sessions at other times. Each retained record of key 1 is counted."""
+import pytest
+import test_sql_expired
+from test_sql_closed import lose_snapshots
+from test_sql_expired import SHARED_MINUTES, with_copy
+from test_sql_mismatches import OVER_SESSIONS, SHARED_TOTALS, STAGGERED, consent, drains, expect_wait, restart_later
+from test_sql_rewrites import THROUGH_TABLE, await_wait, lose_snapshot
+from test_sql_update_errors import replace
+from test_sql_update_inputs import END, LENIENT, STRICT, WATERMARKED, Application, output, row
+
+pytestmark, aged = test_sql_expired.pytestmark, test_sql_expired.aged
+
+OVER_STAGGER = with_copy(SHARED_MINUTES.replace("'5'", "'1'"), STAGGERED % "v")
+CHAINED = WATERMARKED + THROUGH_TABLE % OVER_STAGGER
+CHANGED = CHAINED.replace("SUM(n)", "SUM(ABS(n))")
+ALONE = WATERMARKED + output("s", STAGGERED % "v")
+
+
+@pytest.fixture
+def shifted(aged):
+    """The old window has ended in the first minute, and a rebuild's ends in the second."""
+    app = aged(CHAINED, row(35, v=0))
+    app.put(row(45), row(80, k=2))
+    return app
+
+
+def test_a_changed_window_over_a_closed_stagger_window_is_drained(shifted):
+    replace(shifted.cluster, CHANGED, "--accept-loss")
+    shifted.put(row(200, v=4), *END)
+    assert shifted.sums() == [1, 4] and drains(shifted)
+
+
+def test_totals_behind_such_a_window_need_their_own_copy(shifted):
+    expect_wait(shifted, CHAINED + output("p", SHARED_TOTALS), "their own copy")
+    shifted.update(CHAINED + output("p", with_copy(SHARED_TOTALS, OVER_STAGGER)), row(200, v=4), *END)
+    assert (shifted.sums(), shifted.sums("p")[-1], shifted.trouble()) == ([1, 4], 5, "")
+
+
+@pytest.mark.parametrize("event", ["changed", "added", "lost"])
+def test_a_pause_of_the_key_ends_the_doubt(shifted, monkeypatch, event):
+    restart_later(shifted.cluster, monkeypatch, "+91m")
+    shifted.put(row(305, v=2), row(335, k=2))
+    if event == "lost":
+        lose_snapshot(shifted)
+    else:
+        replace(shifted.cluster, CHANGED if event == "changed" else CHAINED + output("p", SHARED_TOTALS), "--accept-loss")
+    shifted.put(row(336, v=4), *END)
+    assert (shifted.sums(), shifted.sums("p")[-1:], shifted.trouble()) == ([1, 6], [7] if event == "added" else [], "")
+
+
+@pytest.mark.parametrize("last", [ALONE, ALONE.replace("SUM(v)", "SUM(ABS(v))"), ALONE + LENIENT], ids=["same", "changed", "added"])
+def test_a_lost_snapshot_loses_no_record_of_a_stagger_window(aged, last):
+    """The snapshot had the record of second 22, whose window a rebuild closes."""
+    app = aged(ALONE, row(0, v=0))
+    app.put(row(10), row(22, v=2), row(38, k=2))
+    lose_snapshots(app.cluster)
+    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=last)
+    app.cluster.local("start", "analyst-1")
+    await_wait(app)
+    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-loss", "--accept-repeats", stdin=last)
+    app.put(row(40, v=4), *END)
+    assert app.sums() == [1, 3, 4] and "both versions" in app.trouble()
+
+
+def test_totals_behind_a_window_count_a_session_that_a_rejected_record_moves(own_cluster):
+    sql = WATERMARKED + THROUGH_TABLE % (OVER_SESSIONS % "v")
+    app = Application(own_cluster, sql + STRICT, row(10, k=2), row(45), row(55, v=0, w="bad"), row(80, k=2))
+    new = sql + LENIENT + output("p", SHARED_TOTALS)
+    expect_wait(app, new, "shared window")
+    consent(app, new)
+    app.put(row(200, v=4), *END)
+    assert app.sums("p")[-1] == 5
