@@ -3,10 +3,10 @@ import pytest
 import test_sql_expired
 from test_sql_closed import lose_snapshots
 from test_sql_expired import SHARED_MINUTES, with_copy
-from test_sql_mismatches import OVER_SESSIONS, SHARED_TOTALS, STAGGERED, consent, drains, expect_wait, restart_later
+from test_sql_mismatches import OVER_SESSIONS, SHARED_TOTALS, STAGGERED, consent, drains, expect_wait, expire_input, restart_later
 from test_sql_rewrites import THROUGH_TABLE, await_wait, lose_snapshot
 from test_sql_update_errors import replace
-from test_sql_update_inputs import END, LENIENT, STRICT, WATERMARKED, Application, output, row
+from test_sql_update_inputs import END, LENIENT, MINUTES, STRICT, TABLE, WATERMARKED, Application, output, row
 
 pytestmark, aged = test_sql_expired.pytestmark, test_sql_expired.aged
 
@@ -70,3 +70,35 @@ def test_totals_behind_a_window_count_a_session_that_a_rejected_record_moves(own
     consent(app, new)
     app.put(row(200, v=4), *END)
     assert app.sums("p")[-1] == 5
+
+
+def test_a_drain_is_not_replayed_once_later_records_have_expired(own_cluster, monkeypatch):
+    app = Application(own_cluster, WATERMARKED + output("s", MINUTES % "v"), row(0, k=7))
+    app.update(ALONE, row(100, v=0))
+    expire_input(own_cluster, monkeypatch)
+    app.put(row(110), row(122, v=2), row(138, k=2))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, ALONE)
+    app.put(row(140, v=4), *END)
+    assert app.sums() == [1, 3, 4]
+
+
+def test_the_drain_of_another_output_is_replayed(own_cluster):
+    app = Application(own_cluster, ALONE + output("p", MINUTES % "v"), row(0), row(30, v=2), row(38, k=2))
+    app.update(ALONE + output("p", STAGGERED.replace("'20'", "'7'") % "v"), row(39, k=2))
+    lose_snapshot(app)
+    app.put(row(40, v=4), *END)
+    assert (app.sums(), app.trouble()) == ([1, 6], "")
+
+
+def test_silence_before_the_first_reread_record_is_a_pause(own_cluster, monkeypatch):
+    app = Application(own_cluster, TABLE + output("s", STAGGERED.replace("'20' SECOND", "'10' MINUTE") % "v"), row(0, k=7))
+    own_cluster.run("weirctl", "stream", "retention", "f", "168h")
+    restart_later(own_cluster, monkeypatch, "+30h")
+    app.put(row(1, v=2))
+    lose_snapshot(app)
+    app.put(row(2, v=4))
+    restart_later(own_cluster, monkeypatch, "+31h")
+    app.put(*END)
+    assert (app.sums(), app.trouble()) == ([6], "")

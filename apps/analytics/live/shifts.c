@@ -13,17 +13,6 @@ static bool is_watched(struct op *op)
     return shape_is_stagger(op) && stagger_pauses(op)->is_active;
 }
 
-void shifts_watch(struct shifts *s, struct plan *plan, int64_t from_ms, uint64_t emptied)
-{
-    *s = (struct shifts){.plan = plan, .from_ms = from_ms};
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        struct op *op = plan->operators[i];
-        if (shape_is_stagger(op) && !(emptied & past_drain_bit(plan, op))) {
-            pauses_start(stagger_pauses(op));
-        }
-    }
-}
-
 /* What lies between the inputs and a window. */
 struct upstream {
     int64_t delay_ms;     /* for which it may hold a row */
@@ -47,6 +36,19 @@ static struct upstream upstream_of(const struct plan *plan, const struct op *win
     return found;
 }
 
+void shifts_watch(struct shifts *s, struct plan *plan, int64_t from_ms, uint64_t emptied)
+{
+    *s = (struct shifts){.plan = plan, .from_ms = from_ms};
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i];
+        if (shape_is_stagger(op) && !(emptied & past_drain_bit(plan, op))) {
+            pauses_start(stagger_pauses(op),
+                         op->own_time ? TIME_NEVER
+                                      : from_ms + upstream_of(plan, op, from_ms).delay_ms);
+        }
+    }
+}
+
 bool shifts_are_complete(struct shifts *s, int64_t time_ms)
 {
     if (s->plan && s->complete_ms == 0) {
@@ -59,14 +61,13 @@ void shifts_mark_complete(struct shifts *s)
 {
     for (size_t i = 0; i < s->plan->operator_count; i++) {
         struct op *op = s->plan->operators[i];
-        if (!is_watched(op)) {
+        if (!is_watched(op) || !op->own_time) {
             continue;
         }
         const struct upstream upstream = upstream_of(s->plan, op, s->complete_ms);
         struct pauses *pauses = stagger_pauses(op);
-        int64_t latest = upstream.watermark ? watermark_latest(upstream.watermark) : INT64_MIN;
-        pauses->complete_ms = op->own_time ? latest : s->complete_ms + upstream.delay_ms;
-        pauses->margin_ms = op->own_time ? upstream.delay_ms + 1 : 0;
+        pauses->complete_ms = upstream.watermark ? watermark_latest(upstream.watermark) : INT64_MIN;
+        pauses->margin_ms = upstream.delay_ms + 1;
     }
     s->complete_ms = TIME_NEVER;
 }

@@ -9,10 +9,11 @@
 struct shifts {
     struct plan *plan;
     int64_t from_ms;
-    int64_t complete_ms; /* 0: no record was read yet. TIME_NEVER: the windows know it */
+    int64_t
+        complete_ms; /* 0: no record was read yet. TIME_NEVER: the windows in event time know it */
 };
 
-/* Before the first record. Records from before `from_ms`, or before the first one, may have placed the former
+/* Before the first record. Records from before `from_ms` may have placed the former
  * windows. `emptied`: the past_drain_bit() of those for which that does not matter. */
 void shifts_watch(struct shifts *s, struct plan *plan, int64_t from_ms, uint64_t emptied);
 /* Before each record. True: settle the task at this time, and call shifts_mark_complete(). */

@@ -411,6 +411,21 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     return status;
 }
 
+int64_t forecast_retained_from(const struct preparation *p)
+{
+    struct preparation later = *p;
+    later.now_ms += CLOCK_MARGIN_MS;
+    struct outlook o = {.p = &later, .diff = &(struct plan_diff){.before.plan = p->plan}};
+    int64_t from_ms = fetch_inputs(&o, &(struct weir_error){0}) == WEIR_OK ? 0 : TIME_NEVER;
+    for (const struct retained *r = o.inputs; r < o.inputs + p->plan->input_count; r++) {
+        bool is_new = r->stream && (int64_t)r->stream->created_ms > p->old->since_ms;
+        int64_t own_ms = r->from_ms == 0 && is_new ? (int64_t)r->stream->created_ms : r->from_ms;
+        from_ms = own_ms > from_ms ? own_ms : from_ms;
+        weir_stream_free(r->stream);
+    }
+    return from_ms;
+}
+
 int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
                               struct position stored)
 {

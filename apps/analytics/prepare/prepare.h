@@ -87,6 +87,8 @@ bool definition_find_keys(const struct definition_body *body, struct plan *plan,
 /* Whether the inputs of p->plan still have every record that p->old has read.
  * INVALID: one may not, or workers of an earlier release run; the error says which. */
 enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error);
+/* Those inputs have all records since this time. 0: none is missing; TIME_NEVER: it is not known. */
+int64_t forecast_retained_from(const struct preparation *p);
 
 /* Creates the stream whose leases workers take, unless it exists or the caller may not. */
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

@@ -71,17 +71,28 @@ static void set_writers(struct profile *profile, uint32_t writers)
     }
 }
 
-enum weir_status run_check_retained(const struct run *run, struct weir_error *error)
+static struct preparation preparation_now(const struct run *run)
 {
     const struct runner *runner = run->runner;
-    const struct preparation p = {
+    return (struct preparation){
         .client = runner->client,
         .timeout_ms = RUN_CALL_MS,
         .plan = run->text.plan,
         .old = &run->text.body,
         .now_ms = (int64_t)max_u64((uint64_t)runner->view.now_ms,
                                    (uint64_t)worker_time_ms(runner->task->server->process))};
+}
+
+enum weir_status run_check_retained(const struct run *run, struct weir_error *error)
+{
+    const struct preparation p = preparation_now(run);
     return definition_check_retained(&p, error);
+}
+
+int64_t run_retained_from(const struct run *run)
+{
+    const struct preparation p = preparation_now(run);
+    return forecast_retained_from(&p);
 }
 
 enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error)

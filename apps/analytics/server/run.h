@@ -197,6 +197,7 @@ void tenancy_end(struct run *run);
 enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error);
 /* As definition_check_retained(), now. */
 enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
+int64_t run_retained_from(const struct run *run); /* as forecast_retained_from() */
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
@@ -280,8 +281,9 @@ NODISCARD bool rewrite_shared(struct run *run);
 /* Of a writer, after all other plans for the run. */
 struct rewrite rewrite_plan(struct run *run);
 
-/* Before the first record: starts course.shifts if it is needed. */
-void staggers_watch(struct run *run);
+/* Before the first record: starts course.shifts if it is needed. False: the run must end, since
+ * its replay would not be exact. */
+NODISCARD bool staggers_watch(struct run *run);
 void staggers_end_run(struct run *run);
 /* Bits of the outputs for which an earlier run without the snapshot has found a possible shift. */
 uint32_t staggers_to_rewrite(const struct run *run);

@@ -128,13 +128,12 @@ bool run_restore(struct run *run)
             run, "stagger windows could begin at other records for lack of a snapshot")) {
         return false;
     }
-    staggers_watch(run);
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =
         has_snapshot || run->rewritten != 0 ||
         task_needs_snapshots(run->text.plan, run->runner->task->server->snapshot_ms);
     run->backlog_ms = course_start(run->course);
-    return true;
+    return staggers_watch(run);
 }
 
 /* A task that stops may not run again before its input expires. And a new version takes over the

@@ -33,35 +33,71 @@ static bool has_lost_snapshot(const struct run *run)
            snapshot_ref_decode(checkpoint->snapshot).generation != 0;
 }
 
-void staggers_watch(struct run *run)
+/* Whether an update has rebuilt the output of a stagger window, other than those with a bit in `emptied`. */
+static bool was_rebuilt(const struct app_text *text, uint64_t emptied)
+{
+    struct plan *plan = text->plan;
+    uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
+    bool found = false;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        if (handover_generation(text->body.handover.generations, i) != 0) {
+            shape_mark_feeders(plan, &plan->outputs[i], 1, feeds);
+        }
+    }
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        const struct op *op = plan->operators[i];
+        found |= feeds[i] != 0 && shape_is_stagger(op) && !(emptied & past_drain_bit(plan, op));
+    }
+    return found;
+}
+
+/* The next run then lacks that history, and rewrites. */
+static void cancel_replay(struct runner *runner)
+{
+    runner->news.status.checkpoint.drains = (struct past_drains){0};
+    runner->has_tried_recovery = false;
+}
+
+bool staggers_watch(struct run *run)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct migration *m = &run->migration;
-    if (!has_stagger_window(run->text.plan) || !(m->has_snapshot || has_lost_snapshot(run))) {
-        return;
+    const struct app_text *former = m->has_snapshot ? &m->old : &run->text;
+    if (!has_stagger_window(run->text.plan) ||
+        !(m->has_snapshot || (has_lost_snapshot(run) && run->rewritten == 0))) {
+        return true;
     }
-    /* An earlier rebuild may have read no further back than this, however much this one reads. */
-    const int64_t reach_ms =
-        (m->has_snapshot ? m->time_ms : run->course->options.resume_ms) - REACH_OF_ROWS_MS;
-    const int64_t rewound_ms =
-        handover_rewound_until(m->has_snapshot ? &m->old.body.handover : &run->text.body.handover);
+    const int64_t until_ms = m->has_snapshot ? m->time_ms : run->course->options.resume_ms;
+    int64_t from_ms = run_retained_from(run);
+    if (m->is_replay && from_ms > until_ms) {
+        cancel_replay(run->runner);
+        return false;
+    }
     uint64_t emptied = 0;
     for (size_t i = 0; m->is_replay && i < PAST_DRAINS_MAX; i++) {
         emptied |= checkpoint->drains.items[i].empties;
     }
-    if ((m->has_snapshot || run->rewritten == 0) &&
-        (rewound_ms != 0 || has_read_before(run, reach_ms) ||
-         run_check_retained(run, &(struct weir_error){0}) != WEIR_OK)) {
-        shifts_watch(&run->course->shifts, run->text.plan,
-                     rewound_ms > reach_ms ? rewound_ms : reach_ms, emptied);
+    const int64_t rewound_ms = handover_rewound_until(&former->body.handover);
+    if (rewound_ms > from_ms && (!m->is_replay || was_rebuilt(former, emptied))) {
+        from_ms = rewound_ms;
     }
+    /* An earlier rebuild may have read no further back than this, however much this one reads. */
+    const int64_t reach_ms = until_ms - REACH_OF_ROWS_MS;
+    if (reach_ms > from_ms && has_read_before(run, reach_ms)) {
+        from_ms = reach_ms;
+    }
+    if (from_ms != 0) {
+        shifts_watch(&run->course->shifts, run->text.plan, from_ms < until_ms ? from_ms : until_ms,
+                     emptied);
+    }
+    return true;
 }
 
 void staggers_end_run(struct run *run)
 {
     struct runner *runner = run->runner;
     if (run->counts.shifted_outputs != 0 && run->migration.is_replay) {
-        runner->news.status.checkpoint.drains = (struct past_drains){0}; /* no replay is exact */
+        cancel_replay(runner);
     }
     if (run->counts.shifted_outputs != 0) {
         runner->shifted_outputs = run->counts.shifted_outputs;

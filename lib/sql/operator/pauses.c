@@ -7,10 +7,10 @@
 
 enum { PAUSES_KEYS_MAX = 1 << 20 };
 
-void pauses_start(struct pauses *p)
+void pauses_start(struct pauses *p, int64_t complete_ms)
 {
     *p = (struct pauses){.is_active = true,
-                         .complete_ms = TIME_NEVER,
+                         .complete_ms = complete_ms,
                          .clock_ms = INT64_MIN,
                          .shifted_until_ms = INT64_MIN};
 }

@@ -23,7 +23,7 @@ struct pauses {
     size_t capacity;
 };
 
-void pauses_start(struct pauses *p);
+void pauses_start(struct pauses *p, int64_t complete_ms);
 /* With too many keys, or out of memory, none counts as paused. */
 void pauses_add_row(struct pauses *p, struct bytes key, int64_t time_ms, int64_t length_ms);
 void pauses_release(struct pauses *p); /* zeroes it */

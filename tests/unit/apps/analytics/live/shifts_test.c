@@ -85,7 +85,7 @@ static uint32_t run_from(const char *sql, const struct input_records *in, size_t
     assert_true(course_init(&course, &options));
     assert_int_equal(course_add(&course, 0), 0);
     if (watches) {
-        shifts_watch(&course.shifts, plan, 0, 0);
+        shifts_watch(&course.shifts, plan, in->arrivals_ms[first], 0);
     }
     for (size_t i = first; i < RECORDS && !course.is_short; i++) {
         struct task_record record = {.time_ms = in->arrivals_ms[i],
