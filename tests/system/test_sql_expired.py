@@ -152,11 +152,40 @@ def test_the_old_version_continues_before_unread_records_expire(aged, monkeypatc
     restart_later(app.cluster, monkeypatch, "+125m")
     wait_for("the old version", 60, lambda: checkpointed(app.cluster) == app.records)
     assert app.sums() == [1, 6]
-    if not has_paused:
-        await_wait(app)
+    await_wait(app)
+    if has_paused:
+        replace(app.cluster, sql, "--accept-loss")
+        replace(app.cluster, sql + output("p", SHARED_TOTALS))
+    else:
         replace(app.cluster, sql + output("p", with_copy(SHARED_TOTALS, STAGGER_SECONDS)))
     app.put(row(300, v=8), *END)
     assert (app.sums(), app.sums("p")[-1], app.trouble()) == ([1, 6, 8], 15, "")
+
+
+def test_an_old_version_that_cannot_continue_says_why(aged, monkeypatch):
+    sql = WATERMARKED + THROUGH_TABLE % STAGGER_SECONDS
+    app = aged(sql + LENIENT, row(0, v=0))
+    app.put(row(10), row(22, v=2), row(38, k=2))
+    expect_wait(app, sql + output("p", SHARED_TOTALS), "input may have expired")
+    app.cluster.run("weirctl", "stream", "delete", "u")
+    restart_later(app.cluster, monkeypatch, "+125m")
+    wait_for("the cause", 30, lambda: "the old version fails" in app.trouble())
+    app.cluster.create("u", 1)
+    wait_for("the old version", 30, lambda: "their own copy" in app.trouble())
+
+
+def test_a_rewind_after_a_failed_drain_is_checked_before_it_writes(aged):
+    sql = WATERMARKED + THROUGH_TABLE.replace("FROM z", "FROM z WHERE n > 99") % STAGGER_SECONDS
+    app = aged(sql + output("u", SESSIONS % "v") + output("p", SESSIONS % "-v" + " HAVING k = 99"), row(0, v=0))
+    app.put(row(10), row(22, v=2), row(38, k=2))
+    for name in "qr":
+        app.cluster.create(name, 1)
+    app.cluster.run("weirctl", "stream", "delete", "u")
+    sql += output("u", "SELECT k, n FROM z").replace("'u'", "'q'") + output("r", SHARED_MINUTES) + output("p", MINUTES.replace("MINUTE", "SECOND") % "v")
+    expect_wait(app, sql, "the old version fails", "--accept-loss")
+    app.cluster.create("u", 1)
+    app.put(row(40, v=4), *END)
+    assert (app.sums("u"), app.sums("q"), app.trouble()) == ([3], [4], "")
 
 
 def test_a_stagger_window_that_returns_needs_consent(aged):

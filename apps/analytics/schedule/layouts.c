@@ -190,7 +190,7 @@ static bool switch_layout(struct scheduled_app *app)
                                  : last;
         if (app->next.version != app->layout.version) {
             status->checkpoint.mismatched = 0;
-            status->checkpoint.is_checked = false;
+            status->checkpoint.is_checked = status->checkpoint.is_postponed = false;
             status->checkpoint.keeps_mismatch &=
                 status->checkpoint.text_sum == app->profile.text_sum;
         }

@@ -87,7 +87,7 @@ static bool is_single_writer(const struct scheduled_app *app)
     const struct checkpoint *checkpoint = &app->tasks[0].status.checkpoint;
     return app->layout.writers == 1 && app->profile.division != DIVISION_UNKNOWN &&
            app->profile.division != DIVISION_BY_SHARD &&
-           (checkpoint->text_sum == app->profile.text_sum || checkpoint->keeps_mismatch);
+           (checkpoint->text_sum == app->profile.text_sum || checkpoint->is_postponed);
 }
 
 /* By shard, a checkpoint is that of the slowest shard, even after an orderly stop. */

@@ -99,6 +99,7 @@ struct checkpoint {
         is_undrained; /* FROM_MS_DRAINED only says that a rebuild would differ; no window was emptied */
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
+    bool is_postponed;   /* the old version runs on, so only a further update ends the wait */
 };
 
 static inline bool checkpoint_follows_drain(const struct checkpoint *checkpoint)

@@ -53,6 +53,13 @@ bool check_is_due(const struct run *run)
            shared_state_could_differ(run);
 }
 
+bool check_is_due_again(const struct run *run)
+{
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    return checkpoint->snapshot_ms != 0 && !checkpoint->keeps_mismatch &&
+           run->runner->rechecked_ms != checkpoint->time_ms && shared_state_could_differ(run);
+}
+
 struct row_errors check_errors(const struct run *run)
 {
     const struct task_status *status = &run->runner->news.status;
@@ -90,6 +97,11 @@ bool check_finish(struct run *run)
     if (!migration_is_sound(run)) {
         return false;
     }
+    checkpoint->keeps_mismatch = shared_state_differs(run);
+    if (run->migration.is_second_check) {
+        runner->rechecked_ms = checkpoint->time_ms;
+        return false;
+    }
     for (size_t i = 0; i < plan->output_count; i++) {
         if (drained >> i & 1) {
             trace(
@@ -99,7 +111,6 @@ bool check_finish(struct run *run)
         }
     }
     checkpoint->mismatched = (uint16_t)drained;
-    checkpoint->keeps_mismatch = shared_state_differs(run);
     runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
     runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
     return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
@@ -110,10 +121,8 @@ static bool check_shared(struct run *run)
 {
     static const char shares[] =
         "running results or a new output need a shared window to be rebuilt; or return to the old SQL, and retry when later windows have closed";
-    static const char lacks_input[] =
-        "it waits because running results or a new output need a shared window to be rebuilt, but input may have expired: return to the old SQL and retry when later windows have closed, or give them their own copy of its query";
-    if (run->migration.diff.lacks_input) {
-        run_wait(run, lacks_input);
+    if (run->migration.diff.lacks_input || run->runner->news.status.checkpoint.is_postponed) {
+        run_wait_for_other_sql(run);
         return false;
     }
     run->rebuilds_shared = repeats_are_accepted(run, shares);
@@ -124,8 +133,10 @@ bool check_consent(struct run *run)
 {
     static const char reopens[] =
         "an output is added again and could reopen its written windows; or write it to a new stream";
-    bool differs =
-        run->runner->news.status.checkpoint.keeps_mismatch && shared_state_could_differ(run);
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    bool differs = checkpoint->is_postponed
+                       ? run->migration.old.plan != NULL
+                       : checkpoint->keeps_mismatch && shared_state_could_differ(run);
     return (!differs || check_shared(run)) &&
            (repeats_are_ruled_out(run, run->runner->transition.reopening) ||
             repeats_are_accepted(run, reopens));

@@ -203,8 +203,8 @@ static void finish_recovery(struct run *run, int64_t position_ms)
             run->runner->news.status.ahead_version = 0;
         }
         checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
-        if (checkpoint->keeps_mismatch && position_ms != checkpoint->time_ms) {
-            checkpoint->keeps_mismatch = run->runner->has_tried_recovery = false;
+        if (checkpoint->is_postponed) {
+            run->runner->old_trouble[0] = '\0';
         }
         checkpoint->is_checked &= position_ms == checkpoint->time_ms;
         checkpoint->mismatched = checkpoint->is_checked ? checkpoint->mismatched : 0;
@@ -220,7 +220,7 @@ bool migration_continues(struct run *run, int64_t position_ms)
     m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
                         run->runner->transition.drain.outputs == 0;
     bool is_postponed =
-        m->is_recovery && !m->is_replay && run->runner->news.status.checkpoint.keeps_mismatch;
+        m->is_recovery && !m->is_replay && run->runner->news.status.checkpoint.is_postponed;
     bool ends_early =
         is_postponed ? run->course->is_halting : m->new_positions >= NEW_POSITIONS_MAX;
     if (position_ms < m->time_ms && !ends_early) {

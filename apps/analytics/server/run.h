@@ -89,6 +89,7 @@ struct runner {
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
     int64_t checked_ms;       /* the position at which check_finish() has chosen no drain */
+    int64_t rechecked_ms;     /* that of the last second check */
     uint32_t shifted_outputs; /* as in struct course ... */
     int64_t shifted_ms;       /* ... at this position */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
@@ -123,6 +124,7 @@ struct migration {
     bool is_replay;    /* of the drain at `time_ms`, also in place of a recovery */
     bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
     bool is_check;     /* it ends with check_finish() */
+    bool is_second_check;     /* see check_is_due_again() */
     unsigned new_positions;   /* of a recovery, since it first put a row that was not stored yet */
     uint32_t optional_inputs; /* of a recovery, as in live_options */
     uint32_t returning;       /* as in handover_update */
@@ -232,8 +234,7 @@ bool targets_to_skip(struct run *run, uint32_t *out);
 bool migration_plan(struct run *run, struct position *position);
 /* In its place, for a checkpoint of the same text: a rollback may have given the outputs new marks. */
 bool migration_plan_same_text(struct run *run);
-/* With checkpoint.keeps_mismatch: lets the old version catch up with its input, if it can. The update is then
- * checked again. */
+/* Lets the old version catch up with its input, if it can, and sets checkpoint.is_postponed. */
 void migration_postpone(struct run *run);
 /* From migration.old to the run's text, at this position. */
 struct handover_update migration_update(const struct run *run, int64_t time_ms);
@@ -261,6 +262,8 @@ bool check_fail_without_snapshot(struct run *run);
 NODISCARD bool check_find_expiry(struct run *run);
 /* Whether the migration must end with check_finish() before it writes a row. */
 bool check_is_due(const struct run *run);
+/* The same after a drain was cancelled, for the shared state that it would have emptied. */
+bool check_is_due_again(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
@@ -297,8 +300,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
-/* For a wait that no consent ends. The run must end, with run.is_held. */
-void run_wait(struct run *run, const char *trouble);
+/* For a shared window that no consent rebuilds. The run must end, with run.is_held. */
+void run_wait_for_other_sql(struct run *run);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

@@ -332,6 +332,7 @@ static bool on_position(void *context, int64_t time_ms)
         checkpoint->snapshot_ms = 0;
         checkpoint->drains = (struct past_drains){0};
         checkpoint->mismatched = checkpoint->spared = 0;
+        checkpoint->is_postponed = false;
     }
     checkpoint->text_sum = run->text.sum;
     checkpoint->time_ms = time_ms;

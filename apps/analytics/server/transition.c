@@ -279,7 +279,8 @@ void migration_postpone(struct run *run)
         return;
     }
     status->wanted_ms = view->now_ms;
-    if (view->stored.keeps_mismatch && view->app.limit_ms > view->now_ms - MS_MINUTE) {
+    status->checkpoint.is_postponed = true;
+    if (view->stored.is_postponed && view->app.limit_ms > view->now_ms - MS_MINUTE) {
         begin_recovery(run, view->app.limit_ms < view->now_ms ? view->app.limit_ms : view->now_ms);
     }
 }
@@ -359,6 +360,9 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
         return false;
     }
     const uint32_t drained = transition->drain.outputs;
+    if (!m->is_check && drained != planned.drain.outputs && check_is_due_again(run)) {
+        m->is_check = m->is_dry_run = m->is_second_check = true;
+    }
     m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
                       (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check ||
                        run->rebuilds_shared);
