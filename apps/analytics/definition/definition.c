@@ -51,6 +51,9 @@ void definition_write(const struct definition_body *body, struct json *out)
     if (body->repeats_version > 0) {
         json_number(out, "repeats_version", body->repeats_version);
     }
+    if (body->lossless_ms != 0) {
+        json_signed(out, "lossless_ms", body->lossless_ms);
+    }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
     }
@@ -189,6 +192,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         {.name = "revision", .number = &revision},
         {.name = "loss_version", .number = &loss_version},
         {.name = "repeats_version", .number = &repeats_version},
+        {.name = "lossless_ms", .number = &out->lossless_ms},
         {.name = "reread_ms", .number = &out->handover.reread_ms},
         {.name = "state_from_ms", .number = &out->handover.state_from_ms},
         {.name = "mixed_ms", .number = &out->handover.mixed_ms},

@@ -73,6 +73,7 @@ struct definition_body {
     uint32_t revision;
     uint32_t loss_version;    /* the last one that has lost state since it began; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
+    int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
     struct handover handover;
     struct parallelism parallelism;
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */

@@ -187,6 +187,12 @@ static bool is_lost(const struct outlook *o, const struct op_diff *old)
     return lacks_input;
 }
 
+static bool is_lost_in_update(const struct outlook *o, const struct op_diff *old)
+{
+    return !old->op->kind->takes_any_order && !op_diff_continues(old) && !old->op->table &&
+           is_lost(o, old);
+}
+
 static void add_fate(const struct outlook *o, struct forecast *out, enum fate fate,
                      const struct op *op)
 {
@@ -283,8 +289,7 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     const struct diff_side *before = &o->diff->before, *after = &o->diff->after;
     for (size_t i = 0; i < before->plan->operator_count; i++) {
         const struct op_diff *old = &before->operators[i];
-        if (!old->op->kind->takes_any_order && !op_diff_continues(old) && !old->op->table &&
-            is_lost(o, old)) {
+        if (is_lost_in_update(o, old)) {
             add_fate(o, out, FATE_LOST, old->op);
             out->lost++;
         }
@@ -406,6 +411,26 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         *error = (struct weir_error){.status = status, .text = "out of memory"};
     }
     for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        weir_stream_free(o.inputs[i].stream);
+    }
+    return status;
+}
+
+enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
+                               const struct definition_report *at, bool *out_loses,
+                               struct weir_error *error)
+{
+    const struct plan *old = diff->before.plan;
+    struct outlook o = {.p = p,
+                        .diff = diff,
+                        .report = *at,
+                        .has_snapshots = task_needs_snapshots(old, SNAPSHOT_INTERVAL_MS)};
+    enum weir_status status = fetch_inputs(&o, error);
+    *out_loses = false;
+    for (size_t i = 0; i < old->operator_count; i++) {
+        *out_loses |= is_lost_in_update(&o, &diff->before.operators[i]);
+    }
+    for (size_t i = 0; i < old->input_count; i++) {
         weir_stream_free(o.inputs[i].stream);
     }
     return status;

@@ -328,6 +328,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
     }
     body->repeats_version = p->accepts_repeats ? p->version : 0;
+    body->lossless_ms = p->rejects_loss && p->old->sql.size > 0 ? p->now_ms : 0;
     body->loss_version = p->starts_over ? 0 : out->lost > 0 ? p->version : p->old->loss_version;
     return status;
 }

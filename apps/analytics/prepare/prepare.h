@@ -15,6 +15,7 @@ struct preparation {
     const char *name;
     bool starts_over;
     bool accepts_loss; /* else the old rules stay if only they keep the state */
+    bool rejects_loss; /* the caller stores no update that loses state; workers then wait too */
     bool accepts_repeats;
     uint32_t version;      /* that the definition will have */
     int64_t now_ms;        /* the cluster's time */
@@ -71,6 +72,12 @@ bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, i
 /* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error);
+
+/* For a worker: whether `diff` loses state by now. p->old is the version that has stored the checkpoint, of which
+ * `at` has time_ms, from_ms and is_undrained. */
+enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
+                               const struct definition_report *at, bool *out_loses,
+                               struct weir_error *error);
 
 /* For giving p->old, whose plan is p->plan, other tasks. *out_loses: open windows may lose expired
  * records. INVALID: a table would, so the workers would refuse. */

@@ -46,6 +46,7 @@ static void prepare(struct request *request, const struct definition_body *old, 
                                   .name = value_text(&request->arena, request->in, "application"),
                                   .starts_over = starts_over,
                                   .accepts_loss = value_is(request->in, "loss", "ACCEPT"),
+                                  .rejects_loss = value_is(request->in, "loss", "REFUSE"),
                                   .version = (uint32_t)value_int(request->in, "version", 0) + 1,
                                   .now_ms = value_int(request->in, "now_ms", 0)};
     struct forecast forecast;

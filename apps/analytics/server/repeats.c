@@ -95,19 +95,11 @@ bool repeats_are_accepted(struct run *run, const char *cause)
     return false;
 }
 
-void run_wait_for_other_sql(struct run *run)
+void run_wait_for_update(struct run *run, const char *cause, const char *ways_out)
 {
     struct runner *runner = run->runner;
-    if (runner->old_trouble[0] != '\0') {
-        (void)snprintf(
-            runner->hold, sizeof(runner->hold),
-            "it waits for other SQL because a shared window must be rebuilt, but input may have expired; %.160s",
-            runner->old_trouble);
-    } else {
-        (void)snprintf(
-            runner->hold, sizeof(runner->hold),
-            "it waits because running results or a new output need a shared window to be rebuilt, but input may have expired: return to the old SQL and retry when later windows have closed, or give them their own copy of its query");
-    }
+    (void)snprintf(runner->hold, sizeof(runner->hold), "it waits because %.100s: %.135s", cause,
+                   runner->old_trouble[0] != '\0' ? runner->old_trouble : ways_out);
     run->is_held = true;
     if (input_may_expire(run)) {
         migration_postpone(run);

@@ -200,6 +200,9 @@ enum weir_status profile_pin(struct run *run, struct profile *profile, struct we
 /* As definition_check_retained(), now. */
 enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
 int64_t run_retained_from(const struct run *run); /* as forecast_retained_from() */
+/* As forecast_loss(), for migration.diff. */
+enum weir_status run_forecast_loss(const struct run *run, bool *out_loses,
+                                   struct weir_error *error);
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
@@ -266,6 +269,8 @@ bool check_is_due(const struct run *run);
 bool check_is_due_again(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
+/* An update that was delayed may lose state after all. False: run.error, or as repeats_allowed(). */
+NODISCARD bool check_loss(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
 NODISCARD bool check_consent(struct run *run);
 /* Before the snapshot: calls kept_replace(), and tells whether shared windows differ. False: the run
@@ -300,8 +305,8 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
-/* For a shared window that no consent rebuilds. The run must end, with run.is_held. */
-void run_wait_for_other_sql(struct run *run);
+/* For a loss, which consent to repeats does not cover. The run must end, with run.is_held. */
+void run_wait_for_update(struct run *run, const char *cause, const char *ways_out);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
 /* Clears the flag an hour after the first call that finds it set, and returns it. `until_ms` starts at 0. */

@@ -171,6 +171,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                                       .name = draft->name,
                                       .starts_over = program->from != NULL,
                                       .accepts_loss = program->accept_loss || program->from,
+                                      .rejects_loss = !program->accept_loss,
                                       .accepts_repeats = draft->accepts_repeats,
                                       .version = draft->version};
     struct weir_error error = {0};
