@@ -24,6 +24,6 @@ weir_library(analytics_server
     SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
             server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
             server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c server/rerun.c
-            server/transition.c server/check.c server/rewrite.c server/staggers.c
+            server/transition.c server/check.c server/rewrite.c server/staggers.c server/loss.c
     LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests)

@@ -6,8 +6,7 @@ from test_sql_closed import lines
 from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input, restart_later
 from test_sql_rewrites import BY_ARRIVAL, THROUGH_TABLE, await_wait, lose_snapshot
 from test_sql_update_errors import checkpointed, replace
-from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, TOTALS, WATERMARKED,
-                                    Application, bad, output, row)
+from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
 
 from harness import wait_for
 from harness.base import FAKETIME
@@ -187,21 +186,6 @@ def test_a_rewind_after_a_failed_drain_is_checked_before_it_writes(aged):
     app.cluster.create("u", 1)
     app.put(row(40, v=4), *END)
     assert (app.sums("u"), app.sums("q"), app.trouble()) == ([3], [4], "")
-
-
-@pytest.mark.parametrize("query", [TOTALS, MINUTES], ids=["totals", "window"])
-@pytest.mark.parametrize(("last", "total"), [("v", 3), ("ABS(v)", 2)], ids=["old SQL", "new SQL"])
-def test_an_update_waits_if_records_expire_before_it_takes_effect(own_cluster, monkeypatch, query, last, total):
-    c, sql = own_cluster, WATERMARKED + output("s", query)
-    app = Application(c, sql % "v", row(1), row(10, k=2))
-    c.run("weirctl", "sql", "stop", "a")
-    c.run("weirctl", "sql", "update", "a", "-", stdin=sql % "ABS(v)")
-    expire_input(c, monkeypatch)
-    c.run("weirctl", "sql", "start", "a")
-    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
-    replace(c, sql % last, "--accept-loss")
-    app.put(row(11, v=2), *END)
-    assert (app.sums()[-1], app.trouble()) == (total, "")
 
 
 def test_a_stagger_window_that_returns_needs_consent(aged):

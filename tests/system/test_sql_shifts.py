@@ -45,7 +45,8 @@ def test_a_pause_of_the_key_ends_the_doubt(shifted, monkeypatch, event):
     else:
         replace(shifted.cluster, CHANGED if event == "changed" else CHAINED + output("p", SHARED_TOTALS), "--accept-loss")
     shifted.put(row(336, v=4), *END)
-    assert (shifted.sums(), shifted.sums("p")[-1:], shifted.trouble()) == ([1, 6], [7] if event == "added" else [], "")
+    assert (shifted.sums(), shifted.sums("p")[-1:]) == ([1, 6], [7] if event == "added" else [])
+    assert "may lack records" in shifted.trouble() if event == "lost" else not shifted.trouble()
 
 
 @pytest.mark.parametrize("last", [ALONE, ALONE.replace("SUM(v)", "SUM(ABS(v))"), ALONE + LENIENT], ids=["same", "changed", "added"])

@@ -73,7 +73,7 @@ struct definition_body {
     uint32_t revision;
     uint32_t loss_version;    /* the last one that has lost state since it began; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
-    int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
+    int64_t lossless_ms;      /* when its change was found to lose no state; 0: it may lose some */
     struct handover handover;
     struct parallelism parallelism;
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
@@ -154,3 +154,8 @@ struct position {
 size_t positions_write(const struct position *positions, size_t count,
                        uint8_t out[POSITIONS_MAX * POSITION_BYTES]);
 size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX]);
+
+/* Parts of the trouble of an update that waits for consent to a loss. */
+#define LOSS_CAUSE "records have expired since the update, so it could lose state"
+#define LOSS_WAYS_OUT \
+    "update with --accept-loss, either to the old SQL, which keeps that state, or to the new SQL"

@@ -397,6 +397,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         (void)fetch_inputs(&o, &(struct weir_error){0}); /* only for warnings */
     }
     out->is_running = o.is_running;
+    out->waits_for_loss = strstr(o.report.trouble, LOSS_CAUSE) != NULL;
     out->state_from_ms = state_from_ms(&o);
     out->has_errors = o.report.errors > 0;
     out->has_history = o.report.from_ms == FROM_MS_DRAINED;

@@ -219,12 +219,13 @@ static void count_loads(struct round *r, const struct scheduled_app *app)
     }
 }
 
-/* An old version that is at rest resumes only if its writers prove to be needed to reach the limit. */
+/* An old version that is at rest resumes only if its writers prove to be needed to reach the limit, or
+ * to report a wait. */
 static bool awaits_update(const struct round *r, const struct scheduled_app *app)
 {
     uint32_t version = wanted_app(r->wanted, app->id)->version;
     bool awaits = version != app->layout.version && app->update_due_ms <= r->schedule->clock_ms &&
-                  !(app->next.version == version && app->is_prepared);
+                  !(app->next.version == version && (app->is_prepared || app_keeps_keys(app)));
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         awaits &= app->tasks[i].worker == 0 || app->tasks[i].is_revoked;
     }

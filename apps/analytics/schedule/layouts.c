@@ -70,6 +70,13 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task)
 bool app_is_finishing(const struct scheduled_app *app)
 {
     bool is_finishing = layout_is_by_key(&app->layout) && !is_at_limit(app);
+    for (uint32_t i = 0; app->epoch_ms != 0 && !app_has_fallback(app) && i < app->layout.writers;
+         i++) {
+        const struct task_status *status = &app->tasks[i].status;
+        is_finishing |= status->checkpoint.snapshot_ms == 0 &&
+                        status->checkpoint.time_ms == app->epoch_ms &&
+                        (status->start_ms == 0 || status->wanted_ms != 0);
+    }
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         const struct scheduled_task *task = &app->tasks[i];
         bool is_blocked = task->status.trouble[0] != '\0' && !task->status.is_advice;

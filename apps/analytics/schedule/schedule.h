@@ -221,7 +221,15 @@ struct scheduled_app {
     bool awaits_migration; /* that deadline is for the rebuild after a drain */
     int64_t rebuilt_ms;    /* how far that rebuild was when the deadline was set */
     bool has_reread;       /* it has started over once, as after a check for repeated errors */
+    uint32_t
+        lossy_layout; /* the coordinator's: the number of one that it does not prepare for now */
 };
+
+/* Whether the next layout waits because its writers could not rebuild the open windows. */
+static inline bool app_keeps_keys(const struct scheduled_app *app)
+{
+    return app->next.number != 0 && app->next.number == app->lossy_layout && !app->is_prepared;
+}
 
 static inline bool app_has_fallback(const struct scheduled_app *app)
 {
@@ -264,7 +272,8 @@ struct checkpoint app_checkpoint(const struct scheduled_app *app);
 bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
 
 /* Whether the tasks of a stopped application run on. Writers for groups of keys stop together at the
- * limit if they can, or else an update that moves keys would have to resume the old version. */
+ * limit if they can, or else an update that moves keys would have to resume the old version. Writers
+ * that have just taken keys over first store a snapshot, since the records could expire. */
 bool app_is_finishing(const struct scheduled_app *app);
 /* Whether all writers rest at the limit, with current snapshots if they need any. Their checkpoints
  * then cover every row that was put, whoever has crashed. */

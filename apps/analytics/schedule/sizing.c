@@ -215,6 +215,11 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
         size = possible_size(schedule, profile,
                              (struct size){app->layout.writers, app->layout.readers});
     }
+    /* Only a layout with readers is prepared, and so checked for expired records. */
+    if (size.readers == 0 && layout_is_by_key(&app->layout) && profile->parallelism.tasks > 0 &&
+        profile->reach_ms != INT64_MAX) {
+        size.readers = profile->division == DIVISION_BY_KEY;
+    }
     /* The old version may have to recover or drain, and cannot read the rows of new readers. */
     if (layout_tasks(&app->layout) == 1 && is_migrating(app)) {
         size = (struct size){.writers = 1};
@@ -239,6 +244,23 @@ static bool is_scaling_delayed(const struct schedule *schedule, const struct sch
                ? load->writers.is_overloaded
                : possible_size(schedule, profile, fixed_size(profile)).writers !=
                      app->layout.writers;
+}
+
+static void report_kept_keys(const struct scheduled_app *app, struct definition_report *out)
+{
+    if (app->next.version != app->layout.version) {
+        out->version = app->next.version;
+        out->is_advice = out->is_notice = false;
+        out->spared = 0;
+        (void)snprintf(out->trouble, sizeof(out->trouble),
+                       "it waits because " LOSS_CAUSE ": " LOSS_WAYS_OUT);
+    } else if (out->trouble[0] == '\0') {
+        out->is_advice = out->is_notice = true;
+        (void)snprintf(
+            out->trouble, sizeof(out->trouble),
+            "the number of compute tasks stays at %u until the windows with expired records have closed",
+            app->layout.writers);
+    }
 }
 
 bool app_report(const struct schedule *schedule, const struct scheduled_app *app,
@@ -287,6 +309,9 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
             out->trouble, sizeof(out->trouble),
             "the number of compute tasks stays at %u until the windows that an update %s have closed",
             app->layout.writers, out->is_undrained ? "took over" : "drained");
+    }
+    if (app_keeps_keys(app)) {
+        report_kept_keys(app, out);
     }
     return has_worker;
 }

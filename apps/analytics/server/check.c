@@ -132,38 +132,6 @@ static bool check_shared(struct run *run)
     return run->rebuilds_shared;
 }
 
-/* An update is compared with the version before it, which may never have run. */
-static bool loss_check_is_stale(const struct run *run)
-{
-    const struct definition_body *body = &run->text.body;
-    const uint32_t old_version = run->migration.old_version;
-    return body->lossless_ms != 0 && body->loss_version <= old_version &&
-           (run->version > old_version + 1 ||
-            run->runner->view.now_ms > body->lossless_ms + MS_MINUTE);
-}
-
-bool check_loss(struct run *run)
-{
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    bool loses = checkpoint->is_postponed;
-    if (!run->migration.old.plan || checkpoint->is_checked ||
-        (loses && checkpoint->keeps_mismatch)) {
-        return true;
-    }
-    struct weir_error error = {0};
-    if (!loses && checkpoint->snapshot_ms != 0 && loss_check_is_stale(run) &&
-        run_forecast_loss(run, &loses, &error) != WEIR_OK) {
-        run->error = error;
-        return false;
-    }
-    if (loses) {
-        run_wait_for_update(
-            run, "records have expired since the update, so it could lose state",
-            "update with --accept-loss, either to the old SQL, which keeps that state, or to the new SQL");
-    }
-    return !loses;
-}
-
 bool check_consent(struct run *run)
 {
     static const char reopens[] =

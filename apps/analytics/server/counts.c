@@ -164,7 +164,7 @@ void tally_begin_left_out(struct run *run)
     }
 }
 
-static void start_warning(struct runner *runner)
+void tally_start_warning(struct runner *runner)
 {
     runner->news.status.has_left_out = true;
     runner->left_out_until_ms = 0;
@@ -183,7 +183,7 @@ void tally_report_left_out(struct runner *runner, const struct left_out *left)
                    "the update has rebuilt state without %" PRIu64
                    " earlier %s in the new SQL (last error: %s)",
                    left->count, left->count == 1 ? "row that fails" : "rows that fail", cause);
-    start_warning(runner);
+    tally_start_warning(runner);
 }
 
 static void end_left_out(struct run *run)
@@ -204,7 +204,7 @@ static void report_mismatch(struct runner *runner)
         (void)snprintf(
             runner->left_out, sizeof(runner->left_out),
             "windows that were open at the update may lack or repeat records: the versions may hold different rows, and no drain was possible");
-        start_warning(runner);
+        tally_start_warning(runner);
     }
 }
 
@@ -215,7 +215,7 @@ const char *tally_left_out_warning(struct runner *runner)
     }
     return runner->left_out[0] != '\0'
                ? runner->left_out
-               : "the update has rebuilt state without earlier rows that fail in the new SQL, or may have lost or repeated rows of open windows; a worker's log has the cause";
+               : "it has rebuilt state without earlier rows that fail in the new SQL or have expired, or an update may have lost or repeated rows of open windows; a worker's log has the cause";
 }
 
 void tally_tend(struct run *run)

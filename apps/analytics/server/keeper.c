@@ -83,8 +83,9 @@ static struct task_view view_of(const struct keeper *k, const struct scheduled_a
         .neighbours = k->leases,
         .applications = k->server->log.schedule.app_count,
         .is_paused = wanted && wanted->is_paused,
-        .is_settling = wanted && (wanted->is_paused || wanted->version > app->layout.version) &&
-                       layout_is_by_key(&app->layout),
+        .is_settling =
+            wanted && (wanted->is_paused || wanted->version > app->layout.version) &&
+            (layout_is_by_key(&app->layout) || (wanted->is_paused && app_is_finishing(app))),
         .has_lease = true};
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         view.peer_records += app->tasks[i].status.records;

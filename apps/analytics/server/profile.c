@@ -95,17 +95,6 @@ int64_t run_retained_from(const struct run *run)
     return forecast_retained_from(&p);
 }
 
-enum weir_status run_forecast_loss(const struct run *run, bool *out_loses, struct weir_error *error)
-{
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct definition_report at = {.time_ms = checkpoint->time_ms,
-                                         .from_ms = checkpoint->from_ms,
-                                         .is_undrained = checkpoint->is_undrained};
-    struct preparation p = preparation_now(run);
-    p.old = &run->migration.old.body;
-    return forecast_loss(&p, &run->migration.diff, &at, out_loses, error);
-}
-
 enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error)
 {
     const struct task_view *view = &run->runner->view;

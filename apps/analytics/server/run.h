@@ -11,6 +11,7 @@
  *     repeats.c    waiting where that could repeat results
  *     rewrite.c    writing results again where some could be lost
  *     staggers.c   whether a rebuild may shift stagger windows
+ *     loss.c       whether a rebuild lacks expired records
  *     rerun.c      the errors of an update
  *     targets.c    output streams that are missing meanwhile
  *     snapshots.c  saving and restoring its state */
@@ -178,6 +179,8 @@ void tally_store(struct run *run, int64_t position_ms);
 void tally_begin_left_out(struct run *run);
 /* Logs them, and sets task_status.has_left_out. `left` has counted some. */
 void tally_report_left_out(struct runner *runner, const struct left_out *left);
+/* The same for a text that the caller has put into runner.left_out. */
+void tally_start_warning(struct runner *runner);
 /* As repeats_warning(), for task_status.has_left_out. */
 const char *tally_left_out_warning(struct runner *runner);
 void tally_end(struct run *run);
@@ -200,9 +203,6 @@ enum weir_status profile_pin(struct run *run, struct profile *profile, struct we
 /* As definition_check_retained(), now. */
 enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
 int64_t run_retained_from(const struct run *run); /* as forecast_retained_from() */
-/* As forecast_loss(), for migration.diff. */
-enum weir_status run_forecast_loss(const struct run *run, bool *out_loses,
-                                   struct weir_error *error);
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
@@ -269,8 +269,6 @@ bool check_is_due(const struct run *run);
 bool check_is_due_again(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
-/* An update that was delayed may lose state after all. False: run.error, or as repeats_allowed(). */
-NODISCARD bool check_loss(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
 NODISCARD bool check_consent(struct run *run);
 /* Before the snapshot: calls kept_replace(), and tells whether shared windows differ. False: the run
@@ -288,6 +286,15 @@ NODISCARD bool rewrite_is_allowed(struct run *run, const char *cause);
 NODISCARD bool rewrite_shared(struct run *run);
 /* Of a writer, after all other plans for the run. */
 struct rewrite rewrite_plan(struct run *run);
+
+/* Whether a rebuild of all the state that this text has at the checkpoint may lack expired records. Any thread. */
+enum weir_status loss_find(struct server *server, const struct app_text *text,
+                           const struct checkpoint *checkpoint, bool *out_loses,
+                           struct weir_error *error);
+/* An update that was delayed may lose state after all. False: run.error, or as repeats_allowed(). */
+NODISCARD bool loss_check_update(struct run *run);
+/* For a run without a snapshot: warns if it should have had one, and records have expired. */
+void loss_report_rebuild(struct run *run);
 
 /* Before the first record: starts course.shifts if it is needed. False: the run must end, since
  * its replay would not be exact. */

@@ -6,6 +6,7 @@
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/trace.h"
+#include "lib/sql/plan/partition.h"
 
 enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 
@@ -14,7 +15,7 @@ enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 struct request {
     struct wanted_app app;
     struct layout layout, present;
-    bool follows_drain; /* only the present writers know which records it has emitted */
+    struct checkpoint checkpoint;
 };
 
 /* The first application after that of *request whose next layout lacks its exchange. */
@@ -29,17 +30,42 @@ static bool next_request(struct server *server, struct request *request)
         is_found =
             wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
         if (is_found) {
-            *request = (struct request){*wanted, app->next, app->layout,
-                                        app_checkpoint(app).from_ms == FROM_MS_DRAINED};
+            *request = (struct request){*wanted, app->next, app->layout, app_checkpoint(app)};
         }
     }
     (void)pthread_mutex_unlock(&server->lock);
     return is_found;
 }
 
+/* Whether other writers could lose records of the present text, without consent. profile_pin() protects tables. */
+static enum weir_status check_expiry(struct server *server, const struct request *request,
+                                     const struct app_text *present,
+                                     const struct definition_body *next, bool *out_loses,
+                                     struct weir_error *error)
+{
+    bool is_accepted = next->lossless_ms == 0 || next->loss_version > request->present.version ||
+                       next->begin != present->body.begin;
+    if (is_accepted || request->checkpoint.time_ms == 0 ||
+        (next == &present->body && plan_joins_table(present->plan))) {
+        return WEIR_OK;
+    }
+    return loss_find(server, present, &request->checkpoint, out_loses, error);
+}
+
+static void note_lossy_layout(struct server *server, const struct request *request)
+{
+    (void)pthread_mutex_lock(&server->lock);
+    struct scheduled_app *app = schedule_app(&server->log.schedule, request->app.id);
+    if (app) {
+        app->lossy_layout = request->layout.number;
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+}
+
 /* Of an update. INVALID: the present tasks have no state for the new version, or it has other keys. */
 static enum weir_status check_layout(struct server *server, const struct request *request,
-                                     const struct app_text *text, struct weir_error *error)
+                                     const struct app_text *text, bool *out_loses,
+                                     struct weir_error *error)
 {
     struct app_text old = {0};
     struct profile profile = {0};
@@ -48,11 +74,15 @@ static enum weir_status check_layout(struct server *server, const struct request
     status = status == WEIR_OK          ? profile_find(text, server->client, &profile, error)
              : status == WEIR_NOT_FOUND ? WEIR_INVALID
                                         : status;
+    status = status == WEIR_OK ? check_expiry(server, request, &old, &text->body, out_loses, error)
+                               : status;
     if (status == WEIR_OK) {
+        /* Only the present writers know which records a drain has emitted. */
+        bool needs_writers = request->checkpoint.from_ms == FROM_MS_DRAINED || *out_loses;
         struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
                                  .after = definition_diff_side(&text->body, text->plan)};
         bool keeps_writers =
-            request->follows_drain || profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
+            needs_writers || profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
             memcmp(&profile.parallelism, &old.body.parallelism, sizeof(profile.parallelism)) == 0 ||
             profile.parallelism.tasks == 0 ||
             profile.parallelism.compute == request->layout.writers;
@@ -60,9 +90,9 @@ static enum weir_status check_layout(struct server *server, const struct request
                         profile.begin == old.body.begin &&
                         memcmp(profile.keys, request->layout.keys, sizeof(profile.keys)) == 0 &&
                         task_needs_snapshots(old.plan, server->snapshot_ms);
-        status = !plan_diff(&diff, may_keep)                             ? WEIR_NO_MEMORY
-                 : diff.kept > 0 || (may_keep && request->follows_drain) ? WEIR_OK
-                                                                         : WEIR_INVALID;
+        status = !plan_diff(&diff, may_keep)                    ? WEIR_NO_MEMORY
+                 : diff.kept > 0 || (may_keep && needs_writers) ? WEIR_OK
+                                                                : WEIR_INVALID;
         arena_release(&diff.arena);
     }
     text_release(&old);
@@ -79,8 +109,22 @@ static void create_exchange(struct server *server, const struct request *request
     enum weir_status status = text_fetch(&text, server->client, request->app.name, request->app.id,
                                          layout->version, &error);
     bool is_update = layout->version != request->present.version;
-    status = status == WEIR_OK && is_update ? check_layout(server, request, &text, &error) : status;
+    bool has_other_writers = !is_update && layout->writers != request->present.writers,
+         loses = false;
+    if (status == WEIR_OK && is_update) {
+        status = check_layout(server, request, &text, &loses, &error);
+    } else if (status == WEIR_OK && has_other_writers) {
+        status = check_expiry(server, request, &text, &text.body, &loses, &error);
+    }
     bool needs_one_task = is_update && (status == WEIR_INVALID || status == WEIR_DENIED);
+    /* A stopped application keeps its snapshots, since its input may expire before it starts. */
+    if ((needs_one_task || has_other_writers) && (loses || request->app.is_paused)) {
+        if (loses) {
+            note_lossy_layout(server, request);
+        }
+        text_release(&text);
+        return;
+    }
     if (status == WEIR_OK) {
         const struct snapshot_owner owner = {.client = server->client,
                                              .inputs = text.inputs,

@@ -248,7 +248,7 @@ static bool on_start(void *context, struct course *course)
             run->text.sum; /* it may put rows and crash before its first position */
     }
     run->runner->news.status.start_ms =
-        stage_of(run->runner) == STAGE_COMPUTE ? course_start(course) : 0;
+        stage_of(run->runner) != STAGE_READ ? course_start(course) : 0;
     run->sampled_ms = run->profiled_ms = clock_steady_ms();
     run->sampled_cpu_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID);
     follow_schedule(run, true);

@@ -350,8 +350,8 @@ static bool end_old_version(struct run *run, bool rewinds, bool has_closed_resul
     const struct transition *transition = &run->runner->transition;
     const struct plan *plan = run->text.plan;
     const struct transition planned = *transition; /* either step may clear it */
-    if ((has_had_records(run->runner) && check_fail_without_snapshot(run)) || !check_loss(run) ||
-        !check_consent(run) || !check_repeats(run)) {
+    if ((has_had_records(run->runner) && check_fail_without_snapshot(run)) ||
+        !loss_check_update(run) || !check_consent(run) || !check_repeats(run)) {
         return false;
     }
     m->is_check = check_is_due(run);

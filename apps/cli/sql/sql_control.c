@@ -349,6 +349,7 @@ static int check_scale(struct program *program, const struct weir_definition *ro
         exit_code = program_error(program, &error);
     }
     plan_free(p.plan);
+    body->lossless_ms = program->accept_loss ? 0 : p.now_ms;
     body->loss_version = loses ? row->version + 1 : body->loss_version;
     return loses && !program->accept_loss
                ? program_fail(

@@ -1,0 +1,78 @@
+"""Records expire between a change of a stopped application and its start. The first one is lost only with consent."""
+import itertools
+
+import pytest
+import test_sql_expired
+from test_sql_closed import describe
+from test_sql_mismatches import expire_input
+from test_sql_rewrites import lose_snapshot
+from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, Application, output, row
+
+from harness import wait_for
+
+pytestmark = test_sql_expired.pytestmark
+
+RUNNING, WINDOWED = (WATERMARKED + output("s", query % "v") for query in [TOTALS, MINUTES])
+
+
+def control(app, command, *words, sql=None):
+    app.cluster.run("weirctl", "sql", command, "a", *words, stdin=sql)
+
+
+def has_tasks(app, tasks):
+    return len(describe(app.cluster)["tasks"]) == sum(map(int, tasks.split("+")))
+
+
+def stopped(cluster, sql, tasks="1"):
+    app = Application(cluster, sql, row(1), tasks=tasks)
+    wait_for("the tasks", 60, lambda: has_tasks(app, tasks))
+    app.put(row(10, k=2))
+    control(app, "stop")
+    return app
+
+
+def start_late(app, monkeypatch):
+    expire_input(app.cluster, monkeypatch)
+    control(app, "start")
+
+
+@pytest.mark.parametrize(("sql", "change", "tasks"), [
+    (RUNNING, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1+2"),
+    (WINDOWED, ("BY k,", "BY k, w,"), "1+2")], ids=["totals", "window", "divided", "other keys"])
+@pytest.mark.parametrize("returns", [True, False], ids=["old SQL", "new SQL"])
+def test_an_update_waits(own_cluster, monkeypatch, sql, change, tasks, returns):
+    app = stopped(own_cluster, sql, tasks)
+    control(app, "update", "-", sql=sql.replace(*change))
+    start_late(app, monkeypatch)
+    wait_for("the wait", 30, lambda: "could lose state" in app.trouble() and describe(own_cluster)["state"] == "BLOCKED")
+    control(app, "update", "-", "--accept-loss", sql=sql if returns else sql.replace(*change))
+    wait_for("its end", 60, lambda: describe(own_cluster)["state"] == "RUNNING")
+    app.put(row(11, v=2), *END)
+    assert app.sums()[-1] == (3 if returns else 2)
+    assert returns or describe(own_cluster)["state_lost_in_version"]
+
+
+def test_an_update_that_only_removes_a_query_continues(own_cluster, monkeypatch):
+    app = stopped(own_cluster, RUNNING + output("p", TOTALS % "w"))
+    control(app, "update", "-", sql=RUNNING)
+    start_late(app, monkeypatch)
+    app.put(row(11, v=2))
+    assert (app.sums(), app.trouble()) == ([1, 3], "")
+
+
+@pytest.mark.parametrize(("before", "after"), [("1", "1+2"), ("1+2", "1+3"), ("1+2", "1")])
+def test_compute_tasks_stay_until_the_window_has_closed(own_cluster, monkeypatch, before, after):
+    app, seconds = stopped(own_cluster, WINDOWED, before), itertools.count(100, 100)
+    control(app, "scale", after)
+    start_late(app, monkeypatch)
+    wait_for("the notice", 30, lambda: "with expired records have closed" in app.trouble())
+    app.put(row(11, v=2))
+    wait_for("the other tasks", 60, lambda: app.put(row(next(seconds), k=9)) or has_tasks(app, after))
+    assert app.sums() == [3]
+
+
+def test_a_lost_snapshot_with_expired_records_is_reported(own_cluster, monkeypatch):
+    app = Application(own_cluster, RUNNING, row(1))
+    expire_input(own_cluster, monkeypatch)
+    lose_snapshot(app)
+    wait_for("the warning", 30, lambda: "may lack records" in own_cluster.run("weirctl", "health", check=False).stdout)
