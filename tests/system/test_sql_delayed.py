@@ -4,7 +4,7 @@ import itertools
 import pytest
 import test_sql_expired
 from test_sql_closed import describe
-from test_sql_mismatches import expire_input
+from test_sql_mismatches import expire_input, restart_later
 from test_sql_rewrites import lose_snapshot
 from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, Application, output, row
 
@@ -69,6 +69,34 @@ def test_compute_tasks_stay_until_the_window_has_closed(own_cluster, monkeypatch
     app.put(row(11, v=2))
     wait_for("the other tasks", 60, lambda: app.put(row(next(seconds), k=9)) or has_tasks(app, after))
     assert app.sums() == [3]
+
+
+def test_a_task_that_waits_to_be_divided_stops_with_a_snapshot(own_cluster, monkeypatch):
+    app = stopped(own_cluster, WINDOWED)
+    control(app, "scale", "1+2")
+    start_late(app, monkeypatch)
+    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
+    app.put(row(11, v=2))
+    app.put(row(12, v=4))
+    restart_later(own_cluster, monkeypatch, "+180m")
+    app.put(*END)
+    assert app.sums() == [7]
+
+
+@pytest.mark.parametrize("insists", [False, True], ids=["update", "scale"])
+def test_only_its_own_consent_lets_scaling_lose_records(own_cluster, monkeypatch, insists):
+    app = stopped(own_cluster, WINDOWED, "1+2")
+    control(app, "scale", "1+3")
+    control(app, "update", "-", sql=WINDOWED.replace("BY k,", "BY k, w,"))
+    start_late(app, monkeypatch)
+    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
+    control(app, "update", "-", "--accept-loss", sql=WINDOWED)
+    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
+    if insists:
+        control(app, "scale", "1+3", "--accept-loss")
+        wait_for("the other tasks", 60, lambda: has_tasks(app, "1+3"))
+    app.put(row(11, v=2), *END)
+    assert app.sums() == [2 if insists else 3]
 
 
 def test_a_lost_snapshot_with_expired_records_is_reported(own_cluster, monkeypatch):

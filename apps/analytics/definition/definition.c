@@ -54,6 +54,9 @@ void definition_write(const struct definition_body *body, struct json *out)
     if (body->lossless_ms != 0) {
         json_signed(out, "lossless_ms", body->lossless_ms);
     }
+    if (body->lossless_scaling) {
+        json_number(out, "lossless_scaling", 1);
+    }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
     }
@@ -181,7 +184,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
 {
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
-    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
+    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0, lossless_scaling = 0;
     const struct member members[] = {
         {.name = "sql", .text = &out->sql},
         {.name = "api", .text = &out->api},
@@ -193,6 +196,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         {.name = "loss_version", .number = &loss_version},
         {.name = "repeats_version", .number = &repeats_version},
         {.name = "lossless_ms", .number = &out->lossless_ms},
+        {.name = "lossless_scaling", .number = &lossless_scaling},
         {.name = "reread_ms", .number = &out->handover.reread_ms},
         {.name = "state_from_ms", .number = &out->handover.state_from_ms},
         {.name = "mixed_ms", .number = &out->handover.mixed_ms},
@@ -216,6 +220,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
     out->loss_version = (uint32_t)loss_version;
     out->repeats_version = (uint32_t)repeats_version;
+    out->lossless_scaling = lossless_scaling != 0;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;

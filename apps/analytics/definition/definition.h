@@ -73,10 +73,11 @@ struct definition_body {
     uint32_t revision;
     uint32_t loss_version;    /* the last one that has lost state since it began; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
-    int64_t lossless_ms;      /* when its change was found to lose no state; 0: it may lose some */
+    int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
     struct handover handover;
     struct parallelism parallelism;
-    struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
+    bool lossless_scaling; /* that was set without consent to a loss */
+    struct bytes api;      /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
 };
 

@@ -361,7 +361,8 @@ enum weir_status forecast_scale(const struct preparation *p, struct parallelism 
         if (reach_ms == TIME_NEVER) {
             status = check_tables(&o, wanted, error);
         } else {
-            *out_loses = memcmp(&wanted, &p->old->parallelism, sizeof(wanted)) != 0 &&
+            *out_loses = (memcmp(&wanted, &p->old->parallelism, sizeof(wanted)) != 0 ||
+                          (p->accepts_loss && o.report.is_notice)) &&
                          loses_windows(&o, &diff, wanted);
         }
     }

@@ -37,13 +37,18 @@ static bool next_request(struct server *server, struct request *request)
     return is_found;
 }
 
+static bool update_may_lose(const struct request *request, const struct definition_body *next)
+{
+    return next->lossless_ms == 0 || next->loss_version > request->present.version;
+}
+
 /* Whether other writers could lose records of the present text, without consent. profile_pin() protects tables. */
 static enum weir_status check_expiry(struct server *server, const struct request *request,
                                      const struct app_text *present,
                                      const struct definition_body *next, bool *out_loses,
                                      struct weir_error *error)
 {
-    bool is_accepted = next->lossless_ms == 0 || next->loss_version > request->present.version ||
+    bool is_accepted = (update_may_lose(request, next) && !next->lossless_scaling) ||
                        next->begin != present->body.begin;
     if (is_accepted || request->checkpoint.time_ms == 0 ||
         (next == &present->body && plan_joins_table(present->plan))) {
@@ -113,6 +118,7 @@ static void create_exchange(struct server *server, const struct request *request
          loses = false;
     if (status == WEIR_OK && is_update) {
         status = check_layout(server, request, &text, &loses, &error);
+        loses &= !update_may_lose(request, &text.body);
     } else if (status == WEIR_OK && has_other_writers) {
         status = check_expiry(server, request, &text, &text.body, &loses, &error);
     }

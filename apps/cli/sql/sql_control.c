@@ -339,7 +339,8 @@ static int check_scale(struct program *program, const struct weir_definition *ro
                             .timeout_ms = program->timeout_ms,
                             .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
                             .old = body,
-                            .name = row->name};
+                            .name = row->name,
+                            .accepts_loss = program->accept_loss};
     struct weir_error error = {0};
     bool loses = false;
     int exit_code = read_time(program, &p.now_ms);
@@ -349,7 +350,6 @@ static int check_scale(struct program *program, const struct weir_definition *ro
         exit_code = program_error(program, &error);
     }
     plan_free(p.plan);
-    body->lossless_ms = program->accept_loss ? 0 : p.now_ms;
     body->loss_version = loses ? row->version + 1 : body->loss_version;
     return loses && !program->accept_loss
                ? program_fail(
@@ -453,7 +453,11 @@ int run_sql_scale(struct program *program, const char *const *words)
                                           : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? check_scale(program, old->definitions, &body, wanted)
                                           : exit_code;
-    if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
+    bool adds_consent = program->accept_loss && (body.lossless_scaling || body.lossless_ms != 0);
+    if (exit_code == EXIT_CODE_OK &&
+        (adds_consent || memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0)) {
+        body.lossless_scaling = !program->accept_loss;
+        body.lossless_ms = program->accept_loss ? 0 : body.lossless_ms;
         body.parallelism = wanted;
         definition_write(&body, &text);
         exit_code = change(program, words[0], &text, old->definitions[0].version);

@@ -294,6 +294,19 @@ TEST(an_update_waits_for_writers_that_have_yet_to_run)
     assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
+TEST(a_writer_with_new_keys_stores_a_snapshot_before_it_stops)
+{
+    begin(1, 1, DIVISION_NONE);
+    pass(3);
+    struct scheduled_app *app = s.schedule.apps;
+    struct checkpoint *checkpoint = &app->tasks->status.checkpoint;
+    assert_false(app_is_finishing(app));
+    app->epoch_ms = checkpoint->time_ms;
+    assert_true(app_is_finishing(app));
+    checkpoint->snapshot_ms = checkpoint->time_ms;
+    assert_false(app_is_finishing(app));
+}
+
 TEST(an_update_waits_for_the_migration_after_a_drain)
 {
     enum { ENDS, IS_STUCK, IS_SLOW };
