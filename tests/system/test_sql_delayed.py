@@ -3,7 +3,7 @@ import itertools
 
 import pytest
 import test_sql_expired
-from test_sql_closed import describe
+from test_sql_closed import describe, lines
 from test_sql_mismatches import expire_input, restart_later
 from test_sql_rewrites import lose_snapshot
 from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, Application, output, row
@@ -50,6 +50,29 @@ def test_an_update_waits(own_cluster, monkeypatch, sql, change, tasks, returns):
     app.put(row(11, v=2), *END)
     assert app.sums()[-1] == (3 if returns else 2)
     assert returns or describe(own_cluster)["state_lost_in_version"]
+
+
+def test_the_old_version_reports_records_that_have_expired_unread(own_cluster, monkeypatch):
+    app = stopped(own_cluster, RUNNING)
+    control(app, "update", "-", sql=RUNNING.replace("(v)", "(ABS(v))"))
+    own_cluster.local("term", "analyst-1")
+    own_cluster.run("weir", "put", "f", stdin=lines([row(11, v=2)]))
+    own_cluster.local("start", "analyst-1")
+    start_late(app, monkeypatch)
+    wait_for("the gap", 30, lambda: describe(own_cluster)["gaps"] and "could lose state" in app.trouble())
+
+
+def test_consent_does_not_cover_a_later_update(own_cluster, monkeypatch):
+    recent = output("p", "SELECT k, SUM(%s) AS n FROM g GROUP BY k")
+    sql = "CREATE TABLE g (k INT, v INT);" + WATERMARKED + output("s", TOTALS) + recent
+    own_cluster.create("g", 1)
+    app = stopped(own_cluster, sql % ("v", "v"))
+    expire_input(own_cluster, monkeypatch)
+    control(app, "update", "-", "--accept-loss", sql=sql % ("ABS(v)", "v"))
+    control(app, "update", "-", sql=sql % ("ABS(v)", "ABS(v)"))
+    restart_later(own_cluster, monkeypatch, "+30h")
+    control(app, "start")
+    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
 
 
 def test_an_update_that_only_removes_a_query_continues(own_cluster, monkeypatch):

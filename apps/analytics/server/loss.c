@@ -37,15 +37,26 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
     return status;
 }
 
+static bool is_update_recent(const struct definition_body *body, int64_t now_ms)
+{
+    return now_ms <= body->lossless_ms + MS_MINUTE;
+}
+
+bool loss_is_accepted(const struct definition_body *body, uint32_t old_version, int64_t now_ms)
+{
+    return body->lossless_ms == 0 ||
+           (body->loss_version > old_version && is_update_recent(body, now_ms));
+}
+
 /* An update is compared with the version before it, which may never have run. */
 static bool needs_new_check(const struct run *run)
 {
     const struct definition_body *body = &run->text.body;
     const struct migration *m = &run->migration;
     bool rereads = m->diff.rebuilt > 0 || run->runner->transition.rewinds;
-    return rereads && body->lossless_ms != 0 && body->loss_version <= m->old_version &&
-           (run->version > m->old_version + 1 ||
-            run->runner->view.now_ms > body->lossless_ms + MS_MINUTE);
+    const int64_t now_ms = run->runner->view.now_ms;
+    return rereads && !loss_is_accepted(body, m->old_version, now_ms) &&
+           (run->version > m->old_version + 1 || !is_update_recent(body, now_ms));
 }
 
 bool loss_check_update(struct run *run)

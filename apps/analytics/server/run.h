@@ -291,6 +291,9 @@ struct rewrite rewrite_plan(struct run *run);
 enum weir_status loss_find(struct server *server, const struct app_text *text,
                            const struct checkpoint *checkpoint, bool *out_loses,
                            struct weir_error *error);
+/* Whether the updates after `old_version`, up to this body, may lose state. An earlier one's consent does not cover
+ * records that expire after the last. */
+bool loss_is_accepted(const struct definition_body *body, uint32_t old_version, int64_t now_ms);
 /* An update that was delayed may lose state after all. False: run.error, or as repeats_allowed(). */
 NODISCARD bool loss_check_update(struct run *run);
 /* For a run without a snapshot: warns if it should have had one, and records have expired. */

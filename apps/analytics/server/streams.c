@@ -16,6 +16,7 @@ struct request {
     struct wanted_app app;
     struct layout layout, present;
     struct checkpoint checkpoint;
+    int64_t now_ms;
 };
 
 /* The first application after that of *request whose next layout lacks its exchange. */
@@ -30,7 +31,8 @@ static bool next_request(struct server *server, struct request *request)
         is_found =
             wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
         if (is_found) {
-            *request = (struct request){*wanted, app->next, app->layout, app_checkpoint(app)};
+            *request = (struct request){*wanted, app->next, app->layout, app_checkpoint(app),
+                                        schedule->time_ms};
         }
     }
     (void)pthread_mutex_unlock(&server->lock);
@@ -39,7 +41,7 @@ static bool next_request(struct server *server, struct request *request)
 
 static bool update_may_lose(const struct request *request, const struct definition_body *next)
 {
-    return next->lossless_ms == 0 || next->loss_version > request->present.version;
+    return loss_is_accepted(next, request->present.version, request->now_ms);
 }
 
 /* Whether other writers could lose records of the present text, without consent. profile_pin() protects tables. */

@@ -107,7 +107,8 @@ static void publish_counts(struct run *run)
     }
     atomic_fetch_add(&server->errors, run->counts.errors - run->counted.errors);
     atomic_fetch_add(&server->put, run->counts.put - run->counted.put);
-    if (run->counts.input_gaps > run->counted.input_gaps && run->migration.time_ms == 0) {
+    if (run->counts.input_gaps > run->counted.input_gaps &&
+        (run->migration.time_ms == 0 || status->checkpoint.is_postponed)) {
         count_gaps(run->runner, run->counts.input_gaps - run->counted.input_gaps);
     }
     run->counted = run->counts;
