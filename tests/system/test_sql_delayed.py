@@ -36,9 +36,16 @@ def start_late(app, monkeypatch):
     control(app, "start")
 
 
-@pytest.mark.parametrize(("sql", "change", "tasks"), [
+def await_loss(app):
+    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
+
+
+CHANGES = pytest.mark.parametrize(("sql", "change", "tasks"), [
     (RUNNING, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1+2"),
     (WINDOWED, ("BY k,", "BY k, w,"), "1+2")], ids=["totals", "window", "divided", "other keys"])
+
+
+@CHANGES
 @pytest.mark.parametrize("returns", [True, False], ids=["old SQL", "new SQL"])
 def test_an_update_waits(own_cluster, monkeypatch, sql, change, tasks, returns):
     app = stopped(own_cluster, sql, tasks)
@@ -72,7 +79,7 @@ def test_consent_does_not_cover_a_later_update(own_cluster, monkeypatch):
     control(app, "update", "-", sql=sql % ("ABS(v)", "ABS(v)"))
     restart_later(own_cluster, monkeypatch, "+30h")
     control(app, "start")
-    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
+    await_loss(app)
 
 
 def test_an_update_that_only_removes_a_query_continues(own_cluster, monkeypatch):
@@ -112,7 +119,7 @@ def test_only_its_own_consent_lets_scaling_lose_records(own_cluster, monkeypatch
     control(app, "scale", "1+3")
     control(app, "update", "-", sql=WINDOWED.replace("BY k,", "BY k, w,"))
     start_late(app, monkeypatch)
-    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
+    await_loss(app)
     control(app, "update", "-", "--accept-loss", sql=WINDOWED)
     wait_for("the notice", 30, lambda: "stays at" in app.trouble())
     if insists:
@@ -122,8 +129,71 @@ def test_only_its_own_consent_lets_scaling_lose_records(own_cluster, monkeypatch
     assert app.sums() == [2 if insists else 3]
 
 
-def test_a_lost_snapshot_with_expired_records_is_reported(own_cluster, monkeypatch):
+@pytest.mark.parametrize("added", ["", output("p", TOTALS % "w"), output("p", "SELECT k, v FROM f")], ids=["alone", "new totals", "new copy"])
+def test_a_lost_snapshot_with_expired_records_is_reported(own_cluster, monkeypatch, added):
     app = Application(own_cluster, RUNNING, row(1))
     expire_input(own_cluster, monkeypatch)
+    control(app, "stop")
     lose_snapshot(app)
+    if added:
+        control(app, "update", "-", sql=RUNNING + added)
+    control(app, "start")
+    app.put(row(2))
     wait_for("the warning", 30, lambda: "may lack records" in own_cluster.run("weirctl", "health", check=False).stdout)
+
+
+def expect_kept(app, sql):
+    control(app, "update", "-", "--accept-loss", sql=sql)
+    app.put(row(11, v=2), *END)
+    assert app.sums()[-1] == 3
+
+
+@CHANGES
+def test_consent_to_scaling_does_not_cover_an_update(own_cluster, monkeypatch, sql, change, tasks):
+    app = stopped(own_cluster, sql, tasks)
+    control(app, "update", "-", sql=sql.replace(*change))
+    expire_input(own_cluster, monkeypatch)
+    control(app, "scale", "1+3", "--accept-loss")
+    control(app, "start")
+    await_loss(app)
+    expect_kept(app, sql)
+
+
+def test_a_loss_by_scaling_does_not_count_as_that_of_an_update(own_cluster, monkeypatch):
+    app, sql = stopped(own_cluster, WINDOWED), WINDOWED.replace("(v)", "(ABS(v))")
+    control(app, "update", "-", sql=sql)
+    expire_input(own_cluster, monkeypatch)
+    control(app, "scale", "1+2", "--accept-loss")
+    control(app, "update", "-", sql=sql)
+    control(app, "start")
+    await_loss(app)
+
+
+@pytest.mark.parametrize("tasks", ["1+2", "1"], ids=["restart", "scale"])
+def test_compute_tasks_stay_when_the_retention_becomes_too_short(own_cluster, monkeypatch, tasks):
+    app = stopped(own_cluster, WINDOWED.replace("'1' MINUTE", "'1' HOUR"), "1+2")
+    control(app, "scale", tasks)
+    start_late(app, monkeypatch)
+    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
+    app.put(row(11, v=2), row(9000, k=9))
+    assert app.sums() == [3]
+
+
+@CHANGES
+def test_an_update_waits_although_the_old_text_is_forgotten(own_cluster, monkeypatch, sql, change, tasks):
+    app = stopped(own_cluster, sql, tasks)
+    for _ in range(102):
+        control(app, "update", "-", sql=sql.replace(*change))
+    start_late(app, monkeypatch)
+    await_loss(app)
+    expect_kept(app, sql)
+
+
+@CHANGES
+def test_a_loss_that_was_accepted_in_advance_is_reported(own_cluster, monkeypatch, sql, change, tasks):
+    app = stopped(own_cluster, sql, tasks)
+    control(app, "update", "-", "--accept-loss", sql=sql.replace(*change))
+    start_late(app, monkeypatch)
+    wait_for("the warning", 30, lambda: "have expired" in app.trouble())
+    app.put(row(11, v=2), *END)
+    assert app.sums()[-1] == 2

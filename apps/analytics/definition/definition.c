@@ -54,8 +54,11 @@ void definition_write(const struct definition_body *body, struct json *out)
     if (body->lossless_ms != 0) {
         json_signed(out, "lossless_ms", body->lossless_ms);
     }
-    if (body->lossless_scaling) {
-        json_number(out, "lossless_scaling", 1);
+    if (body->lossy_update > 0) {
+        json_number(out, "lossy_update", body->lossy_update);
+    }
+    if (body->lossy_scaling > 0) {
+        json_number(out, "lossy_scaling", body->lossy_scaling);
     }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
@@ -184,7 +187,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
 {
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
-    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0, lossless_scaling = 0;
+    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
+    int64_t lossy_update = 0, lossy_scaling = 0;
     const struct member members[] = {
         {.name = "sql", .text = &out->sql},
         {.name = "api", .text = &out->api},
@@ -196,7 +200,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         {.name = "loss_version", .number = &loss_version},
         {.name = "repeats_version", .number = &repeats_version},
         {.name = "lossless_ms", .number = &out->lossless_ms},
-        {.name = "lossless_scaling", .number = &lossless_scaling},
+        {.name = "lossy_update", .number = &lossy_update},
+        {.name = "lossy_scaling", .number = &lossy_scaling},
         {.name = "reread_ms", .number = &out->handover.reread_ms},
         {.name = "state_from_ms", .number = &out->handover.state_from_ms},
         {.name = "mixed_ms", .number = &out->handover.mixed_ms},
@@ -220,7 +225,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
     out->loss_version = (uint32_t)loss_version;
     out->repeats_version = (uint32_t)repeats_version;
-    out->lossless_scaling = lossless_scaling != 0;
+    out->lossy_update = (uint32_t)lossy_update;
+    out->lossy_scaling = (uint32_t)lossy_scaling;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;

@@ -71,13 +71,14 @@ struct definition_body {
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */
     size_t table_count;
     uint32_t revision;
-    uint32_t loss_version;    /* the last one that has lost state since it began; 0: none */
+    uint32_t loss_version;    /* for reports: the last one that has lost state; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
+    uint32_t lossy_update;    /* the last version whose update was found to lose state */
+    uint32_t lossy_scaling;   /* the one version in which keys may move although that loses state */
     struct handover handover;
     struct parallelism parallelism;
-    bool lossless_scaling; /* that was set without consent to a loss */
-    struct bytes api;      /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
+    struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
 };
 

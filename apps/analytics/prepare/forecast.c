@@ -11,22 +11,11 @@
 #include "lib/sql/plan/partition.h"
 #include "lib/sql/task/task.h"
 
-enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * MS_MINUTE };
-/* How far the clock of an output's broker may be behind that of an input's. */
-enum { SKEW_MS = 2000 };
-
-/* What an input of the old version still has. */
-struct retained {
-    struct weir_stream *stream; /* NULL: it is gone */
-    int64_t from_ms;            /* no later record has expired; 0: none that was read has */
-};
-
 struct outlook {
     const struct preparation *p;
     const struct plan_diff *diff;
     struct definition_report report;
-    struct retained inputs[PLAN_INPUTS_MAX];
-    uint64_t hours; /* their shortest retention */
+    struct retention retention; /* of the old version */
     bool has_snapshots, is_running;
 };
 
@@ -53,84 +42,9 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
     return status;
 }
 
-/* The first records of a shard from that time on, which the caller frees; NULL: it cannot be read. */
-static struct weir_records *read_oldest(const struct preparation *p, const char *stream,
-                                        uint32_t shard, int64_t from_ms)
-{
-    const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
-                                             .timestamp_ms = from_ms > 1 ? (uint64_t)from_ms : 1,
-                                             .confirm_tip = true,
-                                             .read_bytes = 65536,
-                                             .uncounted = true};
-    struct weir_reader *reader = NULL;
-    struct weir_records *records = NULL;
-    struct weir_error ignored;
-    bool is_read = weir_reader_open(p->client, stream, shard, &from, p->timeout_ms, &reader,
-                                    &ignored) == WEIR_OK &&
-                   weir_reader_get(reader, p->timeout_ms, &records, &ignored) == WEIR_OK;
-    weir_reader_close(reader);
-    return is_read ? records : NULL;
-}
-
-/* Of the records in some of the shards; TIME_NEVER: none was found. */
-static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream)
-{
-    uint64_t first = TIME_NEVER;
-    for (uint32_t i = 0, probed = 0; i < stream->shard_count && probed < PROBED_SHARDS_MAX; i++) {
-        if (!stream->shards[i].status_known) {
-            continue;
-        }
-        probed++;
-        struct weir_records *records = read_oldest(p, stream->name, i, 0);
-        if (records && records->count > 0) {
-            first = min_u64(first, records->records[0].position.arrival_ms);
-        }
-        weir_records_free(records);
-    }
-    return (int64_t)first;
-}
-
-static void find_retained(const struct preparation *p, const struct plan_input *input,
-                          struct retained *r)
-{
-    const struct weir_stream *stream = r->stream;
-    bool reads_all = input->is_table || p->old->from == DEFINITION_FROM_TRIM_HORIZON ||
-                     (p->old->from == DEFINITION_FROM_TEXT &&
-                      (input->start == START_TRIM_HORIZON || input->start == START_AT_TIME));
-    int64_t began_ms =
-        (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)p->old->since_ms);
-    r->from_ms = p->now_ms - (int64_t)stream->retention_hours * MS_HOUR;
-    if (began_ms < p->now_ms - RETENTION_MIN_MS) {
-        int64_t cut_ms = (int64_t)min_u64((uint64_t)first_arrival(p, stream),
-                                          (uint64_t)(p->now_ms - RETENTION_MIN_MS));
-        for (uint32_t i = 0; i < stream->shard_count;
-             i++) { /* the retention may have been shorter */
-            bool is_cut =
-                stream->shards[i].log_start > 0 || strcmp(stream->shards[i].state, "DELETED") == 0;
-            r->from_ms = is_cut && cut_ms > r->from_ms ? cut_ms : r->from_ms;
-        }
-    }
-    r->from_ms = began_ms < r->from_ms ? r->from_ms : 0;
-}
-
 static enum weir_status fetch_inputs(struct outlook *o, struct weir_error *error)
 {
-    const struct plan *plan = o->diff->before.plan;
-    for (size_t i = 0; i < plan->input_count; i++) {
-        struct retained *r = &o->inputs[i];
-        char name[WEIR_STREAM_NAME_BYTES];
-        (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(plan->inputs[i].source));
-        *r = (struct retained){.from_ms = TIME_NEVER};
-        enum weir_status status =
-            weir_stream_describe(o->p->client, name, true, o->p->timeout_ms, &r->stream, error);
-        if (status == WEIR_OK) {
-            o->hours = min_u64(o->hours, r->stream->retention_hours);
-            find_retained(o->p, &plan->inputs[i], r);
-        } else if (status != WEIR_NOT_FOUND) {
-            return status;
-        }
-    }
-    return WEIR_OK;
+    return retention_fetch(o->p, o->diff->before.plan, &o->retention, error);
 }
 
 /* ---- fates ---- */
@@ -150,8 +64,10 @@ static bool moves_keys(const struct outlook *o, const struct definition_body *bo
     uint64_t before[PLAN_INPUTS_MAX] = {0}, after[PLAN_INPUTS_MAX] = {0};
     int64_t reach_ms;
     return count_writers(o, body) > 1 &&
-           definition_find_keys(o->p->old, o->diff->before.plan, o->hours, before, &reach_ms) &&
-           (!definition_find_keys(body, o->diff->after.plan, o->hours, after, &reach_ms) ||
+           definition_find_keys(o->p->old, o->diff->before.plan, o->retention.hours, before,
+                                &reach_ms) &&
+           (!definition_find_keys(body, o->diff->after.plan, o->retention.hours, after,
+                                  &reach_ms) ||
             memcmp(before, after, sizeof(after)) != 0);
 }
 
@@ -182,7 +98,7 @@ static bool is_lost(const struct outlook *o, const struct op_diff *old)
 {
     bool lacks_input = o->p->starts_over;
     for (size_t i = 0; o->has_snapshots && !lacks_input && i < PLAN_INPUTS_MAX; i++) {
-        lacks_input = (old->inputs >> i & 1) && !is_retained(o, old, &o->inputs[i]);
+        lacks_input = (old->inputs >> i & 1) && !is_retained(o, old, &o->retention.inputs[i]);
     }
     return lacks_input;
 }
@@ -218,8 +134,9 @@ static const struct retained *find_expired(const struct outlook *o, const struct
 {
     const struct plan *old = o->diff->before.plan;
     for (size_t i = 0; i < old->input_count; i++) {
-        if (bytes_equal(old->inputs[i].source, input->source) && o->inputs[i].from_ms != 0) {
-            return &o->inputs[i];
+        if (bytes_equal(old->inputs[i].source, input->source) &&
+            o->retention.inputs[i].from_ms != 0) {
+            return &o->retention.inputs[i];
         }
     }
     return NULL;
@@ -255,7 +172,7 @@ static void warn_of_long_window(const struct outlook *o, const struct op_diff *o
     const int64_t from_ms = o->p->now_ms - operator_reach(own->op, o->p->now_ms);
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct retained *r = find_expired(o, &plan->inputs[i]);
-        if ((own->inputs >> i & 1) && r && r->stream && r->from_ms > from_ms) {
+        if ((own->inputs >> i & 1) && r && r->created_ms != 0 && r->from_ms > from_ms) {
             sql_error_add(
                 &out->warnings, plan->inputs[i].source_place, NULL,
                 "warning: the window of line %u is longer than this input is retained, so its first results may lack expired records",
@@ -345,7 +262,7 @@ enum weir_status forecast_scale(const struct preparation *p, struct parallelism 
                                 bool *out_loses, struct weir_error *error)
 {
     struct plan_diff diff = {.before.plan = p->plan, .after.plan = p->plan};
-    struct outlook o = {.p = p, .diff = &diff, .hours = UINT32_MAX, .has_snapshots = true};
+    struct outlook o = {.p = p, .diff = &diff, .has_snapshots = true};
     struct definition_body body = *p->old;
     uint64_t keys[PLAN_INPUTS_MAX];
     int64_t reach_ms;
@@ -357,7 +274,8 @@ enum weir_status forecast_scale(const struct preparation *p, struct parallelism 
     body.parallelism = wanted;
     enum weir_status status = fetch_report(&o, error);
     status = status == WEIR_OK ? fetch_inputs(&o, error) : status;
-    if (status == WEIR_OK && definition_find_keys(&body, p->plan, o.hours, keys, &reach_ms)) {
+    if (status == WEIR_OK &&
+        definition_find_keys(&body, p->plan, o.retention.hours, keys, &reach_ms)) {
         if (reach_ms == TIME_NEVER) {
             status = check_tables(&o, wanted, error);
         } else {
@@ -366,8 +284,9 @@ enum weir_status forecast_scale(const struct preparation *p, struct parallelism 
                          loses_windows(&o, &diff, wanted);
         }
     }
-    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
-        weir_stream_free(o.inputs[i].stream);
+    if (*out_loses && !p->accepts_loss) {
+        status = retention_check_known(&o.retention, error);
+        *out_loses = status == WEIR_OK;
     }
     arena_release(&diff.arena);
     return status;
@@ -380,7 +299,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     size_t most = diff->before.plan->operator_count + diff->after.plan->operator_count;
     struct outlook o = {.p = p,
                         .diff = diff,
-                        .hours = UINT32_MAX,
+                        .retention.hours = UINT32_MAX,
                         .has_snapshots =
                             task_needs_snapshots(diff->before.plan, SNAPSHOT_INTERVAL_MS)};
     enum weir_status status = WEIR_OK;
@@ -412,10 +331,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         status = WEIR_NO_MEMORY;
         *error = (struct weir_error){.status = status, .text = "out of memory"};
     }
-    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
-        weir_stream_free(o.inputs[i].stream);
-    }
-    return status;
+    return out->lost > 0 && !p->accepts_loss ? retention_check_known(&o.retention, error) : status;
 }
 
 enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
@@ -427,30 +343,12 @@ enum weir_status forecast_loss(const struct preparation *p, const struct plan_di
                         .diff = diff,
                         .report = *at,
                         .has_snapshots = task_needs_snapshots(old, SNAPSHOT_INTERVAL_MS)};
-    enum weir_status status = fetch_inputs(&o, error);
+    enum weir_status status = o.has_snapshots ? fetch_inputs(&o, error) : WEIR_OK;
     *out_loses = false;
-    for (size_t i = 0; i < old->operator_count; i++) {
+    for (size_t i = 0; status == WEIR_OK && i < old->operator_count; i++) {
         *out_loses |= is_lost_in_update(&o, &diff->before.operators[i]);
     }
-    for (size_t i = 0; i < old->input_count; i++) {
-        weir_stream_free(o.inputs[i].stream);
-    }
-    return status;
-}
-
-int64_t forecast_retained_from(const struct preparation *p)
-{
-    struct preparation later = *p;
-    later.now_ms += CLOCK_MARGIN_MS;
-    struct outlook o = {.p = &later, .diff = &(struct plan_diff){.before.plan = p->plan}};
-    int64_t from_ms = fetch_inputs(&o, &(struct weir_error){0}) == WEIR_OK ? 0 : TIME_NEVER;
-    for (const struct retained *r = o.inputs; r < o.inputs + p->plan->input_count; r++) {
-        bool is_new = r->stream && (int64_t)r->stream->created_ms > p->old->since_ms;
-        int64_t own_ms = r->from_ms == 0 && is_new ? (int64_t)r->stream->created_ms : r->from_ms;
-        from_ms = own_ms > from_ms ? own_ms : from_ms;
-        weir_stream_free(r->stream);
-    }
-    return from_ms;
+    return *out_loses ? retention_check_known(&o.retention, error) : status;
 }
 
 int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
@@ -468,67 +366,29 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
     return from_ms > 0 ? from_ms : 0;
 }
 
-static bool is_quiet(const struct preparation *p, const struct weir_stream *stream, int64_t from_ms,
-                     int64_t until_ms)
+static enum weir_status check_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
+                                    const char *refusal, struct weir_error *error)
 {
-    int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
-    bool is_recent =
-        from_ms > p->now_ms - RETENTION_MIN_MS; /* the retention may have been shorter */
-    bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR;
-    for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
-        if (is_recent && strcmp(stream->shards[i].state, "DELETED") == 0) {
-            continue;
-        }
-        bool is_whole =
-            stream->shards[i].status_known && (is_recent || stream->shards[i].log_start == 0);
-        struct weir_records *records =
-            is_whole ? read_oldest(p, stream->name, i, from_ms - SKEW_MS) : NULL;
-        is_empty = records &&
-                   (records->count > 0 ? (int64_t)records->records[0].position.arrival_ms > until_ms
-                                       : records->at_tip || records->ended) &&
-                   !records->skipped && !records->lost;
-        weir_records_free(records);
+    *error = (struct weir_error){0};
+    if (!p->accepts_repeats &&
+        !forecast_outputs_are_quiet(p, outputs, from_ms, TIME_NEVER, error) &&
+        error->status == WEIR_OK) {
+        error->status = WEIR_INVALID;
+        (void)snprintf(error->text, sizeof(error->text), "%s", refusal);
     }
-    return is_empty;
-}
-
-bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
-                                int64_t until_ms)
-{
-    bool are_quiet = true;
-    for (size_t i = 0; are_quiet && i < p->plan->output_count; i++) {
-        const struct plan_stream *rows = &p->plan->streams[p->plan->outputs[i].stream];
-        if (!(outputs >> i & 1) || (rows->is_updating && !rows->deletion)) {
-            continue;
-        }
-        struct weir_stream *stream = NULL;
-        char name[WEIR_STREAM_NAME_BYTES];
-        (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(p->plan->outputs[i].target));
-        are_quiet = weir_stream_describe(p->client, name, true, p->timeout_ms, &stream,
-                                         &(struct weir_error){0}) == WEIR_OK &&
-                    is_quiet(p, stream, rows->deletion ? 0 : from_ms, until_ms);
-        weir_stream_free(stream);
-    }
-    return are_quiet;
+    return error->status;
 }
 
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error)
 {
-    if (forecast->repeats != 0 && !p->accepts_repeats &&
-        !forecast_outputs_are_quiet(p, forecast->repeats, forecast->repeats_from_ms, TIME_NEVER)) {
-        *error = (struct weir_error){
-            .status = WEIR_INVALID,
-            .text =
-                "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats"};
-        return WEIR_INVALID;
-    }
-    if (!p->accepts_repeats && !forecast_outputs_are_quiet(p, forecast->reopening, 0, TIME_NEVER)) {
-        *error = (struct weir_error){
-            .status = WEIR_INVALID,
-            .text =
-                "an output is added again and could reopen its written windows: write it to a new stream, or confirm with weirctl sql update --accept-repeats; if its SQL or the columns that are read differ, first return to the former SQL"};
-        return WEIR_INVALID;
+    static const char shares[] =
+        "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats";
+    static const char reopens[] =
+        "an output is added again and could reopen its written windows: write it to a new stream, or confirm with weirctl sql update --accept-repeats; if its SQL or the columns that are read differ, first return to the former SQL";
+    if (check_quiet(p, forecast->repeats, forecast->repeats_from_ms, shares, error) != WEIR_OK ||
+        check_quiet(p, forecast->reopening, 0, reopens, error) != WEIR_OK) {
+        return error->status;
     }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         *error = (struct weir_error){
@@ -538,35 +398,4 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         return WEIR_INVALID;
     }
     return WEIR_OK;
-}
-
-/* A stream that is younger than the application may have replaced another. */
-enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
-{
-    uint32_t rules = 0;
-    enum weir_status status = fetch_worker_rules(p, &rules, error);
-    if (status != WEIR_OK) {
-        return status;
-    }
-    if (rules < SQL_RULES_USUAL) { /* they would delete the snapshots of a fallback */
-        *error = (struct weir_error){.status = WEIR_INVALID,
-                                     .text = "some workers are of an earlier release"};
-        return WEIR_INVALID;
-    }
-    struct preparation later = *p;
-    later.now_ms += CLOCK_MARGIN_MS;
-    struct outlook o = {.p = &later, .diff = &(struct plan_diff){.before.plan = p->plan}};
-    status = fetch_inputs(&o, error);
-    for (size_t i = 0; i < p->plan->input_count; i++) {
-        const struct retained *r = &o.inputs[i];
-        if (status == WEIR_OK &&
-            (!r->stream || r->from_ms != 0 || (int64_t)r->stream->created_ms > p->old->since_ms)) {
-            status = error->status = WEIR_INVALID;
-            (void)snprintf(error->text, sizeof(error->text),
-                           "the stream %.*s may no longer have all the records that were read",
-                           NAME_ARGUMENTS(p->plan->inputs[i].source));
-        }
-        weir_stream_free(r->stream);
-    }
-    return status;
 }

@@ -11,3 +11,23 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
 /* The newest rules that all workers run. This release's, if the caller can see no worker. */
 enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
                                     struct weir_error *error);
+
+/* What an input still has of the records that a version has read. */
+struct retained {
+    int64_t created_ms; /* of its stream; 0: that is gone */
+    int64_t from_ms;    /* no later record has expired; 0: none has */
+    bool may_be_whole;  /* only the lack of a response keeps from_ms above 0 */
+};
+
+struct retention {
+    struct retained inputs[PLAN_INPUTS_MAX];
+    uint64_t hours; /* the shortest of their streams */
+    struct weir_error
+        doubt; /* unless OK, a from_ms assumes the worst of a shard that does not respond */
+};
+
+/* For the inputs of `plan`, which is that of p->old. */
+enum weir_status retention_fetch(const struct preparation *p, const struct plan *plan,
+                                 struct retention *out, struct weir_error *error);
+/* Before acting on a loss that it shows: returns its doubt as an error. */
+enum weir_status retention_check_known(const struct retention *retention, struct weir_error *error);

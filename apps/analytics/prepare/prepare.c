@@ -330,6 +330,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     body->repeats_version = p->accepts_repeats ? p->version : 0;
     body->lossless_ms = p->rejects_loss && p->old->sql.size > 0 ? p->now_ms : 0;
     bool loses = out->lost > 0 || (out->waits_for_loss && !p->rejects_loss);
+    body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
     body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
     return status;
 }

@@ -66,16 +66,17 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
                               struct position stored);
 
 /* Whether these outputs of p->plan, a bit for each, have had no record from `from_ms` (0: ever) to
- * `until_ms`. Running results without deletions do not count, since they replace each other. In doubt, false. */
+ * `until_ms`. Running results without deletions do not count, since they replace each other. False also if a
+ * request gets no response, and only that sets `doubt`. */
 bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
-                                int64_t until_ms);
+                                int64_t until_ms, struct weir_error *doubt);
 
 /* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error);
 
 /* For a worker: whether `diff` loses state by now. p->old is the version that has stored the checkpoint, of which
- * `at` has time_ms, from_ms and is_undrained. */
+ * `at` has time_ms, from_ms and is_undrained. UNAVAILABLE: that depends on a shard that does not respond. */
 enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
                                const struct definition_report *at, bool *out_loses,
                                struct weir_error *error);
@@ -95,8 +96,16 @@ bool definition_find_keys(const struct definition_body *body, struct plan *plan,
 /* Whether the inputs of p->plan still have every record that p->old has read.
  * INVALID: one may not, or workers of an earlier release run; the error says which. */
 enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error);
-/* Those inputs have all records since this time. 0: none is missing; TIME_NEVER: it is not known. */
-int64_t forecast_retained_from(const struct preparation *p);
+
+struct input_times {
+    int64_t created_ms; /* of the oldest stream */
+    int64_t
+        retained_ms; /* all have every record since then. 0: none is missing; TIME_NEVER: a stream is */
+};
+
+/* Of those inputs. UNAVAILABLE: as for forecast_loss(). */
+enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
+                                      struct weir_error *error);
 
 /* Creates the stream whose leases workers take, unless it exists or the caller may not. */
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,

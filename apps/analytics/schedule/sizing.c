@@ -216,9 +216,9 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
                              (struct size){app->layout.writers, app->layout.readers});
     }
     /* Only a layout with readers is prepared, and so checked for expired records. */
-    if (size.readers == 0 && layout_is_by_key(&app->layout) && profile->parallelism.tasks > 0 &&
-        profile->reach_ms != INT64_MAX) {
-        size.readers = profile->division == DIVISION_BY_KEY;
+    if (size.readers == 0 && layout_is_by_key(&app->layout) && profile->reach_ms != INT64_MAX) {
+        size.readers = profile->division == DIVISION_READING ||
+                       (profile->division == DIVISION_BY_KEY && profile->parallelism.tasks > 0);
     }
     /* The old version may have to recover or drain, and cannot read the rows of new readers. */
     if (layout_tasks(&app->layout) == 1 && is_migrating(app)) {

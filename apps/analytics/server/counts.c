@@ -245,6 +245,7 @@ void tally_store(struct run *run, int64_t position_ms)
         end_left_out(run);
     }
     if (run->left_out.until_ms == 0 && !run->migration.is_recovery) {
+        loss_report_update(run->runner);
         report_mismatch(run->runner);
     }
     if (run->course->options.sender) {

@@ -30,6 +30,7 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
                            struct weir_error *error)
 {
     struct plan_diff diff = {.before.plan = text->plan, .after.plan = text->plan};
+    *error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
     enum weir_status status = plan_diff(&diff, false)
                                   ? find_loss_in(server, text, &diff, checkpoint, out_loses, error)
                                   : WEIR_NO_MEMORY;
@@ -45,33 +46,60 @@ static bool is_update_recent(const struct definition_body *body, int64_t now_ms)
 bool loss_is_accepted(const struct definition_body *body, uint32_t old_version, int64_t now_ms)
 {
     return body->lossless_ms == 0 ||
-           (body->loss_version > old_version && is_update_recent(body, now_ms));
+           (body->lossy_update > old_version && is_update_recent(body, now_ms));
+}
+
+/* For a rebuild of all the run's own state. False: run.error. */
+static bool find_own_loss(struct run *run, bool *out_loses)
+{
+    const struct runner *runner = run->runner;
+    run->doubt.status = loss_find(runner->task->server, &run->text, &runner->news.status.checkpoint,
+                                  out_loses, &run->doubt);
+    return run->doubt.status == WEIR_OK || run_fail_in_doubt(run);
+}
+
+/* False: run.error. */
+static bool find_update_loss(struct run *run, bool *out_loses)
+{
+    const struct runner *runner = run->runner;
+    const struct migration *m = &run->migration;
+    struct checkpoint checkpoint = runner->news.status.checkpoint;
+    struct weir_error error = {0};
+    if (checkpoint.from_ms == FROM_MS_DRAINING) {
+        checkpoint.from_ms = runner->undrained_from_ms != 0 ? runner->undrained_from_ms
+                                                            : run->text.body.handover.state_from_ms;
+    }
+    if ((m->diff.rebuilt > 0 || runner->transition.rewinds) &&
+        find_loss_in(runner->task->server, &m->old, &m->diff, &checkpoint, out_loses, &error) !=
+            WEIR_OK) {
+        run->error = error;
+        return false;
+    }
+    return true;
 }
 
 /* An update is compared with the version before it, which may never have run. */
 static bool needs_new_check(const struct run *run)
 {
     const struct definition_body *body = &run->text.body;
-    const struct migration *m = &run->migration;
-    bool rereads = m->diff.rebuilt > 0 || run->runner->transition.rewinds;
+    const uint32_t old_version = run->migration.old_version;
     const int64_t now_ms = run->runner->view.now_ms;
-    return rereads && !loss_is_accepted(body, m->old_version, now_ms) &&
-           (run->version > m->old_version + 1 || !is_update_recent(body, now_ms));
+    return !loss_is_accepted(body, old_version, now_ms) &&
+           (run->version > old_version + 1 || !is_update_recent(body, now_ms));
 }
 
 bool loss_check_update(struct run *run)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct migration *m = &run->migration;
     bool loses = checkpoint->is_postponed;
-    if (!m->old.plan || checkpoint->is_checked || (loses && checkpoint->keeps_mismatch)) {
+    if (checkpoint->from_ms != FROM_MS_DRAINING) {
+        run->runner->undrained_from_ms = checkpoint->from_ms;
+    }
+    if (!run->migration.old.plan || (loses && checkpoint->keeps_mismatch)) {
         return true;
     }
-    struct weir_error error = {0};
     if (!loses && checkpoint->snapshot_ms != 0 && needs_new_check(run) &&
-        find_loss_in(run->runner->task->server, &m->old, &m->diff, checkpoint, &loses, &error) !=
-            WEIR_OK) {
-        run->error = error;
+        !find_update_loss(run, &loses)) {
         return false;
     }
     if (loses) {
@@ -80,7 +108,54 @@ bool loss_check_update(struct run *run)
     return !loses;
 }
 
-void loss_report_rebuild(struct run *run)
+bool loss_check_without_text(struct run *run)
+{
+    struct runner *runner = run->runner;
+    bool loses = false;
+    if (runner->news.status.checkpoint.time_ms != 0 && !find_own_loss(run, &loses)) {
+        return false;
+    }
+    if (loses && run->text.body.lossless_ms != 0) {
+        run_wait_for_update(run, LOSS_CAUSE, LOSS_WAYS_OUT);
+        return false;
+    }
+    runner->loses_state |= loses;
+    return true;
+}
+
+bool loss_note_update(struct run *run)
+{
+    struct runner *runner = run->runner;
+    const struct definition_body *body = &run->text.body;
+    bool loses = false;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    bool is_unforeseen = body->lossless_ms == 0 && body->loss_version <= run->migration.old_version;
+    bool lacks_snapshot =
+        checkpoint->snapshot_ms == 0 && snapshot_ref_decode(checkpoint->snapshot).generation != 0;
+    if ((is_unforeseen || lacks_snapshot) && checkpoint->time_ms != 0 &&
+        !find_update_loss(run, &loses)) {
+        return false;
+    }
+    runner->loses_state |= loses;
+    return true;
+}
+
+static void warn_of_expiry(struct runner *runner, const char *when)
+{
+    (void)snprintf(runner->left_out, sizeof(runner->left_out),
+                   "its state was rebuilt %s, and may lack records that have expired", when);
+    tally_start_warning(runner);
+}
+
+void loss_report_update(struct runner *runner)
+{
+    if (runner->loses_state) {
+        runner->loses_state = false;
+        warn_of_expiry(runner, "for an update");
+    }
+}
+
+bool loss_report_rebuild(struct run *run)
 {
     struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
@@ -90,12 +165,11 @@ void loss_report_rebuild(struct run *run)
                         run->text.body.loss_version != run->version;
     bool had_snapshot = snapshot_ref_decode(checkpoint->snapshot).generation != 0, loses = false;
     if (checkpoint->text_sum == run->text.sum && (has_new_keys || had_snapshot) &&
-        loss_find(runner->task->server, &run->text, checkpoint, &loses, &(struct weir_error){0}) ==
-            WEIR_OK &&
-        loses) {
-        (void)snprintf(
-            runner->left_out, sizeof(runner->left_out),
-            "its state was rebuilt without a snapshot, and may lack records that have expired");
-        tally_start_warning(runner);
+        !find_own_loss(run, &loses)) {
+        return false;
     }
+    if (loses) {
+        warn_of_expiry(runner, "without a snapshot");
+    }
+    return true;
 }

@@ -89,10 +89,10 @@ enum weir_status run_check_retained(const struct run *run, struct weir_error *er
     return definition_check_retained(&p, error);
 }
 
-int64_t run_retained_from(const struct run *run)
+bool run_find_input_times(struct run *run, struct input_times *out)
 {
     const struct preparation p = preparation_now(run);
-    return forecast_retained_from(&p);
+    return forecast_input_times(&p, out, &run->doubt) == WEIR_OK || run_fail_in_doubt(run);
 }
 
 enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error)

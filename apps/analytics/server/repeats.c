@@ -25,13 +25,13 @@ static bool input_may_expire(const struct run *run)
     return may_expire;
 }
 
-static bool are_quiet(const struct run *run, uint32_t outputs, int64_t from_ms, int64_t until_ms)
+static bool are_quiet(struct run *run, uint32_t outputs, int64_t from_ms, int64_t until_ms)
 {
     const struct preparation p = {.client = run->runner->client,
                                   .timeout_ms = RUN_CALL_MS,
                                   .plan = run->text.plan,
                                   .now_ms = run->runner->view.now_ms};
-    return forecast_outputs_are_quiet(&p, outputs, from_ms, until_ms);
+    return forecast_outputs_are_quiet(&p, outputs, from_ms, until_ms, &run->doubt);
 }
 
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
@@ -45,7 +45,7 @@ bool repeats_may_be_ahead(struct run *run, uint32_t outputs)
     return false;
 }
 
-bool repeats_are_ruled_out(const struct run *run, uint32_t outputs)
+bool repeats_are_ruled_out(struct run *run, uint32_t outputs)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
@@ -79,6 +79,9 @@ bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause)
 bool repeats_are_accepted(struct run *run, const char *cause)
 {
     struct runner *runner = run->runner;
+    if (run->doubt.status != WEIR_OK && !runner->accepts_repeats) {
+        return run_fail_in_doubt(run);
+    }
     if (runner->accepts_repeats || input_may_expire(run)) {
         trace(TRACE_WARNING, "sql", "%s: %s, so records may be in rows of both versions",
               runner->label, cause);

@@ -41,6 +41,10 @@ struct app_text {
 /* INVALID: it cannot be planned. DENIED: it uses a stream that it does not declare. */
 enum weir_status text_fetch(struct app_text *text, struct weir_client *client, const char *name,
                             uint64_t id, uint32_t version, struct weir_error *error);
+/* Fetches the last text with this sum (0: any) up to *version, and sets that. NOT_FOUND: the controllers have none. */
+enum weir_status text_search(struct app_text *text, struct weir_client *client, const char *name,
+                             uint64_t id, uint32_t *version, uint32_t sum,
+                             struct weir_error *error);
 enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
                                    struct table_cancel cancel, struct weir_error *error);
 void text_release_tables(struct app_text *text);
@@ -89,10 +93,12 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    int64_t checked_ms;       /* the position at which check_finish() has chosen no drain */
-    int64_t rechecked_ms;     /* that of the last second check */
-    uint32_t shifted_outputs; /* as in struct course ... */
-    int64_t shifted_ms;       /* ... at this position */
+    int64_t checked_ms;        /* the position at which check_finish() has chosen no drain */
+    int64_t rechecked_ms;      /* that of the last second check */
+    uint32_t shifted_outputs;  /* as in struct course ... */
+    int64_t shifted_ms;        /* ... at this position */
+    int64_t undrained_from_ms; /* checkpoint.from_ms before a drain has replaced it; 0: unknown */
+    bool loses_state;          /* the update does, although its definition does not say so */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */
@@ -156,6 +162,7 @@ struct run {
     struct course *course;
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */
+    struct weir_error doubt; /* why a question about the records of a stream has got no answer */
     /* Measured once a second: */
     uint64_t sampled_ms, sampled_cpu_us, profiled_ms;
     int64_t sampled_times[2]; /* how far the course was, the older first; 0: it had no record */
@@ -202,7 +209,9 @@ void tenancy_end(struct run *run);
 enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error);
 /* As definition_check_retained(), now. */
 enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
-int64_t run_retained_from(const struct run *run); /* as forecast_retained_from() */
+/* As forecast_input_times(), now. False: run.error. */
+struct input_times;
+NODISCARD bool run_find_input_times(struct run *run, struct input_times *out);
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
 
@@ -225,6 +234,8 @@ void run_snapshot(struct run *run);
 
 /* Whether a failure with this status may pass by itself. */
 bool run_is_transient(enum weir_status status);
+/* Makes run.doubt the error of the run, so that the next one asks again. Returns false. */
+NODISCARD bool run_fail_in_doubt(struct run *run);
 
 /* False: an output stream is missing, or a lookup failed for now, with run.error. */
 bool targets_exist(struct run *run);
@@ -296,23 +307,29 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
 bool loss_is_accepted(const struct definition_body *body, uint32_t old_version, int64_t now_ms);
 /* An update that was delayed may lose state after all. False: run.error, or as repeats_allowed(). */
 NODISCARD bool loss_check_update(struct run *run);
-/* For a run without a snapshot: warns if it should have had one, and records have expired. */
-void loss_report_rebuild(struct run *run);
+/* In its place, if the text of the checkpoint is gone. */
+NODISCARD bool loss_check_without_text(struct run *run);
+/* Before the old version's recovery: sets runner.loses_state if the update may. False: run.error. */
+NODISCARD bool loss_note_update(struct run *run);
+/* When the update takes effect: warns of that. */
+void loss_report_update(struct runner *runner);
+/* For a run without a snapshot: warns if it should have had one, and records have expired. False: run.error. */
+NODISCARD bool loss_report_rebuild(struct run *run);
 
-/* Before the first record: starts course.shifts if it is needed. False: the run must end, since
- * its replay would not be exact. */
+/* Before the first record: starts course.shifts if it is needed. False: the run must end, with
+ * run.error or since its replay would not be exact. */
 NODISCARD bool staggers_watch(struct run *run);
 void staggers_end_run(struct run *run);
 /* Bits of the outputs for which an earlier run without the snapshot has found a possible shift. */
 uint32_t staggers_to_rewrite(const struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
- * run.has_quiet_outputs. False: the run must end, with run.is_held. */
+ * run.has_quiet_outputs. False: the run must end, with run.is_held or run.error. */
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 /* The same for a step that concerns only these outputs, a bit for each. */
 NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
-/* Whether these outputs have no row that a rebuild could write again. */
-bool repeats_are_ruled_out(const struct run *run, uint32_t outputs);
+/* Whether these outputs have no row that a rebuild could write again. False may come with run.doubt. */
+bool repeats_are_ruled_out(struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
 /* For a loss, which consent to repeats does not cover. The run must end, with run.is_held. */

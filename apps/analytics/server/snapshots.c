@@ -128,8 +128,8 @@ bool run_restore(struct run *run)
             run, "stagger windows could begin at other records for lack of a snapshot")) {
         return false;
     }
-    if (!has_snapshot) {
-        loss_report_rebuild(run);
+    if (!has_snapshot && !loss_report_rebuild(run)) {
+        return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */
     run->needs_snapshots =

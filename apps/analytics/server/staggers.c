@@ -1,6 +1,7 @@
 /* Decides which rebuilds must watch for shifted stagger windows: those that may lack a record or an update by
  * which the former ones were placed. */
 #include "apps/analytics/live/shape.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 
 static bool has_stagger_window(const struct plan *plan)
@@ -10,20 +11,6 @@ static bool has_stagger_window(const struct plan *plan)
         found |= shape_is_stagger(plan->operators[i]);
     }
     return found;
-}
-
-/* In doubt, it has. */
-static bool has_read_before(const struct run *run, int64_t time_ms)
-{
-    bool found = false;
-    for (size_t i = 0; i < run->text.plan->input_count && !found; i++) {
-        struct weir_stream *stream = NULL;
-        found = weir_stream_describe(run->runner->client, run->text.inputs[i], false, RUN_CALL_MS,
-                                     &stream, &(struct weir_error){0}) != WEIR_OK ||
-                (int64_t)stream->created_ms < time_ms;
-        weir_stream_free(stream);
-    }
-    return found && run->course->options.floor_ms < time_ms;
 }
 
 static bool has_lost_snapshot(const struct run *run)
@@ -68,7 +55,11 @@ bool staggers_watch(struct run *run)
         return true;
     }
     const int64_t until_ms = m->has_snapshot ? m->time_ms : run->course->options.resume_ms;
-    int64_t from_ms = run_retained_from(run);
+    struct input_times inputs;
+    if (!run_find_input_times(run, &inputs)) {
+        return false;
+    }
+    int64_t from_ms = inputs.retained_ms;
     if (m->is_replay && from_ms > until_ms) {
         cancel_replay(run->runner);
         return false;
@@ -83,7 +74,8 @@ bool staggers_watch(struct run *run)
     }
     /* An earlier rebuild may have read no further back than this, however much this one reads. */
     const int64_t reach_ms = until_ms - REACH_OF_ROWS_MS;
-    if (reach_ms > from_ms && has_read_before(run, reach_ms)) {
+    if (reach_ms > from_ms && inputs.created_ms < reach_ms &&
+        run->course->options.floor_ms < reach_ms) {
         from_ms = reach_ms;
     }
     if (from_ms != 0) {

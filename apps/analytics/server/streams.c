@@ -4,6 +4,7 @@
 
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/trace.h"
 #include "lib/sql/plan/partition.h"
@@ -16,6 +17,7 @@ struct request {
     struct wanted_app app;
     struct layout layout, present;
     struct checkpoint checkpoint;
+    uint32_t begin; /* as in the body of the checkpoint's version */
     int64_t now_ms;
 };
 
@@ -31,32 +33,34 @@ static bool next_request(struct server *server, struct request *request)
         is_found =
             wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
         if (is_found) {
-            *request = (struct request){*wanted, app->next, app->layout, app_checkpoint(app),
-                                        schedule->time_ms};
+            *request = (struct request){
+                *wanted,          app->next, app->layout, app_checkpoint(app), app->profile.begin,
+                schedule->time_ms};
         }
     }
     (void)pthread_mutex_unlock(&server->lock);
     return is_found;
 }
 
-static bool update_may_lose(const struct request *request, const struct definition_body *next)
-{
-    return loss_is_accepted(next, request->present.version, request->now_ms);
-}
-
-/* Whether other writers could lose records of the present text, without consent. profile_pin() protects tables. */
+/* Whether other writers could lose records that the present ones hold. After an error, they could. */
 static enum weir_status check_expiry(struct server *server, const struct request *request,
-                                     const struct app_text *present,
-                                     const struct definition_body *next, bool *out_loses,
+                                     const struct app_text *next, bool *out_loses,
                                      struct weir_error *error)
 {
-    bool is_accepted = (update_may_lose(request, next) && !next->lossless_scaling) ||
-                       next->begin != present->body.begin;
-    if (is_accepted || request->checkpoint.time_ms == 0 ||
-        (next == &present->body && plan_joins_table(present->plan))) {
+    AUTO(text_release) struct app_text stored = {0};
+    uint32_t version = request->present.version;
+    if (request->checkpoint.time_ms == 0 || next->body.begin != request->begin) {
         return WEIR_OK;
     }
-    return loss_find(server, present, &request->checkpoint, out_loses, error);
+    enum weir_status status =
+        text_search(&stored, server->client, request->app.name, request->app.id, &version,
+                    request->checkpoint.text_sum, error);
+    if (status == WEIR_OK || status == WEIR_NOT_FOUND) {
+        status = loss_find(server, status == WEIR_OK ? &stored : next, &request->checkpoint,
+                           out_loses, error);
+    }
+    *out_loses |= status != WEIR_OK;
+    return status;
 }
 
 static void note_lossy_layout(struct server *server, const struct request *request)
@@ -71,7 +75,7 @@ static void note_lossy_layout(struct server *server, const struct request *reque
 
 /* Of an update. INVALID: the present tasks have no state for the new version, or it has other keys. */
 static enum weir_status check_layout(struct server *server, const struct request *request,
-                                     const struct app_text *text, bool *out_loses,
+                                     const struct app_text *text, bool loses,
                                      struct weir_error *error)
 {
     struct app_text old = {0};
@@ -81,11 +85,9 @@ static enum weir_status check_layout(struct server *server, const struct request
     status = status == WEIR_OK          ? profile_find(text, server->client, &profile, error)
              : status == WEIR_NOT_FOUND ? WEIR_INVALID
                                         : status;
-    status = status == WEIR_OK ? check_expiry(server, request, &old, &text->body, out_loses, error)
-                               : status;
     if (status == WEIR_OK) {
         /* Only the present writers know which records a drain has emitted. */
-        bool needs_writers = request->checkpoint.from_ms == FROM_MS_DRAINED || *out_loses;
+        bool needs_writers = request->checkpoint.from_ms == FROM_MS_DRAINED || loses;
         struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
                                  .after = definition_diff_side(&text->body, text->plan)};
         bool keeps_writers =
@@ -106,6 +108,44 @@ static enum weir_status check_layout(struct server *server, const struct request
     return status;
 }
 
+/* Keys move either to one task, for new SQL, or later to another number of tasks. Each needs its own consent
+ * to a loss. IN_USE: the present writers must stay for now. INVALID: as check_layout(). */
+static enum weir_status check_request(struct server *server, const struct request *request,
+                                      const struct app_text *text, struct weir_error *error)
+{
+    const struct layout *layout = &request->layout;
+    const bool is_update = layout->version != request->present.version;
+    if (!is_update && layout->writers == request->present.writers) {
+        return WEIR_OK;
+    }
+    /* profile_pin() protects tables from scaling. */
+    const bool may_lose =
+        is_update ? loss_is_accepted(&text->body, request->present.version, request->now_ms)
+                  : text->body.lossy_scaling == layout->version || plan_joins_table(text->plan);
+    struct weir_error doubt = {0};
+    bool loses = false;
+    const bool is_known =
+        (may_lose && !is_update) || check_expiry(server, request, text, &loses, &doubt) == WEIR_OK;
+    enum weir_status status = WEIR_OK;
+    if (is_update) {
+        const bool keeps_sql = text->sum == request->checkpoint.text_sum;
+        status = loses && keeps_sql ? WEIR_OK : check_layout(server, request, text, loses, error);
+        if (status != WEIR_INVALID && status != WEIR_DENIED) {
+            return status;
+        }
+    }
+    if (!may_lose && !is_known) {
+        *error = doubt;
+        return WEIR_UNAVAILABLE;
+    }
+    if (!may_lose && loses) {
+        note_lossy_layout(server, request);
+        return WEIR_IN_USE;
+    }
+    /* A stopped application keeps its snapshots, since its input may expire before it starts. */
+    return request->app.is_paused ? WEIR_IN_USE : status;
+}
+
 static void create_exchange(struct server *server, const struct request *request)
 {
     const struct layout *layout = &request->layout;
@@ -115,24 +155,9 @@ static void create_exchange(struct server *server, const struct request *request
     (void)snprintf(name, sizeof(name), EXCHANGE_STREAM_PREFIX "%u", layout->number);
     enum weir_status status = text_fetch(&text, server->client, request->app.name, request->app.id,
                                          layout->version, &error);
-    bool is_update = layout->version != request->present.version;
-    bool has_other_writers = !is_update && layout->writers != request->present.writers,
-         loses = false;
-    if (status == WEIR_OK && is_update) {
-        status = check_layout(server, request, &text, &loses, &error);
-        loses &= !update_may_lose(request, &text.body);
-    } else if (status == WEIR_OK && has_other_writers) {
-        status = check_expiry(server, request, &text, &text.body, &loses, &error);
-    }
-    bool needs_one_task = is_update && (status == WEIR_INVALID || status == WEIR_DENIED);
-    /* A stopped application keeps its snapshots, since its input may expire before it starts. */
-    if ((needs_one_task || has_other_writers) && (loses || request->app.is_paused)) {
-        if (loses) {
-            note_lossy_layout(server, request);
-        }
-        text_release(&text);
-        return;
-    }
+    status = status == WEIR_OK ? check_request(server, request, &text, &error) : status;
+    bool needs_one_task = layout->version != request->present.version &&
+                          (status == WEIR_INVALID || status == WEIR_DENIED);
     if (status == WEIR_OK) {
         const struct snapshot_owner owner = {.client = server->client,
                                              .inputs = text.inputs,
@@ -153,7 +178,7 @@ static void create_exchange(struct server *server, const struct request *request
                                             .app = request->app.id,
                                             .number = request->present.number,
                                             .layout = {.version = layout->version, .writers = 1}});
-    } else {
+    } else if (status != WEIR_IN_USE) {
         trace(TRACE_WARNING, "sql", "%s: cannot change to %u tasks yet: %s", request->app.name,
               layout_tasks(layout), error.text);
     }

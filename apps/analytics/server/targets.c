@@ -10,6 +10,12 @@ bool run_is_transient(enum weir_status status)
            status != WEIR_DENIED && status != WEIR_TOO_LARGE;
 }
 
+bool run_fail_in_doubt(struct run *run)
+{
+    run->error = run->doubt;
+    return false;
+}
+
 /* Callers leave a lasting error to the producer that opens the stream. */
 static enum weir_status look_up_target(const struct run *run, struct bytes target,
                                        struct weir_error *error)

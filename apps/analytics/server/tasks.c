@@ -484,12 +484,14 @@ static void end_recovery(const struct run *run, bool is_trouble, bool is_rejecte
 {
     struct runner *runner = run->runner;
     enum weir_status why = run->error.status;
+    const bool is_in_doubt = run_is_transient(why) && why == run->doubt.status;
+    is_trouble &= !is_in_doubt;
     if (is_trouble) {
         (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
                        "the old version fails: %.200s", run->error.text);
     }
-    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED) {
-        runner->has_tried_recovery = false; /* neither is a fault of the old version */
+    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED || is_in_doubt) {
+        runner->has_tried_recovery = false; /* none is a fault of the old version */
     }
     if (runner->drain_state == DRAIN_DUE) {
         runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;

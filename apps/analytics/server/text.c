@@ -108,23 +108,28 @@ void text_release(struct app_text *text)
     arena_release(&text->arena);
 }
 
-static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
-                                     struct weir_error *error)
+enum weir_status text_search(struct app_text *text, struct weir_client *client, const char *name,
+                             uint64_t id, uint32_t *version, uint32_t sum, struct weir_error *error)
 {
-    const struct runner *runner = run->runner;
-    struct app_text *old = &run->migration.old;
-    for (uint32_t version = newest; version > 0; version--) {
-        text_release(old);
-        *old = (struct app_text){0};
-        run->migration.old_version = version;
-        enum weir_status status =
-            text_fetch(old, runner->client, runner->task->name, runner->task->app, version, error);
-        if (status == WEIR_OK ? sum == 0 || old->sum == sum
-                              : status != WEIR_INVALID && !old->plan) {
+    for (; *version > 0; --*version) {
+        text_release(text);
+        *text = (struct app_text){0};
+        enum weir_status status = text_fetch(text, client, name, id, *version, error);
+        if (status == WEIR_OK ? sum == 0 || text->sum == sum
+                              : status != WEIR_INVALID && !text->plan) {
             return status;
         }
     }
     return WEIR_NOT_FOUND;
+}
+
+static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
+                                     struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    run->migration.old_version = newest;
+    return text_search(&run->migration.old, runner->client, runner->task->name, runner->task->app,
+                       &run->migration.old_version, sum, error);
 }
 
 enum weir_status text_fetch_old(struct run *run, uint32_t sum, struct weir_error *error)

@@ -45,7 +45,7 @@ struct handover_update migration_update(const struct run *run, int64_t time_ms)
         .lacks_starts = run->runner->lacks_starts};
 }
 
-/* A new output need not get the rows of a rewind, so in doubt it counts as returning. False: out of memory. */
+/* A new output need not get the rows of a rewind, so it counts as returning unless its stream is quiet. False: out of memory. */
 static bool plan_transition(struct run *run, int64_t time_ms)
 {
     struct transition *transition = &run->runner->transition;
@@ -76,17 +76,23 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
             run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
             return false;
         }
+        if (run->doubt.status != WEIR_OK) {
+            return run_fail_in_doubt(run);
+        }
         struct transition *transition = &run->runner->transition;
         transition->drain.earlier = (struct earlier_drains){
             checkpoint_follows_drain(checkpoint) ? ~(uint32_t)checkpoint->spared : 0,
             checkpoint->drains, transition->pairing.added};
-        return check_find_expiry(run);
+        return check_find_expiry(run) && loss_note_update(run);
     }
     if (status != WEIR_NOT_FOUND) {
         run->error = error;
         return false;
     }
     migration_release(m);
+    if (!loss_check_without_text(run)) {
+        return false;
+    }
     const struct position stored = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
     bool rewinds = handover_position(&run->text.body.handover, stored).time_ms < stored.time_ms;
     if (stored.from_ms == FROM_MS_DRAINED) {

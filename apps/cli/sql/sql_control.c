@@ -453,14 +453,14 @@ int run_sql_scale(struct program *program, const char *const *words)
                                           : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? check_scale(program, old->definitions, &body, wanted)
                                           : exit_code;
-    bool adds_consent = program->accept_loss && (body.lossless_scaling || body.lossless_ms != 0);
-    if (exit_code == EXIT_CODE_OK &&
-        (adds_consent || memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0)) {
-        body.lossless_scaling = !program->accept_loss;
-        body.lossless_ms = program->accept_loss ? 0 : body.lossless_ms;
+    const uint32_t version = old ? old->definitions[0].version : 0;
+    const bool may_lose = program->accept_loss && wanted.tasks != 0;
+    if (exit_code == EXIT_CODE_OK && ((may_lose && body.lossy_scaling != version) ||
+                                      memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0)) {
+        body.lossy_scaling = may_lose ? version + 1 : 0;
         body.parallelism = wanted;
         definition_write(&body, &text);
-        exit_code = change(program, words[0], &text, old->definitions[0].version);
+        exit_code = change(program, words[0], &text, version);
     }
     weir_definitions_free(old);
     return finish(program, words[0], exit_code);

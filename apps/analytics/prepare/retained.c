@@ -1,0 +1,258 @@
+/* Asks the cluster which records the inputs still have, and which the outputs have had. A request without a
+ * response proves neither, so callers get an error and can try again. */
+#include <stdio.h>
+
+#include "apps/analytics/prepare/internal.h"
+#include "base/minmax.h"
+
+enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * MS_MINUTE };
+/* How far the clock of an output's broker may be behind that of an input's. */
+enum { SKEW_MS = 2000 };
+
+/* ---- shards ---- */
+
+static enum weir_status describe_with_leaders(const struct preparation *p, struct bytes stream,
+                                              struct weir_stream **out, struct weir_error *error)
+{
+    char name[WEIR_STREAM_NAME_BYTES];
+    (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(stream));
+    return weir_stream_describe(p->client, name, true, p->timeout_ms, out, error);
+}
+
+static bool lacks_response(enum weir_status status)
+{
+    return status != WEIR_OK && status != WEIR_NOT_FOUND && status != WEIR_INVALID &&
+           status != WEIR_DENIED && status != WEIR_CORRUPT;
+}
+
+static void note_silent_shard(const struct weir_stream *stream, uint32_t shard,
+                              struct weir_error *doubt)
+{
+    *doubt = (struct weir_error){.status = WEIR_UNAVAILABLE};
+    (void)snprintf(doubt->text, sizeof(doubt->text),
+                   "shard %u of %.128s does not respond, so it is unknown which records it has",
+                   shard, stream->name);
+}
+
+static bool is_shard_deleted(const struct weir_shard *shard)
+{
+    return strcmp(shard->state, "DELETED") == 0;
+}
+
+/* The first records of a shard from that time on, which the caller frees; NULL: it cannot be read. */
+static struct weir_records *read_oldest(const struct preparation *p,
+                                        const struct weir_stream *stream, uint32_t shard,
+                                        int64_t from_ms, struct weir_error *doubt)
+{
+    const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
+                                             .timestamp_ms = from_ms > 1 ? (uint64_t)from_ms : 1,
+                                             .confirm_tip = true,
+                                             .read_bytes = 65536,
+                                             .uncounted = true};
+    struct weir_reader *reader = NULL;
+    struct weir_records *records = NULL;
+    struct weir_error error;
+    enum weir_status status =
+        weir_reader_open(p->client, stream->name, shard, &from, p->timeout_ms, &reader, &error);
+    status = status == WEIR_OK ? weir_reader_get(reader, p->timeout_ms, &records, &error) : status;
+    weir_reader_close(reader);
+    if (status == WEIR_OK ? records->count == 0 && !records->at_tip && !records->ended
+                          : lacks_response(status)) {
+        note_silent_shard(stream, shard, doubt);
+    }
+    return status == WEIR_OK ? records : NULL;
+}
+
+/* ---- inputs ---- */
+
+/* Of the records in some of the shards; TIME_NEVER: none was found. */
+static int64_t first_arrival(const struct preparation *p, const struct weir_stream *stream,
+                             struct weir_error *doubt)
+{
+    uint64_t first = TIME_NEVER;
+    for (uint32_t i = 0, probed = 0; i < stream->shard_count && probed < PROBED_SHARDS_MAX; i++) {
+        if (!stream->shards[i].status_known) {
+            continue;
+        }
+        probed++;
+        struct weir_records *records = read_oldest(p, stream, i, 0, doubt);
+        if (records && records->count > 0) {
+            first = min_u64(first, records->records[0].position.arrival_ms);
+        }
+        weir_records_free(records);
+    }
+    return (int64_t)first;
+}
+
+/* Whether a shard is known to have dropped records. */
+static bool is_stream_cut(const struct weir_stream *stream, struct weir_error *doubt)
+{
+    bool is_cut = false;
+    for (uint32_t i = 0; i < stream->shard_count; i++) {
+        const struct weir_shard *shard = &stream->shards[i];
+        is_cut |= shard->log_start > 0 || is_shard_deleted(shard);
+        if (!shard->status_known && !is_shard_deleted(shard) &&
+            strcmp(shard->state, "WAITING") != 0) {
+            note_silent_shard(stream, i, doubt);
+        }
+    }
+    return is_cut;
+}
+
+static struct retained find_retained(const struct preparation *p, const struct plan_input *input,
+                                     const struct weir_stream *stream, struct weir_error *doubt)
+{
+    bool reads_all = input->is_table || p->old->from == DEFINITION_FROM_TRIM_HORIZON ||
+                     (p->old->from == DEFINITION_FROM_TEXT &&
+                      (input->start == START_TRIM_HORIZON || input->start == START_AT_TIME));
+    const int64_t began_ms =
+        (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)p->old->since_ms);
+    const int64_t horizon_ms = p->now_ms - (int64_t)stream->retention_hours * MS_HOUR;
+    const int64_t latest_ms = p->now_ms - RETENTION_MIN_MS;
+    const int64_t earliest_ms = began_ms > horizon_ms ? began_ms : horizon_ms;
+    struct retained r = {.created_ms = (int64_t)stream->created_ms,
+                         .from_ms = began_ms < horizon_ms ? horizon_ms : 0};
+    struct weir_error own = {0};
+    const bool is_cut = is_stream_cut(stream, &own);
+    if (earliest_ms >= latest_ms || (!is_cut && own.status == WEIR_OK)) {
+        return r;
+    }
+    const int64_t first_ms = first_arrival(p, stream, &own);
+    if (first_ms > earliest_ms) { /* the retention may have been shorter */
+        r.may_be_whole = r.from_ms == 0 && !is_cut;
+        r.from_ms = first_ms < latest_ms ? first_ms : latest_ms;
+        *doubt = own.status != WEIR_OK ? own : *doubt;
+    }
+    return r;
+}
+
+enum weir_status retention_fetch(const struct preparation *p, const struct plan *plan,
+                                 struct retention *out, struct weir_error *error)
+{
+    *out = (struct retention){.hours = UINT32_MAX};
+    for (size_t i = 0; i < plan->input_count; i++) {
+        struct weir_stream *stream = NULL;
+        out->inputs[i].from_ms = TIME_NEVER;
+        enum weir_status status = describe_with_leaders(p, plan->inputs[i].source, &stream, error);
+        if (status == WEIR_OK) {
+            out->hours = min_u64(out->hours, stream->retention_hours);
+            out->inputs[i] = find_retained(p, &plan->inputs[i], stream, &out->doubt);
+            weir_stream_free(stream);
+        } else if (status != WEIR_NOT_FOUND) {
+            return status;
+        }
+    }
+    return WEIR_OK;
+}
+
+enum weir_status retention_check_known(const struct retention *retention, struct weir_error *error)
+{
+    *error = retention->doubt;
+    return error->status;
+}
+
+/* For a rebuild that begins now. A stream that is younger than the application may have replaced another. */
+static enum weir_status fetch_for_rebuild(const struct preparation *p, struct retention *out,
+                                          struct weir_error *error)
+{
+    struct preparation later = *p;
+    later.now_ms += CLOCK_MARGIN_MS;
+    enum weir_status status = retention_fetch(&later, p->plan, out, error);
+    for (struct retained *r = out->inputs; r < out->inputs + p->plan->input_count; r++) {
+        if (r->from_ms == 0 && r->created_ms > p->old->since_ms) {
+            r->from_ms = r->created_ms;
+        }
+    }
+    return status;
+}
+
+enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
+                                      struct weir_error *error)
+{
+    struct retention retention;
+    enum weir_status status = fetch_for_rebuild(p, &retention, error);
+    *out = (struct input_times){.created_ms = TIME_NEVER};
+    for (size_t i = 0; i < p->plan->input_count; i++) {
+        const struct retained *r = &retention.inputs[i];
+        out->retained_ms = r->from_ms > out->retained_ms ? r->from_ms : out->retained_ms;
+        out->created_ms = r->created_ms < out->created_ms ? r->created_ms : out->created_ms;
+    }
+    return status == WEIR_OK ? retention_check_known(&retention, error) : status;
+}
+
+enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
+{
+    uint32_t rules = 0;
+    enum weir_status status = fetch_worker_rules(p, &rules, error);
+    if (status != WEIR_OK) {
+        return status;
+    }
+    if (rules < SQL_RULES_USUAL) { /* they would delete the snapshots of a fallback */
+        *error = (struct weir_error){.status = WEIR_INVALID,
+                                     .text = "some workers are of an earlier release"};
+        return WEIR_INVALID;
+    }
+    struct retention retention;
+    status = fetch_for_rebuild(p, &retention, error);
+    for (size_t i = 0; status == WEIR_OK && i < p->plan->input_count; i++) {
+        if (retention.inputs[i].from_ms != 0 && !retention.inputs[i].may_be_whole) {
+            status = error->status = WEIR_INVALID;
+            (void)snprintf(error->text, sizeof(error->text),
+                           "the stream %.*s may no longer have all the records that were read",
+                           NAME_ARGUMENTS(p->plan->inputs[i].source));
+        }
+    }
+    return status == WEIR_OK ? retention_check_known(&retention, error) : status;
+}
+
+/* ---- outputs ---- */
+
+static bool is_quiet(const struct preparation *p, const struct weir_stream *stream, int64_t from_ms,
+                     int64_t until_ms, struct weir_error *doubt)
+{
+    int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
+    bool is_recent =
+        from_ms > p->now_ms - RETENTION_MIN_MS; /* the retention may have been shorter */
+    bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR;
+    for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
+        const struct weir_shard *shard = &stream->shards[i];
+        if (is_shard_deleted(shard)) {
+            is_empty = is_recent;
+            continue;
+        }
+        if (!shard->status_known) {
+            note_silent_shard(stream, i, doubt);
+            return false;
+        }
+        struct weir_records *records = is_recent || shard->log_start == 0
+                                           ? read_oldest(p, stream, i, from_ms - SKEW_MS, doubt)
+                                           : NULL;
+        is_empty = records &&
+                   (records->count > 0 ? (int64_t)records->records[0].position.arrival_ms > until_ms
+                                       : records->at_tip || records->ended) &&
+                   !records->skipped && !records->lost;
+        weir_records_free(records);
+    }
+    return is_empty;
+}
+
+bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
+                                int64_t until_ms, struct weir_error *doubt)
+{
+    bool are_quiet = true;
+    for (size_t i = 0; are_quiet && i < p->plan->output_count; i++) {
+        const struct plan_stream *rows = &p->plan->streams[p->plan->outputs[i].stream];
+        if (!(outputs >> i & 1) || (rows->is_updating && !rows->deletion)) {
+            continue;
+        }
+        struct weir_stream *stream = NULL;
+        struct weir_error error = {0};
+        enum weir_status status =
+            describe_with_leaders(p, p->plan->outputs[i].target, &stream, &error);
+        *doubt = lacks_response(status) ? error : *doubt;
+        are_quiet =
+            status == WEIR_OK && is_quiet(p, stream, rows->deletion ? 0 : from_ms, until_ms, doubt);
+        weir_stream_free(stream);
+    }
+    return are_quiet;
+}
