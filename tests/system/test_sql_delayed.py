@@ -4,8 +4,9 @@ import itertools
 import pytest
 import test_sql_expired
 from test_sql_closed import describe, lines
-from test_sql_mismatches import expire_input, restart_later
+from test_sql_mismatches import expire_input, restart_later, start_later
 from test_sql_rewrites import lose_snapshot
+from test_sql_update_errors import checkpointed
 from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, Application, output, row
 
 from harness import wait_for
@@ -171,10 +172,13 @@ def test_a_loss_by_scaling_does_not_count_as_that_of_an_update(own_cluster, monk
 
 @pytest.mark.parametrize("tasks", ["1+2", "1"], ids=["restart", "scale"])
 def test_compute_tasks_stay_when_the_retention_becomes_too_short(own_cluster, monkeypatch, tasks):
-    app = stopped(own_cluster, WINDOWED.replace("'1' MINUTE", "'1' HOUR"), "1+2")
+    sql = WINDOWED.replace("'1' MINUTE", "'1' HOUR")
+    app = stopped(own_cluster, sql, "1+2")
     control(app, "scale", tasks)
     start_late(app, monkeypatch)
-    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
+    wait_for("the notice", 30, lambda: "raise the retention" in app.trouble())
+    refusal = own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql + output("p", "SELECT k, v FROM f"), check=False)
+    assert "--accept-loss" in refusal.stderr
     app.put(row(11, v=2), row(9000, k=9))
     assert app.sums() == [3]
 
@@ -197,3 +201,52 @@ def test_a_loss_that_was_accepted_in_advance_is_reported(own_cluster, monkeypatc
     wait_for("the warning", 30, lambda: "have expired" in app.trouble())
     app.put(row(11, v=2), *END)
     assert app.sums()[-1] == 2
+
+
+@pytest.mark.parametrize("has_snapshot", [True, False], ids=["older", "none"])
+def test_expired_records_that_no_snapshot_has_are_reported(own_cluster, monkeypatch, has_snapshot):
+    for name in "fs":
+        own_cluster.create(name, 1)
+    own_cluster.configure("analyst-1", "snapshot-interval = 1h")
+    own_cluster.run("weirctl", "sql", "create", "a", "-", "--from", "latest", stdin=RUNNING)
+    for count in range(1, 2 + has_snapshot):
+        own_cluster.local("restart", "analyst-1")
+        own_cluster.run("weir", "put", "f", stdin=lines([row(count)]))
+        wait_for("a checkpoint", 60, lambda count=count: checkpointed(own_cluster) == count)
+    own_cluster.local("kill", "analyst-1")
+    own_cluster.run("weirctl", "stream", "retention", "f", "1h")
+    start_later(own_cluster, monkeypatch, "+90m")
+    wait_for("the warning", 30, lambda: "may lack records" in describe(own_cluster)["trouble"])
+
+
+def lose_broker(cluster):
+    cluster.local("kill", "broker-2")
+    names = (f"probe-{number}" for number in itertools.count())
+    wait_for("its absence", 60, lambda: "need 3 brokers" in cluster.run("weirctl", "stream", "create", next(names), check=False).stderr)
+
+
+def test_snapshots_that_fail_are_reported(own_cluster):
+    """Their stream cannot be created while a broker is down."""
+    app = Application(own_cluster, WATERMARKED + output("s", "SELECT k, v FROM f"), row(1))
+    own_cluster.configure("analyst-1", "snapshot-interval = 1s")
+    own_cluster.local("restart", "analyst-1")
+    lose_broker(own_cluster)
+    control(app, "update", "-", "--from", "trim-horizon", sql=RUNNING)
+    wait_for("the warning", 60, lambda: "its snapshots fail" in own_cluster.run("weirctl", "health", check=False).stdout)
+    own_cluster.local("start", "broker-2")
+    wait_for("its end", 90, lambda: not app.trouble())
+
+
+def test_a_new_application_is_divided_although_its_input_is_old(own_cluster, monkeypatch):
+    """It reads as one task until the broker is back."""
+    app = Application(own_cluster, WINDOWED, row(1))
+    expire_input(own_cluster, monkeypatch)
+    app.put(row(2, v=2))
+    lose_broker(own_cluster)
+    control(app, "update", "-", "--from", "trim-horizon", "--tasks", "1+2", sql=WINDOWED)
+    wait_for("the record", 30, lambda: describe(own_cluster)["records"] == 1)
+    own_cluster.local("start", "broker-2")
+    wait_for("the tasks", 60, lambda: has_tasks(app, "1+2"))
+    own_cluster.run("weir", "put", "f", stdin=lines(END))
+    wait_for("the result", 60, lambda: app.sums() == [2])
+    assert not app.trouble()

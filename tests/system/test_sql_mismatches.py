@@ -276,6 +276,10 @@ def test_running_results_count_a_kept_window_once(own_cluster, before, after):
 
 def restart_later(c, monkeypatch, offset):
     c.local("term", "analyst-1")
+    start_later(c, monkeypatch, offset)
+
+
+def start_later(c, monkeypatch, offset):
     c.local("down")
     for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
         monkeypatch.setenv(key, value)

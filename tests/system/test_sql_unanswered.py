@@ -1,25 +1,36 @@
 """Requests of a worker get no response (tests/support/failing_requests.c). That changes no result."""
+import pathlib
+
 import pytest
 import test_sql_expired
+import test_sql_failing
+import test_sql_rewrites
 from test_sql_closed import lose_snapshots
-from test_sql_delayed import CHANGES, RUNNING, WINDOWED, await_loss, control, stopped
+from test_sql_delayed import CHANGES, RUNNING, WINDOWED, await_loss, control, start_late, stopped
 from test_sql_mismatches import STAGGERED, expire_input, restart_later
 from test_sql_shifts import ALONE
-from test_sql_update_inputs import END, MINUTES, SESSIONS, Application, output, row
+from test_sql_update_inputs import END, MINUTES, SESSIONS, WATERMARKED, Application, output, row
 
 from harness import wait_for
 
 pytestmark = test_sql_expired.pytestmark
 
 
+@pytest.fixture(scope="module")
+def bin_dir(bin_dir, tmp_path_factory):
+    links, programs = tmp_path_factory.mktemp("bin"), pathlib.Path(bin_dir)
+    for program in programs.iterdir():
+        (links / program.name).symlink_to(programs.parent / "tests/failing/weir-analyst" if program.name == "weir-analyst" else program)
+    return str(links)
+
+
 @pytest.fixture
-def start_failing(own_cluster, monkeypatch):
-    """Restarts the worker of a stopped application, and starts that."""
-    def start(app, requests):
+def fail(own_cluster, monkeypatch):
+    """From now on, each worker that starts fails these requests."""
+    def restart(requests):
         monkeypatch.setenv("WEIR_FAIL", requests)
-        own_cluster.local("restart", "analyst-1", "--bin", f"{own_cluster.bin}/../tests/failing")
-        control(app, "start")
-    yield start
+        own_cluster.local("restart", "analyst-1")
+    yield restart
     assert "failing a request" in own_cluster.log("analyst-1")
 
 
@@ -37,35 +48,38 @@ def expire_and_extend(cluster, monkeypatch):
 
 
 @pytest.mark.parametrize("requests", ["status", "leaders", "describe,read,definition"])
-def test_a_drain_is_replayed(own_cluster, monkeypatch, start_failing, requests):
+def test_a_drain_is_replayed(own_cluster, monkeypatch, fail, requests):
     app = Application(own_cluster, ALONE + output("p", MINUTES % "v"), row(0), row(30, v=2), row(38, k=2))
     app.update(ALONE + output("p", STAGGERED.replace("'20'", "'7'") % "v"), row(39, k=2))
     restart_later(own_cluster, monkeypatch, "+2h")
     stop_without_snapshot(app)
-    start_failing(app, requests)
+    fail(requests)
+    control(app, "start")
     app.put(row(40, v=4), *END)
     assert (app.sums(), sum(app.sums("p")), app.trouble()) == ([1, 6], 7, "")
 
 
 @pytest.mark.parametrize("requests", ["status", "leaders"])
-def test_a_rebuild_with_expired_records_is_reported(own_cluster, monkeypatch, start_failing, requests):
+def test_a_rebuild_with_expired_records_is_reported(own_cluster, monkeypatch, fail, requests):
     app = Application(own_cluster, RUNNING, row(1))
     expire_and_extend(own_cluster, monkeypatch)
     stop_without_snapshot(app)
-    start_failing(app, requests)
+    fail(requests)
+    control(app, "start")
     wait_for("the warning", 30, lambda: "may lack records" in app.trouble())
 
 
 @CHANGES
 @pytest.mark.parametrize("has_expired", [True, False], ids=["expired", "retained"])
-def test_a_delayed_update_waits_only_if_records_have_expired(own_cluster, monkeypatch, start_failing, sql, change, tasks, has_expired):
+def test_a_delayed_update_waits_only_if_records_have_expired(own_cluster, monkeypatch, fail, sql, change, tasks, has_expired):
     app = stopped(own_cluster, sql, tasks)
     control(app, "update", "-", sql=sql.replace(*change))
     if has_expired:
         expire_and_extend(own_cluster, monkeypatch)
     else:
         restart_later(own_cluster, monkeypatch, "+13h")
-    start_failing(app, "status,leaders")
+    fail("status,leaders")
+    control(app, "start")
     if has_expired:
         await_loss(app)
         control(app, "update", "-", "--accept-loss", sql=sql)
@@ -73,17 +87,52 @@ def test_a_delayed_update_waits_only_if_records_have_expired(own_cluster, monkey
     assert app.sums()[-1] == 3
 
 
-def test_an_update_waits_if_records_expire_during_its_drain(own_cluster, monkeypatch, start_failing):
+@pytest.mark.parametrize("total", ["v", "ABS(v)"], ids=["kept", "rebuilt"])
+def test_records_expire_during_a_drain(own_cluster, monkeypatch, fail, total):
     sql = RUNNING + output("p", MINUTES % "v")
     app = stopped(own_cluster, sql)
-    control(app, "update", "-", sql=RUNNING.replace("(v)", "(ABS(v))") + output("p", SESSIONS % "v"))
-    start_failing(app, "describe,read,definition")
+    control(app, "update", "-", sql=RUNNING.replace("(v)", f"({total})") + output("p", SESSIONS % "v"))
+    fail("describe,read,definition")
+    control(app, "start")
     wait_for("the drain", 60, lambda: "draining the old" in own_cluster.log("analyst-1"))
+    monkeypatch.delenv("WEIR_FAIL")
     expire_input(own_cluster, monkeypatch)
-    await_loss(app)
-    control(app, "update", "-", "--accept-loss", "--accept-repeats", sql=sql)
+    if total != "v":
+        await_loss(app)
+        control(app, "update", "-", "--accept-loss", "--accept-repeats", sql=sql)
     app.put(row(11, v=2), *END)
-    assert app.sums()[-1] == 3
+    assert app.sums()[-1] == 3 and (total != "v" or app.sums("p") == [1, 2])
+
+
+@pytest.mark.parametrize("stops_application", [True, False], ids=["application", "worker"])
+def test_the_snapshot_of_a_stop_is_retried(own_cluster, monkeypatch, fail, stops_application):
+    fail("describe")
+    app = Application(own_cluster, RUNNING, row(1))
+    app.put(row(2, v=2))
+    if stops_application:
+        control(app, "stop")
+    start_late(app, monkeypatch)
+    app.put(row(3, v=4))
+    assert app.sums() == [1, 3, 7]
+
+
+@pytest.mark.parametrize("scenario", [
+    test_sql_rewrites.test_the_marks_of_the_lost_state_hide_no_later_row,
+    lambda cluster: test_sql_failing.test_a_crash_before_the_first_checkpoint(cluster, "1")], ids=["rewrite", "by shard"])
+def test_a_crash_follows_a_failure(own_cluster, fail, scenario):
+    fail("describe")
+    scenario(own_cluster)
+
+
+@pytest.mark.parametrize("requests", ["status", "leaders"])
+def test_an_empty_output_needs_no_consent(own_cluster, fail, requests):
+    app = stopped(own_cluster, WINDOWED)
+    own_cluster.run("weirctl", "stream", "delete", "s")
+    control(app, "update", "-", sql=WATERMARKED + output("s", SESSIONS % "v").replace("'s'", "'p'"))
+    fail(requests)
+    control(app, "start")
+    app.put(*END)
+    assert app.sums("p") == [1] and "it waits" not in own_cluster.log("analyst-1")
 
 
 def test_update_names_a_shard_that_does_not_respond(own_cluster, monkeypatch):

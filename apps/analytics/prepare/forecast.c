@@ -63,12 +63,16 @@ static bool moves_keys(const struct outlook *o, const struct definition_body *bo
 {
     uint64_t before[PLAN_INPUTS_MAX] = {0}, after[PLAN_INPUTS_MAX] = {0};
     int64_t reach_ms;
-    return count_writers(o, body) > 1 &&
-           definition_find_keys(o->p->old, o->diff->before.plan, o->retention.hours, before,
-                                &reach_ms) &&
-           (!definition_find_keys(body, o->diff->after.plan, o->retention.hours, after,
-                                  &reach_ms) ||
-            memcmp(before, after, sizeof(after)) != 0);
+    if (count_writers(o, body) <= 1) {
+        return false;
+    }
+    const uint64_t hours = o->retention.hours;
+    if (!definition_find_keys(o->p->old, o->diff->before.plan, hours, before, &reach_ms)) {
+        /* They were divided under a longer retention. */
+        return o->report.task_count > 0 && !bytes_equal(body->sql, o->p->old->sql);
+    }
+    return !definition_find_keys(body, o->diff->after.plan, hours, after, &reach_ms) ||
+           memcmp(before, after, sizeof(after)) != 0;
 }
 
 /* Drained windows began at the update, but those that it took over are older. */
@@ -335,8 +339,8 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
 }
 
 enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
-                               const struct definition_report *at, bool *out_loses,
-                               struct weir_error *error)
+                               const struct definition_report *at, const bool *drained,
+                               bool *out_loses, struct weir_error *error)
 {
     const struct plan *old = diff->before.plan;
     struct outlook o = {.p = p,
@@ -346,7 +350,7 @@ enum weir_status forecast_loss(const struct preparation *p, const struct plan_di
     enum weir_status status = o.has_snapshots ? fetch_inputs(&o, error) : WEIR_OK;
     *out_loses = false;
     for (size_t i = 0; status == WEIR_OK && i < old->operator_count; i++) {
-        *out_loses |= is_lost_in_update(&o, &diff->before.operators[i]);
+        *out_loses |= !(drained && drained[i]) && is_lost_in_update(&o, &diff->before.operators[i]);
     }
     return *out_loses ? retention_check_known(&o.retention, error) : status;
 }

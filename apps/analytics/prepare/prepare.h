@@ -76,10 +76,11 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
                                 struct weir_error *error);
 
 /* For a worker: whether `diff` loses state by now. p->old is the version that has stored the checkpoint, of which
- * `at` has time_ms, from_ms and is_undrained. UNAVAILABLE: that depends on a shard that does not respond. */
+ * `at` has time_ms, from_ms and is_undrained. `drained`, which may be NULL, marks old operators that do not count.
+ * UNAVAILABLE: that depends on a shard that does not respond. */
 enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
-                               const struct definition_report *at, bool *out_loses,
-                               struct weir_error *error);
+                               const struct definition_report *at, const bool *drained,
+                               bool *out_loses, struct weir_error *error);
 
 /* For giving p->old, whose plan is p->plan, other tasks. *out_loses: open windows may lose expired
  * records. INVALID: a table would, so the workers would refuse. */

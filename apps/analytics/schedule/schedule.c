@@ -131,7 +131,8 @@ static bool remove_worker(struct schedule *schedule, struct scheduled_worker *wo
         }
         for (uint32_t k = 0; k < layout_tasks(&app->layout); k++) {
             if (app->tasks[k].worker == worker->id) {
-                note_shards_ahead(app, &app->tasks[k].status, schedule->time_ms);
+                /* A task that was failing may have resumed since its last heartbeat. */
+                note_shards_ahead(app, &(struct task_status){0}, schedule->time_ms);
                 end_lease(&app->tasks[k]);
             }
         }

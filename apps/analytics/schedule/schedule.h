@@ -100,6 +100,7 @@ struct checkpoint {
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
     bool is_postponed;   /* the old version runs on, so only a further update ends the wait */
+    bool has_backlog;    /* records lie between the snapshot and the position */
 };
 
 static inline bool checkpoint_follows_drain(const struct checkpoint *checkpoint)

@@ -217,8 +217,8 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
     }
     /* Only a layout with readers is prepared, and so checked for expired records. */
     if (size.readers == 0 && layout_is_by_key(&app->layout) && profile->reach_ms != INT64_MAX) {
-        size.readers = profile->division == DIVISION_READING ||
-                       (profile->division == DIVISION_BY_KEY && profile->parallelism.tasks > 0);
+        size.readers =
+            profile->division == DIVISION_READING || profile->division == DIVISION_BY_KEY;
     }
     /* The old version may have to recover or drain, and cannot read the rows of new readers. */
     if (layout_tasks(&app->layout) == 1 && is_migrating(app)) {
@@ -258,8 +258,11 @@ static void report_kept_keys(const struct scheduled_app *app, struct definition_
         out->is_advice = out->is_notice = true;
         (void)snprintf(
             out->trouble, sizeof(out->trouble),
-            "the number of compute tasks stays at %u until the windows with expired records have closed",
-            app->layout.writers);
+            "the number of compute tasks stays at %u until the windows with expired records have closed%s",
+            app->layout.writers,
+            app->profile.division == DIVISION_BY_KEY
+                ? ""
+                : "; raise the retention of its inputs to twice their length");
     }
 }
 

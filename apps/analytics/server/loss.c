@@ -7,7 +7,7 @@
 #include "base/minmax.h"
 
 static enum weir_status find_loss_in(struct server *server, const struct app_text *old,
-                                     const struct plan_diff *diff,
+                                     const struct plan_diff *diff, const bool *drained,
                                      const struct checkpoint *checkpoint, bool *out_loses,
                                      struct weir_error *error)
 {
@@ -22,7 +22,11 @@ static enum weir_status find_loss_in(struct server *server, const struct app_tex
         .timeout_ms = RUN_CALL_MS,
         .old = &old->body,
         .now_ms = (int64_t)max_u64(scheduled_ms, worker_time_ms(server->process))};
-    return forecast_loss(&p, diff, &at, out_loses, error);
+    if (p.now_ms < old->body.since_ms + MS_MINUTE) {
+        *out_loses = false; /* it loses no more than if it had been started now */
+        return WEIR_OK;
+    }
+    return forecast_loss(&p, diff, &at, drained, out_loses, error);
 }
 
 enum weir_status loss_find(struct server *server, const struct app_text *text,
@@ -31,9 +35,9 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
 {
     struct plan_diff diff = {.before.plan = text->plan, .after.plan = text->plan};
     *error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-    enum weir_status status = plan_diff(&diff, false)
-                                  ? find_loss_in(server, text, &diff, checkpoint, out_loses, error)
-                                  : WEIR_NO_MEMORY;
+    enum weir_status status = plan_diff(&diff, false) ? find_loss_in(server, text, &diff, NULL,
+                                                                     checkpoint, out_loses, error)
+                                                      : WEIR_NO_MEMORY;
     arena_release(&diff.arena);
     return status;
 }
@@ -69,9 +73,16 @@ static bool find_update_loss(struct run *run, bool *out_loses)
         checkpoint.from_ms = runner->undrained_from_ms != 0 ? runner->undrained_from_ms
                                                             : run->text.body.handover.state_from_ms;
     }
+    /* A drain that has begun emits its windows from the snapshot, and the old SQL would repeat them. */
+    bool drained[PLAN_OPERATORS_MAX] = {0};
+    for (size_t i = 0; i < m->old.plan->operator_count; i++) {
+        drained[i] = checkpoint.is_checked && checkpoint.snapshot_ms != 0 &&
+                     runner->drain_state != DRAIN_FAILED && runner->transition.drain.closes[i] &&
+                     m->diff.before.operators[i].reach_ms != TIME_NEVER;
+    }
     if ((m->diff.rebuilt > 0 || runner->transition.rewinds) &&
-        find_loss_in(runner->task->server, &m->old, &m->diff, &checkpoint, out_loses, &error) !=
-            WEIR_OK) {
+        find_loss_in(runner->task->server, &m->old, &m->diff, drained, &checkpoint, out_loses,
+                     &error) != WEIR_OK) {
         run->error = error;
         return false;
     }
@@ -155,6 +166,24 @@ void loss_report_update(struct runner *runner)
     }
 }
 
+bool loss_report_backlog(struct run *run)
+{
+    struct runner *runner = run->runner;
+    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    struct input_times inputs = {0};
+    bool is_recent =
+        runner->view.now_ms - checkpoint->snapshot_ms < 50 * MS_MINUTE; /* for any retention */
+    if (checkpoint->has_backlog && checkpoint->snapshot_ms < checkpoint->time_ms && !is_recent &&
+        !run_find_input_times(run, &inputs)) {
+        return false;
+    }
+    if (inputs.retained_ms > checkpoint->snapshot_ms) {
+        runner->loses_state |= run->migration.is_recovery;
+        warn_of_expiry(runner, "from an older snapshot");
+    }
+    return true;
+}
+
 bool loss_report_rebuild(struct run *run)
 {
     struct runner *runner = run->runner;
@@ -164,8 +193,8 @@ bool loss_report_rebuild(struct run *run)
                         !app_has_fallback(app) && !run->migration.is_recovery &&
                         run->text.body.loss_version != run->version;
     bool had_snapshot = snapshot_ref_decode(checkpoint->snapshot).generation != 0, loses = false;
-    if (checkpoint->text_sum == run->text.sum && (has_new_keys || had_snapshot) &&
-        !find_own_loss(run, &loses)) {
+    if (checkpoint->text_sum == run->text.sum &&
+        (has_new_keys || had_snapshot || checkpoint->has_backlog) && !find_own_loss(run, &loses)) {
         return false;
     }
     if (loses) {

@@ -14,6 +14,7 @@
  * a drain follows: every worker must do that at the same position. Nor does it if each shard is read at
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
+enum { RECOVERY_RETRIES = 5 };
 
 static enum status restore_old(struct run *run, struct snapshot_reader *reader)
 {
@@ -203,14 +204,37 @@ static void finish_recovery(struct run *run, int64_t position_ms)
             run->runner->news.status.ahead_version = 0;
         }
         checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
-        if (checkpoint->is_postponed) {
-            run->runner->old_trouble[0] = '\0';
-        }
         checkpoint->is_checked &= position_ms == checkpoint->time_ms;
         checkpoint->mismatched = checkpoint->is_checked ? checkpoint->mismatched : 0;
         checkpoint->snapshot_ms = checkpoint->time_ms = position_ms;
         checkpoint->from_ms = migration_from_ms(run, position_ms);
         checkpoint->attempts = 0;
+    }
+}
+
+void migration_end_recovery(const struct run *run, bool is_trouble, bool is_rejected)
+{
+    struct runner *runner = run->runner;
+    enum weir_status why = run->error.status;
+    const bool is_in_doubt = run_is_transient(why) && why == run->doubt.status;
+    is_trouble &= !is_in_doubt;
+    if (is_trouble) {
+        (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
+                       "the old version fails: %.200s", run->error.text);
+    } else if (why == WEIR_OK && !runner->stops_at_checkpoint &&
+               runner->drain_state != DRAIN_FAILED) {
+        runner->old_trouble[0] = '\0';
+    }
+    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED || is_in_doubt) {
+        runner->has_tried_recovery = false; /* none is a fault of the old version */
+    }
+    if (runner->drain_state == DRAIN_DUE) {
+        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
+    } else if (is_trouble && !is_rejected && runner->recovery_retries++ < RECOVERY_RETRIES) {
+        runner->has_tried_recovery = false;
+    } else if (is_trouble && runner->recovers_ms > runner->news.status.checkpoint.time_ms) {
+        runner->stops_at_checkpoint = true;
+        runner->has_tried_recovery = false;
     }
 }
 

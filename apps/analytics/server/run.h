@@ -168,6 +168,7 @@ struct run {
     int64_t sampled_times[2]; /* how far the course was, the older first; 0: it had no record */
     int64_t asked_ms;         /* the limit for which the keeper was last woken */
     /* Since the last snapshot: */
+    char snapshot_trouble[DEFINITION_TROUBLE_BYTES]; /* "": at most one attempt has failed */
     bool needs_snapshots;
     int64_t backlog_ms;
     uint64_t backlog_bytes, backlog_put, snapshot_due_ms;
@@ -229,8 +230,9 @@ bool run_write_snapshot(struct run *run,
                         bool (*save)(struct run *run, struct snapshot_writer *writer),
                         struct weir_error *error);
 bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a `save` */
-/* At the position of the checkpoint: adds a snapshot to it, if one is due. */
-void run_snapshot(struct run *run);
+/* At the position of the checkpoint: adds a snapshot to it, if one is due. False: the checkpoint must not be
+ * stored, since it would need one. */
+NODISCARD bool run_snapshot(struct run *run);
 
 /* Whether a failure with this status may pass by itself. */
 bool run_is_transient(enum weir_status status);
@@ -257,6 +259,8 @@ bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
  * run.error. */
 bool migration_continues(struct run *run, int64_t position_ms);
+/* After a run of the old version: decides whether it gets another. */
+void migration_end_recovery(const struct run *run, bool is_trouble, bool is_rejected);
 /* With the old version's state restored, before any row. True: a session lacks its start, which changes
  * what is drained, so the run must end. */
 bool migration_must_replan(struct runner *runner, const struct plan *old);
@@ -315,6 +319,8 @@ NODISCARD bool loss_note_update(struct run *run);
 void loss_report_update(struct runner *runner);
 /* For a run without a snapshot: warns if it should have had one, and records have expired. False: run.error. */
 NODISCARD bool loss_report_rebuild(struct run *run);
+/* The same for a run with one, and the records between that and the position. */
+NODISCARD bool loss_report_backlog(struct run *run);
 
 /* Before the first record: starts course.shifts if it is needed. False: the run must end, with
  * run.error or since its replay would not be exact. */

@@ -12,6 +12,8 @@
 enum { PER_INTERVAL_MAX = 4 };
 /* One that fails may leave its chunks behind, so the pause doubles up to so many times. */
 enum { DOUBLINGS_MAX = 8 };
+/* Limits for the last one before a stop of the application, or of the worker. */
+enum { LAST_ATTEMPTS = 4, LAST_PAUSE_MS = 200, APPLICATION_STOP_MS = 30000, WORKER_STOP_MS = 2000 };
 _Static_assert((int)SNAPSHOT_REF_BYTES == (int)CHECKPOINT_SNAPSHOT_BYTES, "a checkpoint holds one");
 
 struct snapshot_owner run_owner(const struct run *run)
@@ -128,7 +130,7 @@ bool run_restore(struct run *run)
             run, "stagger windows could begin at other records for lack of a snapshot")) {
         return false;
     }
-    if (!has_snapshot && !loss_report_rebuild(run)) {
+    if (has_snapshot ? !loss_report_backlog(run) : !loss_report_rebuild(run)) {
         return false;
     }
     /* A snapshot that is not renewed would fall ever further behind. */
@@ -210,7 +212,26 @@ bool run_save_course(struct run *run, struct snapshot_writer *writer)
     return course_save(run->course, snapshot_write, writer);
 }
 
-void run_snapshot(struct run *run)
+/* No later snapshot makes up for the last one, so that gets several attempts. */
+static bool write_with_retries(struct run *run, struct weir_error *error)
+{
+    const struct runner *runner = run->runner;
+    const uint64_t began_ms = clock_steady_ms();
+    for (unsigned attempt = 1; !run_write_snapshot(run, run_save_course, error); attempt++) {
+        uint64_t patience_ms = atomic_load(&runner->task->server->process->is_stopping)
+                                   ? WORKER_STOP_MS
+                               : runner->view.is_paused ? APPLICATION_STOP_MS
+                                                        : 0;
+        if (!run->course->is_halting || attempt == LAST_ATTEMPTS ||
+            clock_steady_ms() - began_ms >= patience_ms) {
+            return false;
+        }
+        clock_sleep_ms(LAST_PAUSE_MS);
+    }
+    return true;
+}
+
+static void snapshot_if_due(struct run *run)
 {
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
@@ -225,16 +246,30 @@ void run_snapshot(struct run *run)
     if (!run->needs_snapshots || !is_due(run, checkpoint, &last)) {
         return;
     }
-    bool is_saved = run_write_snapshot(run, run_save_course, &error);
+    bool is_saved = write_with_retries(run, &error);
     uint64_t pause_ms = (uint64_t)runner->task->server->snapshot_ms / PER_INTERVAL_MAX;
     run->failed_snapshots = is_saved ? 0 : run->failed_snapshots + 1;
     run->snapshot_due_ms =
         clock_steady_ms() + backoff_ms(pause_ms, pause_ms << DOUBLINGS_MAX, run->failed_snapshots);
     if (!is_saved) {
         trace(TRACE_WARNING, "sql", "%s: a snapshot has failed: %s", runner->label, error.text);
+        if (run->failed_snapshots > 1) {
+            (void)snprintf(run->snapshot_trouble, sizeof(run->snapshot_trouble),
+                           "its snapshots fail, so its state depends on the retained input: %.160s",
+                           error.text);
+        }
         return;
     }
+    run->snapshot_trouble[0] = '\0';
     checkpoint->snapshot_ms = run->backlog_ms = checkpoint->time_ms;
     run->backlog_bytes = run->course->bytes;
     run->backlog_put = run->counts.put;
+}
+
+bool run_snapshot(struct run *run)
+{
+    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    snapshot_if_due(run);
+    checkpoint->has_backlog = run->course->bytes > run->backlog_bytes;
+    return run->rewritten == 0 || checkpoint->snapshot_ms != 0 || !checkpoint->has_backlog;
 }

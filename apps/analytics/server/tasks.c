@@ -15,7 +15,6 @@ enum {
     AGAIN_MS = 100,
     AFTER_FAILURE_MS = 2000,
     STUCK_REJECTIONS = 5,
-    RECOVERY_RETRIES = 5,
     SAMPLE_MS = 1000,
     PROFILE_MS = 3000,
     IDLE_MAX_MS = 900,
@@ -302,6 +301,7 @@ static void report_stall(struct run *run)
     if (!is_stalled || !run->is_stalled) {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
+        warning = warning[0] != '\0' ? warning : run->snapshot_trouble;
         const char *advice = warning[0] != '\0' ? warning : run->refusal;
         if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
             advice = text;
@@ -329,6 +329,7 @@ static bool on_position(void *context, int64_t time_ms)
     }
     tally_store(run, time_ms);
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
+    const struct checkpoint former = *checkpoint;
     if (checkpoint->text_sum != run->text.sum) {
         checkpoint->snapshot_ms = 0;
         checkpoint->drains = (struct past_drains){0};
@@ -342,7 +343,9 @@ static bool on_position(void *context, int64_t time_ms)
     if (stage_of(runner) == STAGE_COMPUTE && layout_is_by_key(&runner->view.app.layout)) {
         note_ends(run);
     }
-    run_snapshot(run);
+    if (!run_snapshot(run)) {
+        *checkpoint = former;
+    }
     report_stall(run);
     sync_with_keeper(runner, runner->view.app.next.number != 0 || runner->view.is_paused ||
                                  runner->view.is_settling);
@@ -479,30 +482,6 @@ static void process(struct run *run)
     publish_counts(run);
 }
 
-/* After a run of the old version. */
-static void end_recovery(const struct run *run, bool is_trouble, bool is_rejected)
-{
-    struct runner *runner = run->runner;
-    enum weir_status why = run->error.status;
-    const bool is_in_doubt = run_is_transient(why) && why == run->doubt.status;
-    is_trouble &= !is_in_doubt;
-    if (is_trouble) {
-        (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
-                       "the old version fails: %.200s", run->error.text);
-    }
-    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED || is_in_doubt) {
-        runner->has_tried_recovery = false; /* none is a fault of the old version */
-    }
-    if (runner->drain_state == DRAIN_DUE) {
-        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
-    } else if (is_trouble && !is_rejected && runner->recovery_retries++ < RECOVERY_RETRIES) {
-        runner->has_tried_recovery = false;
-    } else if (is_trouble && runner->recovers_ms > runner->news.status.checkpoint.time_ms) {
-        runner->stops_at_checkpoint = true;
-        runner->has_tried_recovery = false;
-    }
-}
-
 /* Returns how long to wait before the next one. */
 static uint32_t run_once(struct runner *runner)
 {
@@ -547,7 +526,7 @@ static uint32_t run_once(struct runner *runner)
         runner->has_tried_recovery = runner->stops_at_checkpoint = false;
         runner->drain_state = runner->drain_state == DRAIN_DONE ? DRAIN_DONE : DRAIN_NONE;
     } else if (is_recovery) {
-        end_recovery(&run, is_trouble, is_rejected);
+        migration_end_recovery(&run, is_trouble, is_rejected);
     }
     bool shows_error = is_trouble && (!is_recovery || runner->hold[0] == '\0');
     set_trouble(runner, shows_error ? run.error.text : runner->hold);
