@@ -224,6 +224,14 @@ static void add_tasks(struct flows *all, struct flow *flow, const struct node *r
     }
 }
 
+static void add_stopped_sql(struct flows *all, const char *name, const char *trouble)
+{
+    const struct flow_lane whole = {.id = LANE_WHOLE, .error = trouble, .is_failing = true};
+    if (strncmp(trouble, FLOW_SQL_UNSAVED, strlen(FLOW_SQL_UNSAVED)) == 0) {
+        flow_track_lane(&all->tracker, flow_track(&all->tracker, FLOW_KIND(SQL), name, ""), &whole);
+    }
+}
+
 /* Every worker reports on the whole application, but only its own gaps. */
 static void add_sql(struct flows *all, const Weir__Definition *row, const struct settings *settings)
 {
@@ -232,9 +240,6 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     const struct node *newest = NULL;
     uint64_t newest_ms = UINT64_MAX;
     struct worker_report from;
-    if (row->paused) {
-        return;
-    }
     for (size_t at = 0; definitions_next_report(all->c, row->id, &at, &from);) {
         const struct node *report = parse(from.body, &arena);
         add_gaps(&whole, &from, number_of(report, "gaps", &arena),
@@ -244,11 +249,15 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
             newest_ms = from.age_ms;
         }
     }
+    whole.error = text_of(newest, "trouble", &arena);
+    if (row->paused) {
+        add_stopped_sql(all, row->name, whole.error);
+        return;
+    }
     struct flow *flow = flow_track(&all->tracker, FLOW_KIND(SQL), row->name, "");
     uint64_t time_ms = number_of(newest, "time_ms", &arena);
     whole.position = idmap_mix(time_ms) + number_of(newest, "records", &arena);
     whole.has_work = add_inputs(all, flow, settings->inputs, time_ms);
-    whole.error = text_of(newest, "trouble", &arena);
     whole.is_failing = whole.error[0] != '\0' && number_of(newest, "is_notice", &arena) == 0;
     whole.is_unattended = newest == NULL;
     if (flow != NULL) {

@@ -13,6 +13,9 @@
 /* The `detail` of a QUEUE flow that fails while the sources of its dead letters are not known. */
 #define FLOW_UNREAD "not searched"
 
+/* The start of the only error that counts for a stopped SQL application. */
+#define FLOW_SQL_UNSAVED "its snapshots fail"
+
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
 #define FLOW_ROLE_RESHARD "reshard" /* a stream */

@@ -5,9 +5,9 @@ import pytest
 import test_sql_expired
 from test_sql_closed import describe, lines
 from test_sql_mismatches import expire_input, restart_later, start_later
-from test_sql_rewrites import lose_snapshot
+from test_sql_rewrites import await_wait, lose_snapshot
 from test_sql_update_errors import checkpointed
-from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, Application, output, row
+from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TOTALS, WATERMARKED, Application, output, row
 
 from harness import wait_for
 
@@ -203,9 +203,9 @@ def test_a_loss_that_was_accepted_in_advance_is_reported(own_cluster, monkeypatc
     assert app.sums()[-1] == 2
 
 
-@pytest.mark.parametrize("has_snapshot", [True, False], ids=["older", "none"])
-def test_expired_records_that_no_snapshot_has_are_reported(own_cluster, monkeypatch, has_snapshot):
-    for name in "fs":
+@pytest.mark.parametrize(("has_snapshot", "is_updated"), list(itertools.product([True, False], repeat=2)))
+def test_expired_records_that_no_snapshot_has_are_reported(own_cluster, monkeypatch, has_snapshot, is_updated):
+    for name in "fps":
         own_cluster.create(name, 1)
     own_cluster.configure("analyst-1", "snapshot-interval = 1h")
     own_cluster.run("weirctl", "sql", "create", "a", "-", "--from", "latest", stdin=RUNNING)
@@ -214,6 +214,8 @@ def test_expired_records_that_no_snapshot_has_are_reported(own_cluster, monkeypa
         own_cluster.run("weir", "put", "f", stdin=lines([row(count)]))
         wait_for("a checkpoint", 60, lambda count=count: checkpointed(own_cluster) == count)
     own_cluster.local("kill", "analyst-1")
+    if is_updated:
+        own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=RUNNING + output("p", "SELECT k, v FROM f"))
     own_cluster.run("weirctl", "stream", "retention", "f", "1h")
     start_later(own_cluster, monkeypatch, "+90m")
     wait_for("the warning", 30, lambda: "may lack records" in describe(own_cluster)["trouble"])
@@ -225,16 +227,43 @@ def lose_broker(cluster):
     wait_for("its absence", 60, lambda: "need 3 brokers" in cluster.run("weirctl", "stream", "create", next(names), check=False).stderr)
 
 
-def test_snapshots_that_fail_are_reported(own_cluster):
+def await_failing_snapshots(cluster):
     """Their stream cannot be created while a broker is down."""
+    wait_for("the warning", 90, lambda: "its snapshots fail" in cluster.run("weirctl", "health", check=False).stdout)
+
+
+@pytest.mark.parametrize(("stops", "interval"), [(False, "1s"), (True, "1m")], ids=["running", "stopped"])
+def test_snapshots_that_fail_are_reported_and_retried(own_cluster, monkeypatch, stops, interval):
     app = Application(own_cluster, WATERMARKED + output("s", "SELECT k, v FROM f"), row(1))
-    own_cluster.configure("analyst-1", "snapshot-interval = 1s")
+    own_cluster.configure("analyst-1", f"snapshot-interval = {interval}")
     own_cluster.local("restart", "analyst-1")
     lose_broker(own_cluster)
     control(app, "update", "-", "--from", "trim-horizon", sql=RUNNING)
-    wait_for("the warning", 60, lambda: "its snapshots fail" in own_cluster.run("weirctl", "health", check=False).stdout)
+    wait_for("the total", 60, lambda: app.sums() == [1, 1])
+    if stops:
+        control(app, "stop")
+    await_failing_snapshots(own_cluster)
     own_cluster.local("start", "broker-2")
     wait_for("its end", 90, lambda: not app.trouble())
+    start_late(app, monkeypatch)
+    own_cluster.run("weir", "put", "f", stdin=lines([row(2, v=2)]))
+    wait_for("the next total", 60, lambda: app.sums() == [1, 1, 3])
+
+
+def test_a_rewrite_waits_for_its_snapshot(own_cluster):
+    sql = WATERMARKED + output("s", SESSIONS % "v")
+    app = Application(own_cluster, sql + LENIENT, row(1, v=4), row(3, k=3), row(12, w="bad"), row(21, w="bad"))
+    app.update(sql + STRICT, row(17, k=5))
+    lose_snapshot(app)
+    await_wait(app)
+    lose_broker(own_cluster)
+    control(app, "update", "-", "--accept-repeats", sql=sql + STRICT)
+    await_failing_snapshots(own_cluster)
+    own_cluster.run("weir", "put", "f", stdin=lines([row(100, v=10), row(200, v=20), *END]))
+    for command, name in ("kill", "analyst-1"), ("start", "broker-2"), ("start", "analyst-1"):
+        own_cluster.local(command, name)
+    wait_for("a checkpoint", 90, lambda: checkpointed(own_cluster) == app.records + 4)
+    assert app.sums() == [4, 10, 20]
 
 
 def test_a_new_application_is_divided_although_its_input_is_old(own_cluster, monkeypatch):

@@ -3,7 +3,6 @@ import pathlib
 
 import pytest
 import test_sql_expired
-import test_sql_failing
 import test_sql_rewrites
 from test_sql_closed import lose_snapshots
 from test_sql_delayed import CHANGES, RUNNING, WINDOWED, await_loss, control, start_late, stopped
@@ -87,11 +86,15 @@ def test_a_delayed_update_waits_only_if_records_have_expired(own_cluster, monkey
     assert app.sums()[-1] == 3
 
 
-@pytest.mark.parametrize("total", ["v", "ABS(v)"], ids=["kept", "rebuilt"])
-def test_records_expire_during_a_drain(own_cluster, monkeypatch, fail, total):
-    sql = RUNNING + output("p", MINUTES % "v")
+SHARED = WATERMARKED + f"CREATE TABLE t (k INT, n BIGINT); INSERT INTO t {MINUTES % 'v'};" + output("s", "SELECT k, n FROM t")
+
+
+@pytest.mark.parametrize(("other", "drained", "total"), [
+    (RUNNING, MINUTES % "v", "v"), (RUNNING, MINUTES % "v", "ABS(v)"), (SHARED, "SELECT k, n FROM t", "ABS(v)")], ids=["kept", "rebuilt", "shared"])
+def test_records_expire_during_a_drain(own_cluster, monkeypatch, fail, other, drained, total):
+    sql = other + output("p", drained)
     app = stopped(own_cluster, sql)
-    control(app, "update", "-", sql=RUNNING.replace("(v)", f"({total})") + output("p", SESSIONS % "v"))
+    control(app, "update", "-", sql=other.replace("(v)", f"({total})") + output("p", SESSIONS % "v"))
     fail("describe,read,definition")
     control(app, "start")
     wait_for("the drain", 60, lambda: "draining the old" in own_cluster.log("analyst-1"))
@@ -116,12 +119,9 @@ def test_the_snapshot_of_a_stop_is_retried(own_cluster, monkeypatch, fail, stops
     assert app.sums() == [1, 3, 7]
 
 
-@pytest.mark.parametrize("scenario", [
-    test_sql_rewrites.test_the_marks_of_the_lost_state_hide_no_later_row,
-    lambda cluster: test_sql_failing.test_a_crash_before_the_first_checkpoint(cluster, "1")], ids=["rewrite", "by shard"])
-def test_a_crash_follows_a_failure(own_cluster, fail, scenario):
+def test_a_rewrite_stores_no_position_without_its_snapshot(own_cluster, fail):
     fail("describe")
-    scenario(own_cluster)
+    test_sql_rewrites.test_the_marks_of_the_lost_state_hide_no_later_row(own_cluster)
 
 
 @pytest.mark.parametrize("requests", ["status", "leaders"])

@@ -2,6 +2,7 @@
  * the workers check again (docs/decisions/0154). */
 #include <stdio.h>
 
+#include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
@@ -62,6 +63,20 @@ static bool find_own_loss(struct run *run, bool *out_loses)
     return run->doubt.status == WEIR_OK || run_fail_in_doubt(run);
 }
 
+/* Marks the operators whose rows all of their outputs get from the drain, and so from the snapshot. */
+static void mark_drained_only(struct plan *old, const struct drain *drain, bool *marks)
+{
+    uint16_t feeds_others[PLAN_OPERATORS_MAX] = {0};
+    for (size_t i = 0; i < old->output_count; i++) {
+        if (!(drain->old_outputs >> i & 1)) {
+            shape_mark_feeders(old, &old->outputs[i], 1, feeds_others);
+        }
+    }
+    for (size_t i = 0; i < old->operator_count; i++) {
+        marks[i] = drain->closes[i] && feeds_others[i] == 0;
+    }
+}
+
 /* False: run.error. */
 static bool find_update_loss(struct run *run, bool *out_loses)
 {
@@ -73,12 +88,10 @@ static bool find_update_loss(struct run *run, bool *out_loses)
         checkpoint.from_ms = runner->undrained_from_ms != 0 ? runner->undrained_from_ms
                                                             : run->text.body.handover.state_from_ms;
     }
-    /* A drain that has begun emits its windows from the snapshot, and the old SQL would repeat them. */
     bool drained[PLAN_OPERATORS_MAX] = {0};
-    for (size_t i = 0; i < m->old.plan->operator_count; i++) {
-        drained[i] = checkpoint.is_checked && checkpoint.snapshot_ms != 0 &&
-                     runner->drain_state != DRAIN_FAILED && runner->transition.drain.closes[i] &&
-                     m->diff.before.operators[i].reach_ms != TIME_NEVER;
+    if (checkpoint.is_checked && checkpoint.snapshot_ms != 0 &&
+        runner->drain_state != DRAIN_FAILED) {
+        mark_drained_only(m->old.plan, &runner->transition.drain, drained);
     }
     if ((m->diff.rebuilt > 0 || runner->transition.rewinds) &&
         find_loss_in(runner->task->server, &m->old, &m->diff, drained, &checkpoint, out_loses,
@@ -134,6 +147,13 @@ bool loss_check_without_text(struct run *run)
     return true;
 }
 
+/* Whether its task has had records, and no snapshot has them. */
+static bool lacks_snapshot(const struct checkpoint *checkpoint)
+{
+    return checkpoint->snapshot_ms == 0 &&
+           (checkpoint->has_backlog || snapshot_ref_decode(checkpoint->snapshot).generation != 0);
+}
+
 bool loss_note_update(struct run *run)
 {
     struct runner *runner = run->runner;
@@ -141,9 +161,7 @@ bool loss_note_update(struct run *run)
     bool loses = false;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     bool is_unforeseen = body->lossless_ms == 0 && body->loss_version <= run->migration.old_version;
-    bool lacks_snapshot =
-        checkpoint->snapshot_ms == 0 && snapshot_ref_decode(checkpoint->snapshot).generation != 0;
-    if ((is_unforeseen || lacks_snapshot) && checkpoint->time_ms != 0 &&
+    if ((is_unforeseen || lacks_snapshot(checkpoint)) && checkpoint->time_ms != 0 &&
         !find_update_loss(run, &loses)) {
         return false;
     }
@@ -192,9 +210,9 @@ bool loss_report_rebuild(struct run *run)
     bool has_new_keys = app->epoch_ms != 0 && app->epoch_ms == checkpoint->time_ms &&
                         !app_has_fallback(app) && !run->migration.is_recovery &&
                         run->text.body.loss_version != run->version;
-    bool had_snapshot = snapshot_ref_decode(checkpoint->snapshot).generation != 0, loses = false;
-    if (checkpoint->text_sum == run->text.sum &&
-        (has_new_keys || had_snapshot || checkpoint->has_backlog) && !find_own_loss(run, &loses)) {
+    bool loses = false;
+    if (checkpoint->text_sum == run->text.sum && (has_new_keys || lacks_snapshot(checkpoint)) &&
+        !find_own_loss(run, &loses)) {
         return false;
     }
     if (loses) {

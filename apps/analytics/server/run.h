@@ -230,9 +230,11 @@ bool run_write_snapshot(struct run *run,
                         bool (*save)(struct run *run, struct snapshot_writer *writer),
                         struct weir_error *error);
 bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a `save` */
-/* At the position of the checkpoint: adds a snapshot to it, if one is due. False: the checkpoint must not be
- * stored, since it would need one. */
-NODISCARD bool run_snapshot(struct run *run);
+/* At the position of the checkpoint: adds a snapshot to it, if one is due. It waits for that of a stop or a
+ * rewrite, which no later one could replace. False: the run must end, with the `former` checkpoint. */
+NODISCARD bool run_snapshot(struct run *run, const struct checkpoint *former);
+/* For a task that waits within a callback. It also renews runner.view. */
+void runner_publish_trouble(struct runner *runner, const char *text, bool is_advice);
 
 /* Whether a failure with this status may pass by itself. */
 bool run_is_transient(enum weir_status status);

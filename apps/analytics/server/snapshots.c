@@ -6,14 +6,20 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "lib/flow/flow.h"
 
 /* While a task catches up, intervals of arrival time pass quickly: at most so many snapshots are
  * taken in one interval of real time. */
 enum { PER_INTERVAL_MAX = 4 };
 /* One that fails may leave its chunks behind, so the pause doubles up to so many times. */
 enum { DOUBLINGS_MAX = 8 };
-/* Limits for the last one before a stop of the application, or of the worker. */
-enum { LAST_ATTEMPTS = 4, LAST_PAUSE_MS = 200, APPLICATION_STOP_MS = 30000, WORKER_STOP_MS = 2000 };
+/* Pauses while a task waits for a snapshot, and the limits of that wait once the task must end. */
+enum {
+    WAIT_STEP_MS = 100,
+    WAIT_MAX_MS = 5 * MS_MINUTE,
+    LAST_ATTEMPTS = 4,
+    LAST_ATTEMPTS_MS = 2000
+};
 _Static_assert((int)SNAPSHOT_REF_BYTES == (int)CHECKPOINT_SNAPSHOT_BYTES, "a checkpoint holds one");
 
 struct snapshot_owner run_owner(const struct run *run)
@@ -165,7 +171,8 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
         (run->rewritten != 0 && checkpoint->snapshot_ms == 0) ||
         (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms)) {
         return checkpoint->snapshot_ms < checkpoint->time_ms &&
-               (run->failed_snapshots == 0 || clock_steady_ms() >= run->snapshot_due_ms);
+               (run->failed_snapshots == 0 || run->course->is_halting ||
+                clock_steady_ms() >= run->snapshot_due_ms);
     }
     if (app->profile.reach_ms == TIME_NEVER && next->version == now->version &&
         (run->course->is_halting || (app->is_prepared && checkpoint->time_ms >= app->limit_ms))) {
@@ -212,26 +219,8 @@ bool run_save_course(struct run *run, struct snapshot_writer *writer)
     return course_save(run->course, snapshot_write, writer);
 }
 
-/* No later snapshot makes up for the last one, so that gets several attempts. */
-static bool write_with_retries(struct run *run, struct weir_error *error)
-{
-    const struct runner *runner = run->runner;
-    const uint64_t began_ms = clock_steady_ms();
-    for (unsigned attempt = 1; !run_write_snapshot(run, run_save_course, error); attempt++) {
-        uint64_t patience_ms = atomic_load(&runner->task->server->process->is_stopping)
-                                   ? WORKER_STOP_MS
-                               : runner->view.is_paused ? APPLICATION_STOP_MS
-                                                        : 0;
-        if (!run->course->is_halting || attempt == LAST_ATTEMPTS ||
-            clock_steady_ms() - began_ms >= patience_ms) {
-            return false;
-        }
-        clock_sleep_ms(LAST_PAUSE_MS);
-    }
-    return true;
-}
-
-static void snapshot_if_due(struct run *run)
+/* False: it has failed. */
+static bool snapshot_if_due(struct run *run)
 {
     struct runner *runner = run->runner;
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
@@ -244,9 +233,9 @@ static void snapshot_if_due(struct run *run)
         snapshots_prune(&owner, &stored);
     }
     if (!run->needs_snapshots || !is_due(run, checkpoint, &last)) {
-        return;
+        return true;
     }
-    bool is_saved = write_with_retries(run, &error);
+    bool is_saved = run_write_snapshot(run, run_save_course, &error);
     uint64_t pause_ms = (uint64_t)runner->task->server->snapshot_ms / PER_INTERVAL_MAX;
     run->failed_snapshots = is_saved ? 0 : run->failed_snapshots + 1;
     run->snapshot_due_ms =
@@ -255,21 +244,53 @@ static void snapshot_if_due(struct run *run)
         trace(TRACE_WARNING, "sql", "%s: a snapshot has failed: %s", runner->label, error.text);
         if (run->failed_snapshots > 1) {
             (void)snprintf(run->snapshot_trouble, sizeof(run->snapshot_trouble),
-                           "its snapshots fail, so its state depends on the retained input: %.160s",
+                           FLOW_SQL_UNSAVED ", so its state depends on the retained input: %.160s",
                            error.text);
         }
-        return;
+        return false;
     }
     run->snapshot_trouble[0] = '\0';
     checkpoint->snapshot_ms = run->backlog_ms = checkpoint->time_ms;
     run->backlog_bytes = run->course->bytes;
     run->backlog_put = run->counts.put;
+    return true;
 }
 
-bool run_snapshot(struct run *run)
+/* The task of a stopped application need not. */
+static bool must_end(const struct runner *runner)
 {
-    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    snapshot_if_due(run);
-    checkpoint->has_backlog = run->course->bytes > run->backlog_bytes;
-    return run->rewritten == 0 || checkpoint->snapshot_ms != 0 || !checkpoint->has_backlog;
+    return atomic_load(&runner->task->stop) &&
+           (!runner->view.is_paused || !runner->view.has_lease ||
+            atomic_load(&runner->task->server->process->is_stopping));
+}
+
+bool run_snapshot(struct run *run, const struct checkpoint *former)
+{
+    struct runner *runner = run->runner;
+    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
+    const struct checkpoint reached = *checkpoint;
+    const uint64_t began_ms = clock_steady_ms();
+    for (unsigned attempt = 1;; attempt++) {
+        const bool has_failed = !snapshot_if_due(run);
+        checkpoint->has_backlog = run->course->bytes > run->backlog_bytes;
+        const bool blocks_position =
+            run->rewritten != 0 && checkpoint->snapshot_ms == 0 && checkpoint->has_backlog;
+        if (blocks_position) {
+            *checkpoint = *former;
+        } else if (!has_failed || !run->course->is_halting) {
+            return true;
+        }
+        const uint64_t now_ms = clock_steady_ms();
+        if (must_end(runner) &&
+            (attempt >= LAST_ATTEMPTS || now_ms - began_ms >= LAST_ATTEMPTS_MS)) {
+            return !blocks_position;
+        }
+        const uint64_t due_ms = now_ms + backoff_ms(WAIT_STEP_MS, WAIT_MAX_MS, attempt);
+        do {
+            clock_sleep_ms(WAIT_STEP_MS);
+            runner_publish_trouble(runner, run->snapshot_trouble, !blocks_position);
+        } while (!must_end(runner) && clock_steady_ms() < due_ms);
+        run->snapshot_due_ms = 0;
+        *checkpoint = reached;
+    }
 }

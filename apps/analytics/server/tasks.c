@@ -59,6 +59,13 @@ static void set_trouble(struct runner *runner, const char *text)
     status->is_stuck = runner->rejections >= STUCK_REJECTIONS || runner->hold[0] != '\0';
 }
 
+void runner_publish_trouble(struct runner *runner, const char *text, bool is_advice)
+{
+    set_trouble(runner, text);
+    runner->news.status.is_advice = is_advice;
+    sync_with_keeper(runner, false);
+}
+
 /* ---- between rounds ---- */
 
 static size_t gaps_index(const struct server *server, uint64_t app)
@@ -301,7 +308,7 @@ static void report_stall(struct run *run)
     if (!is_stalled || !run->is_stalled) {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
-        warning = warning[0] != '\0' ? warning : run->snapshot_trouble;
+        warning = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
         const char *advice = warning[0] != '\0' ? warning : run->refusal;
         if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
             advice = text;
@@ -343,8 +350,8 @@ static bool on_position(void *context, int64_t time_ms)
     if (stage_of(runner) == STAGE_COMPUTE && layout_is_by_key(&runner->view.app.layout)) {
         note_ends(run);
     }
-    if (!run_snapshot(run)) {
-        *checkpoint = former;
+    if (!run_snapshot(run, &former)) {
+        return false;
     }
     report_stall(run);
     sync_with_keeper(runner, runner->view.app.next.number != 0 || runner->view.is_paused ||

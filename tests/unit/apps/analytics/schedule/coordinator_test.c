@@ -180,6 +180,8 @@ TEST(each_stage_is_split_for_its_own_load_and_joined_when_idle)
     pass(9 * AFTER_S);
     ASSERT_TASKS(8, 2);
     pass(2 * AFTER_S);
+    ASSERT_TASKS(1, 1);
+    pass(11 * AFTER_S);
     ASSERT_TASKS(0, 1);
 }
 
@@ -195,7 +197,7 @@ TEST(keys_stay_while_the_records_of_an_open_window_may_have_expired)
     ASSERT_TASKS(1, 2);
     s.open_ms = MS_MINUTE;
     pass(AFTER_S);
-    ASSERT_TASKS(0, 1);
+    ASSERT_TASKS(1, 1);
 }
 
 TEST(a_lagging_task_is_split_unless_it_only_waits_or_soon_catches_up)
@@ -406,7 +408,7 @@ TEST(a_crash_is_saved_until_the_checkpoint_has_passed_it)
     buf_release(&saved.buf);
 }
 
-TEST(a_failed_run_counts_as_a_crash_if_it_has_put_rows)
+TEST(a_failed_run_counts_as_a_crash_if_it_may_have_put_rows)
 {
     begin(1, 1, DIVISION_NONE);
     pass(5);
@@ -417,6 +419,10 @@ TEST(a_failed_run_counts_as_a_crash_if_it_has_put_rows)
         post(1, (struct entry){ENTRY_STATUS, 0, app->id, app->tasks->lease, .status = status});
         assert_int_equal(app->crashed_ms, status.put > 0 ? s.now_ms + 1 : 0);
     }
+    s.schedule.apps->profile.division = DIVISION_BY_SHARD;
+    app->tasks->status.put = 0; /* it resumes after this heartbeat */
+    post(1, (struct entry){.type = ENTRY_LEAVE});
+    assert_int_equal(app->crashed_ms, s.now_ms);
 }
 
 TEST(a_warning_does_not_stop_automatic_scaling)
