@@ -14,7 +14,7 @@
 #define FLOW_UNREAD "not searched"
 
 /* The start of the only error that counts for a stopped SQL application. */
-#define FLOW_SQL_UNSAVED "its snapshots fail"
+#define FLOW_SQL_UNSAVED "its latest state is not saved"
 
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */

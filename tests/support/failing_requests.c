@@ -1,6 +1,6 @@
 /* Linked into a copy of weir-analyst, this makes its blocking requests fail as when a controller or a broker
  * does not respond. WEIR_FAIL has the names of the requests below, between commas. Each fails once for every
- * call stack, so a scenario passes through all of its error paths. */
+ * call stack, so a scenario passes through all of its error paths. With "always" among them, it keeps failing. */
 #include <execinfo.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -21,7 +21,8 @@ static bool fails(const char *request, struct weir_error *error)
     void *frames[FRAMES_MAX];
     const size_t size = (size_t)backtrace(frames, FRAMES_MAX) * sizeof(*frames);
     if (!wanted || !strstr(wanted, request) ||
-        atomic_exchange(&has_failed[crc32c(0, frames, size) % STACKS_MAX], true)) {
+        (atomic_exchange(&has_failed[crc32c(0, frames, size) % STACKS_MAX], true) &&
+         !strstr(wanted, "always"))) {
         return false;
     }
     trace(TRACE_INFO, "test", "failing a request: %s", request);

@@ -279,3 +279,22 @@ def test_a_new_application_is_divided_although_its_input_is_old(own_cluster, mon
     own_cluster.run("weir", "put", "f", stdin=lines(END))
     wait_for("the result", 60, lambda: app.sums() == [2])
     assert not app.trouble()
+
+
+def test_a_stop_without_a_snapshot_is_reported_until_there_is_one(own_cluster, monkeypatch):
+    own_cluster.configure("analyst-1", "snapshot-interval = 1h")
+    app = Application(own_cluster, RUNNING, row(1))
+    own_cluster.local("restart", "analyst-1")
+    app.put(row(2, v=2))
+    own_cluster.local("kill", "analyst-1")
+    control(app, "stop")
+    own_cluster.local("start", "analyst-1")
+    wait_for("the warning", 60, lambda: "is not saved" in own_cluster.run("weirctl", "health", check=False).stdout)
+    control(app, "start")
+    app.put(row(3, k=2))
+    control(app, "stop")
+    expire_input(own_cluster, monkeypatch)
+    assert not app.trouble()
+    control(app, "start")
+    app.put(row(4, v=4))
+    assert app.sums() == [1, 3, 7]

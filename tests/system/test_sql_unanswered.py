@@ -58,14 +58,14 @@ def test_a_drain_is_replayed(own_cluster, monkeypatch, fail, requests):
     assert (app.sums(), sum(app.sums("p")), app.trouble()) == ([1, 6], 7, "")
 
 
-@pytest.mark.parametrize("requests", ["status", "leaders"])
+@pytest.mark.parametrize("requests", ["status", "leaders", "leaders,always"])
 def test_a_rebuild_with_expired_records_is_reported(own_cluster, monkeypatch, fail, requests):
     app = Application(own_cluster, RUNNING, row(1))
     expire_and_extend(own_cluster, monkeypatch)
     stop_without_snapshot(app)
     fail(requests)
     control(app, "start")
-    wait_for("the warning", 30, lambda: "may lack records" in app.trouble())
+    wait_for("the warning", 60, lambda: "may lack records" in app.trouble())
 
 
 @CHANGES

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "lib/flow/flow.h"
+
 enum { FRESH_MS = 3000 }; /* workers report more often */
 
 /* A worker's last report outlives it for some seconds. */
@@ -59,7 +61,8 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     arena_release(&arena);
     if (row->paused) {
         out->is_finishing = newest && newest->age_ms < FRESH_MS && report->task_count > 2 &&
-                            report->tasks[report->task_count - 2].stage == STAGE_COMPUTE;
+                            report->tasks[report->task_count - 2].stage == STAGE_COMPUTE &&
+                            !strstr(report->trouble, FLOW_SQL_UNSAVED);
         report->task_count = 0;
         report->millicores_wanted = 0;
     }

@@ -100,8 +100,13 @@ struct checkpoint {
     bool lacks_rows;     /* some state was rebuilt without rows that fail */
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
     bool is_postponed;   /* the old version runs on, so only a further update ends the wait */
-    bool has_backlog;    /* records lie between the snapshot and the position */
+    bool has_backlog;    /* it needs snapshots, and the last one lacks records */
 };
+
+static inline bool checkpoint_is_unsaved(const struct checkpoint *checkpoint)
+{
+    return checkpoint->has_backlog && checkpoint->snapshot_ms < checkpoint->time_ms;
+}
 
 static inline bool checkpoint_follows_drain(const struct checkpoint *checkpoint)
 {

@@ -3,8 +3,26 @@
 
 #include "apps/analytics/server/server.h"
 #include "base/array.h"
+#include "lib/flow/flow.h"
 
 enum { STALE_MS = 30000 };
+
+/* Of an application without a worker. False: it is not stopped, or its snapshots have all its state. */
+static bool report_unsaved(const struct server *server, const struct scheduled_app *app,
+                           struct definition_report *out)
+{
+    const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
+    bool is_unsaved = false;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        is_unsaved |= checkpoint_is_unsaved(&app->tasks[i].status.checkpoint);
+    }
+    *out = (struct definition_report){
+        .version = app->layout.version,
+        .is_advice = true,
+        .trouble = FLOW_SQL_UNSAVED
+        ", and is lost if its input expires: start it, and stop it again once it runs"};
+    return is_unsaved && wanted && wanted->is_paused;
+}
 
 /* With the server's lock. */
 static void write_reports(struct server *server)
@@ -13,7 +31,8 @@ static void write_reports(struct server *server)
     for (size_t i = 0; i < schedule->app_count; i++) {
         struct definition_report report;
         struct json text = {.compact = true};
-        if (app_report(schedule, &schedule->apps[i], &server->scaling, &report)) {
+        if (app_report(schedule, &schedule->apps[i], &server->scaling, &report) ||
+            report_unsaved(server, &schedule->apps[i], &report)) {
             tasks_report_gaps(server, schedule->apps[i].id, &report);
             definition_report_write(&report, &text);
             if (!text.failed) {

@@ -5,7 +5,11 @@
 #include "apps/analytics/live/shape.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
+#include "base/clock.h"
 #include "base/minmax.h"
+
+enum { ALWAYS_RETAINED_MS = 50 * MS_MINUTE }; /* the shortest retention, with a margin */
+enum { WARNING_PATIENCE_MS = 30000 };
 
 static enum weir_status find_loss_in(struct server *server, const struct app_text *old,
                                      const struct plan_diff *diff, const bool *drained,
@@ -35,10 +39,12 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
                            struct weir_error *error)
 {
     struct plan_diff diff = {.before.plan = text->plan, .after.plan = text->plan};
-    *error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-    enum weir_status status = plan_diff(&diff, false) ? find_loss_in(server, text, &diff, NULL,
-                                                                     checkpoint, out_loses, error)
-                                                      : WEIR_NO_MEMORY;
+    enum weir_status status = WEIR_NO_MEMORY;
+    if (plan_diff(&diff, false)) {
+        status = find_loss_in(server, text, &diff, NULL, checkpoint, out_loses, error);
+    } else {
+        *error = (struct weir_error){.status = status, .text = "out of memory"};
+    }
     arena_release(&diff.arena);
     return status;
 }
@@ -147,6 +153,22 @@ bool loss_check_without_text(struct run *run)
     return true;
 }
 
+/* ---- warnings ---- */
+
+/* After run.error in a lookup that only decides on a warning. The task may not need the shard that is silent,
+ * so it does not wait for long. False: the next run asks again. */
+static bool assume_loss(struct run *run, bool *out_loses)
+{
+    struct runner *runner = run->runner;
+    const uint64_t now_ms = clock_steady_ms();
+    runner->doubted_ms = runner->doubted_ms != 0 ? runner->doubted_ms : now_ms;
+    *out_loses = now_ms - runner->doubted_ms >= WARNING_PATIENCE_MS;
+    if (*out_loses) {
+        run->error = run->doubt = (struct weir_error){0};
+    }
+    return *out_loses;
+}
+
 /* Whether its task has had records, and no snapshot has them. */
 static bool lacks_snapshot(const struct checkpoint *checkpoint)
 {
@@ -162,7 +184,7 @@ bool loss_note_update(struct run *run)
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     bool is_unforeseen = body->lossless_ms == 0 && body->loss_version <= run->migration.old_version;
     if ((is_unforeseen || lacks_snapshot(checkpoint)) && checkpoint->time_ms != 0 &&
-        !find_update_loss(run, &loses)) {
+        !find_update_loss(run, &loses) && !assume_loss(run, &loses)) {
         return false;
     }
     runner->loses_state |= loses;
@@ -189,13 +211,13 @@ bool loss_report_backlog(struct run *run)
     struct runner *runner = run->runner;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     struct input_times inputs = {0};
-    bool is_recent =
-        runner->view.now_ms - checkpoint->snapshot_ms < 50 * MS_MINUTE; /* for any retention */
-    if (checkpoint->has_backlog && checkpoint->snapshot_ms < checkpoint->time_ms && !is_recent &&
-        !run_find_input_times(run, &inputs)) {
+    bool loses = false;
+    if (checkpoint_is_unsaved(checkpoint) &&
+        runner->view.now_ms - checkpoint->snapshot_ms >= ALWAYS_RETAINED_MS &&
+        !run_find_input_times(run, &inputs) && !assume_loss(run, &loses)) {
         return false;
     }
-    if (inputs.retained_ms > checkpoint->snapshot_ms) {
+    if (loses || inputs.retained_ms > checkpoint->snapshot_ms) {
         runner->loses_state |= run->migration.is_recovery;
         warn_of_expiry(runner, "from an older snapshot");
     }
@@ -212,7 +234,7 @@ bool loss_report_rebuild(struct run *run)
                         run->text.body.loss_version != run->version;
     bool loses = false;
     if (checkpoint->text_sum == run->text.sum && (has_new_keys || lacks_snapshot(checkpoint)) &&
-        !find_own_loss(run, &loses)) {
+        !find_own_loss(run, &loses) && !assume_loss(run, &loses)) {
         return false;
     }
     if (loses) {

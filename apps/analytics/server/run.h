@@ -98,7 +98,8 @@ struct runner {
     uint32_t shifted_outputs;  /* as in struct course ... */
     int64_t shifted_ms;        /* ... at this position */
     int64_t undrained_from_ms; /* checkpoint.from_ms before a drain has replaced it; 0: unknown */
-    bool loses_state;          /* the update does, although its definition does not say so */
+    uint64_t doubted_ms; /* steady: when a lookup for a warning has first failed; 0: none has */
+    bool loses_state;    /* the update does, although its definition does not say so */
     char left_out[DEFINITION_TROUBLE_BYTES]; /* see tally_left_out_warning() */
     uint64_t left_out_until_ms;              /* steady */
     uint32_t pruned;                         /* snapshots before this generation were deleted */

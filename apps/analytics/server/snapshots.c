@@ -244,8 +244,7 @@ static bool snapshot_if_due(struct run *run)
         trace(TRACE_WARNING, "sql", "%s: a snapshot has failed: %s", runner->label, error.text);
         if (run->failed_snapshots > 1) {
             (void)snprintf(run->snapshot_trouble, sizeof(run->snapshot_trouble),
-                           FLOW_SQL_UNSAVED ", so its state depends on the retained input: %.160s",
-                           error.text);
+                           FLOW_SQL_UNSAVED ", because its snapshots fail: %.160s", error.text);
         }
         return false;
     }
@@ -272,7 +271,7 @@ bool run_snapshot(struct run *run, const struct checkpoint *former)
     const uint64_t began_ms = clock_steady_ms();
     for (unsigned attempt = 1;; attempt++) {
         const bool has_failed = !snapshot_if_due(run);
-        checkpoint->has_backlog = run->course->bytes > run->backlog_bytes;
+        checkpoint->has_backlog = run->needs_snapshots && run->course->bytes > run->backlog_bytes;
         const bool blocks_position =
             run->rewritten != 0 && checkpoint->snapshot_ms == 0 && checkpoint->has_backlog;
         if (blocks_position) {
