@@ -335,6 +335,7 @@ static bool on_position(void *context, int64_t time_ms)
         return true; /* what it has rebuilt may lack rows: see profile_pin() */
     }
     tally_store(run, time_ms);
+    runner->doubted_ms = 0;
     runner->rejections = time_ms > checkpoint->time_ms ? 0 : runner->rejections;
     const struct checkpoint former = *checkpoint;
     if (checkpoint->text_sum != run->text.sum) {
