@@ -382,6 +382,15 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
             flow->name);
         return;
     }
+    if (flow->kind == FLOW_KIND(SQL) && state == FLOW_FAILING &&
+        strcmp(flow->error, FLOW_SQL_ENDED_UNSAVED) == 0) {
+        judge_add(
+            judge, ABOUT("sql_state_not_saved", "sql", flow->name, "weirctl sql start "), WARNING,
+            "start it, and stop it again once it runs",
+            "SQL application %s is stopped, but its latest state is not saved, and is lost if its input expires",
+            flow->name);
+        return;
+    }
     write_phrases(flow, &p);
     if (flow_is_dropping(flow)) {
         p.about.code = "flow_dropping";

@@ -15,6 +15,9 @@
 
 /* The start of the only error that counts for a stopped SQL application. */
 #define FLOW_SQL_UNSAVED "its latest state is not saved"
+/* That error, once its tasks have ended. */
+#define FLOW_SQL_ENDED_UNSAVED \
+    FLOW_SQL_UNSAVED ", and is lost if its input expires: start it, and stop it again once it runs"
 
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */

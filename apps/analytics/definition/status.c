@@ -59,6 +59,7 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     }
     out->has_old_rules |= is_current && report->lacks_correction;
     arena_release(&arena);
+    is_current &= strcmp(report->trouble, FLOW_SQL_ENDED_UNSAVED) != 0; /* left by a stop */
     if (row->paused) {
         out->is_finishing = newest && newest->age_ms < FRESH_MS && report->task_count > 2 &&
                             report->tasks[report->task_count - 2].stage == STAGE_COMPUTE &&

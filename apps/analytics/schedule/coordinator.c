@@ -8,6 +8,7 @@ enum {
     STUCK_MS = 8000, /* for a stuck one, which may run without an output that the update removes */
     MIGRATE_MS = 600000,   /* and for a rebuild after a drain to advance */
     SAFE_LAG_MS = 2400000, /* with that wait, it is still below the shortest retention */
+    PREPARED_MS = 120000,  /* for which the check of a layout for expired records holds */
 };
 
 struct round {
@@ -32,11 +33,22 @@ static void decide(struct round *r, enum entry_type type, const struct scheduled
                 &(struct entry){.type = type, .app = app->id, .task = task, .number = number});
 }
 
+static bool is_paused(const struct round *r, const struct scheduled_app *app)
+{
+    const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
+    return wanted && wanted->is_paused;
+}
+
 static bool is_to_run(const struct round *r, const struct scheduled_app *app)
 {
     const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
     return wanted && (!wanted->is_paused || app_is_finishing(app)) &&
            (r->schedule->slots >> app->id % DEFINITION_SLOTS & 1);
+}
+
+static bool is_check_current(const struct round *r, const struct scheduled_app *app)
+{
+    return r->schedule->time_ms - app->prepared_ms < PREPARED_MS;
 }
 
 /* ---- layouts ---- */
@@ -154,6 +166,8 @@ static void follow_definitions(struct round *r)
         const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
         if (!wanted) {
             decide(r, ENTRY_DELETE, app, 0, 0);
+        } else if (app_awaits_key_move(app) && !is_check_current(r, app)) {
+            decide(r, ENTRY_CANCEL, app, 0, app->next.number); /* it is proposed and checked anew */
         } else if (!wanted->is_paused || !app_is_finishing(app)) {
             choose_layout(r, app, wanted->version);
         }
@@ -232,9 +246,15 @@ static bool awaits_update(const struct round *r, const struct scheduled_app *app
     return awaits;
 }
 
+/* The new writers of a stopped application start only right after the keys have moved. */
+static bool may_finish(const struct round *r, const struct scheduled_app *app)
+{
+    return app->tasks[0].worker != 0 || is_check_current(r, app);
+}
+
 static void grant_leases(struct round *r, const struct scheduled_app *app)
 {
-    if (!is_to_run(r, app) || awaits_update(r, app)) {
+    if (!is_to_run(r, app) || (is_paused(r, app) ? !may_finish(r, app) : awaits_update(r, app))) {
         return;
     }
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
@@ -256,7 +276,7 @@ static void grant_leases(struct round *r, const struct scheduled_app *app)
 static unsigned rebalance(struct round *r, const struct scheduled_app *app)
 {
     unsigned moves = 0;
-    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+    for (uint32_t i = 0; !is_paused(r, app) && i < layout_tasks(&app->layout); i++) {
         const struct scheduled_task *task = &app->tasks[i];
         if (r->schedule->clock_ms - task->leased_ms < r->scaling->after_ms ||
             task->status.time_ms < task->status.checkpoint.time_ms) {

@@ -12,6 +12,8 @@ bool schedule_apply_entry(struct schedule *schedule, uint64_t author, const stru
 /* After every change of an application. False: out of memory. */
 bool app_advance(struct scheduled_app *app);
 bool layout_is_valid(const struct layout *layout);
+/* Whether the next layout is prepared, and its writers take keys over once the present ones reach the limit. */
+bool app_awaits_key_move(const struct scheduled_app *app);
 /* Until that migration ends, the stored snapshots still contain the rows that were drained. */
 bool app_migrates_after_drain(const struct scheduled_app *app);
 

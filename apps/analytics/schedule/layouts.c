@@ -67,20 +67,45 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task)
            (task < app->layout.writers || app->tasks[task].status.checkpoint.time_ms != 0);
 }
 
-bool app_is_finishing(const struct scheduled_app *app)
+bool app_awaits_key_move(const struct scheduled_app *app)
 {
-    bool is_finishing = layout_is_by_key(&app->layout) && !is_at_limit(app);
+    return moves_keys(app) && !is_draining(app);
+}
+
+/* Whether a writer has taken keys over, and may have their state only in the input. */
+static bool lacks_first_snapshot(const struct scheduled_app *app)
+{
+    bool lacks = false;
     for (uint32_t i = 0; app->epoch_ms != 0 && !app_has_fallback(app) && i < app->layout.writers;
          i++) {
         const struct task_status *status = &app->tasks[i].status;
-        is_finishing |= status->checkpoint.snapshot_ms == 0 &&
-                        status->checkpoint.time_ms == app->epoch_ms &&
-                        (status->start_ms == 0 || status->wanted_ms != 0);
+        lacks |= status->checkpoint.snapshot_ms == 0 &&
+                 status->checkpoint.time_ms == app->epoch_ms &&
+                 (status->start_ms == 0 || status->wanted_ms != 0);
     }
+    return lacks;
+}
+
+bool app_is_unsaved(const struct scheduled_app *app)
+{
+    bool is_unsaved = lacks_first_snapshot(app);
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        is_unsaved |= checkpoint_is_unsaved(&app->tasks[i].status.checkpoint);
+    }
+    return is_unsaved;
+}
+
+/* No task gets a second lease for this, so that a stop also ends one that crashes its workers. */
+bool app_is_finishing(const struct scheduled_app *app)
+{
+    const bool may_start = app->epoch == app->layout.number && lacks_first_snapshot(app);
+    bool is_finishing =
+        lacks_first_snapshot(app) || (layout_is_by_key(&app->layout) && !is_at_limit(app));
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         const struct scheduled_task *task = &app->tasks[i];
         bool is_blocked = task->status.trouble[0] != '\0' && !task->status.is_advice;
-        is_finishing &= task->worker != 0 && !is_blocked && !task->status.has_gap;
+        bool runs = task->worker != 0 || (may_start && task->leased_ms == 0);
+        is_finishing &= runs && !is_blocked && !task->status.has_gap;
     }
     return is_finishing;
 }

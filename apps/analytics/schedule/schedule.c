@@ -269,6 +269,7 @@ static bool apply_resize(struct schedule *schedule, struct scheduled_app *app,
     app->next = entry->layout;
     app->next.number = ++schedule->last_number;
     app->is_prepared = app->next.readers == 0;
+    app->prepared_ms = app->is_prepared ? schedule->time_ms : app->prepared_ms;
     app->is_forced = false;
     return app_advance(app);
 }
@@ -308,6 +309,7 @@ static bool apply_of_coordinator(struct schedule *schedule, const struct entry *
         task->is_revoked |= task->worker != 0 && task->lease == entry->number;
     } else if (entry->number == app->next.number) {
         app->is_prepared |= entry->type == ENTRY_PREPARED;
+        app->prepared_ms = entry->type == ENTRY_PREPARED ? schedule->time_ms : app->prepared_ms;
         app->is_forced |= entry->type == ENTRY_FORCE;
         app->next = entry->type == ENTRY_CANCEL ? (struct layout){0} : app->next;
         return app_advance(app);

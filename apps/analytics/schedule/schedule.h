@@ -222,6 +222,7 @@ struct scheduled_app {
      * this time, beyond the checkpoint; 0: none has. No entry's effect depends on it, since release 1.0
      * lacks it. */
     int64_t crashed_ms;
+    int64_t prepared_ms; /* when the last layout was; 0: unknown. No entry's effect depends on it */
     struct load_trend trend;
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
     bool awaits_migration; /* that deadline is for the rebuild after a drain */
@@ -281,6 +282,8 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
  * limit if they can, or else an update that moves keys would have to resume the old version. Writers
  * that have just taken keys over first store a snapshot, since the records could expire. */
 bool app_is_finishing(const struct scheduled_app *app);
+/* Whether a writer's state may depend on input that no snapshot covers. */
+bool app_is_unsaved(const struct scheduled_app *app);
 /* Whether all writers rest at the limit, with current snapshots if they need any. Their checkpoints
  * then cover every row that was put, whoever has crashed. */
 bool app_is_settled(const struct scheduled_app *app);

@@ -12,16 +12,9 @@ static bool report_unsaved(const struct server *server, const struct scheduled_a
                            struct definition_report *out)
 {
     const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
-    bool is_unsaved = false;
-    for (uint32_t i = 0; i < app->layout.writers; i++) {
-        is_unsaved |= checkpoint_is_unsaved(&app->tasks[i].status.checkpoint);
-    }
     *out = (struct definition_report){
-        .version = app->layout.version,
-        .is_advice = true,
-        .trouble = FLOW_SQL_UNSAVED
-        ", and is lost if its input expires: start it, and stop it again once it runs"};
-    return is_unsaved && wanted && wanted->is_paused;
+        .version = app->layout.version, .is_advice = true, .trouble = FLOW_SQL_ENDED_UNSAVED};
+    return wanted && wanted->is_paused && app_is_unsaved(app);
 }
 
 /* With the server's lock. */

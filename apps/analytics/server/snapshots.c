@@ -179,10 +179,13 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
         return backlog.bytes > 0; /* it may become the fallback */
     }
     if (run->course->is_halting) {
-        bool may_rest = next->number == 0 || (next->version == now->version &&
-                                              (!app->is_prepared || runner->view.is_paused));
-        return may_rest ? backlog.bytes > 0 || run->counts.put > run->backlog_put
-                        : next->version != now->version && next->writers == now->writers;
+        /* Only writers with other keys have no use for it. */
+        bool is_needed =
+            next->number == 0 ||
+            (next->version == now->version &&
+             (!app->is_prepared || runner->view.is_paused || next->writers == now->writers));
+        return is_needed ? backlog.bytes > 0 || run->counts.put > run->backlog_put
+                         : next->version != now->version && next->writers == now->writers;
     }
     return clock_steady_ms() >= run->snapshot_due_ms &&
            snapshot_is_due(last, backlog, runner->task->server->snapshot_ms);

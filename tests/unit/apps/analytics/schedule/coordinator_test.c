@@ -572,6 +572,56 @@ TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
     assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
+static void prepare_key_move(void)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    pass(5);
+    s.profile.parallelism = (struct parallelism){3, 2};
+    pass(2);
+    assert_true(s.schedule.apps->next.writers == 2 && s.schedule.apps->is_prepared);
+}
+
+TEST(a_move_of_keys_that_has_waited_is_checked_again)
+{
+    for (int is_stopped = 0; is_stopped < 2; is_stopped++) {
+        prepare_key_move();
+        s.is_stuck = s.has_no_exchange = true;
+        s.apps->is_paused = is_stopped;
+        pass(300);
+        s.apps->is_paused = s.is_stuck = false;
+        pass(30);
+        ASSERT_TASKS(0, 1);
+        s.has_no_exchange = false;
+        move_keys(2);
+    }
+}
+
+TEST(new_writers_of_a_stopped_application_get_one_attempt_to_store_a_snapshot)
+{
+    enum { SAVES, CRASHES, IS_LATE };
+    for (int outcome = SAVES; outcome <= IS_LATE; outcome++) {
+        prepare_key_move();
+        const struct scheduled_app *app = s.schedule.apps;
+        for (int i = 0; i < 20 && app->layout.writers == 1; i++, s.now_ms += 1000) {
+            report(app, 0);
+        }
+        ASSERT_TASKS(1, 2);
+        s.apps->is_paused = true;
+        s.now_ms += outcome == IS_LATE ? 10 * MS_MINUTE : 0;
+        post(1, (struct entry){.type = ENTRY_HEARTBEAT});
+        post(1, (struct entry){.type = ENTRY_ADOPT, .number = SCHEDULE_ALL_SLOTS});
+        pass(1);
+        assert_int_equal(tasks_of(1), outcome == IS_LATE ? 0 : 2);
+        if (outcome == CRASHES) {
+            post(1, (struct entry){.type = ENTRY_LEAVE});
+        }
+        s.snapshot_ms = s.now_ms;
+        pass(5);
+        assert_int_equal(tasks_of(1), 0);
+        assert_int_equal(app_is_unsaved(app), outcome != SAVES);
+    }
+}
+
 TEST(format_1_keeps_its_bytes)
 {
     struct encoder saved = {0};
