@@ -1,9 +1,14 @@
 """Records expire between a change of a stopped application and its start. The first one is lost only with consent."""
+import datetime
 import itertools
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
+import botocore.auth
 import pytest
 import test_sql_expired
-from test_sql_closed import describe, lines
+from test_sql_closed import describe, lines, rows_of
 from test_sql_mismatches import expire_input, restart_later, start_later
 from test_sql_rewrites import await_wait, lose_snapshot
 from test_sql_update_errors import checkpointed
@@ -83,6 +88,41 @@ def test_consent_does_not_cover_a_later_update(own_cluster, monkeypatch):
     await_loss(app)
 
 
+def shift_signatures(monkeypatch, minutes):
+    later = botocore.auth.get_current_datetime() + datetime.timedelta(minutes=minutes)
+    monkeypatch.setattr(botocore.auth, "get_current_datetime", lambda: later)
+
+
+@pytest.mark.parametrize(("tasks", "call"), [("1", "start"), ("1+2", "start"), ("1", "restart"), ("1", "logging")])
+def test_a_call_that_changes_no_state_is_no_consent(own_cluster, own_admin, monkeypatch, tasks, call):
+    api, app = own_admin.client("kinesisanalyticsv2"), stopped(own_cluster, WINDOWED, tasks)
+    control(app, "update", "-", sql=WINDOWED.replace("BY k,", "BY k, w,"))
+    if call == "logging":
+        version = api.describe_application(ApplicationName="a")["ApplicationDetail"]["ApplicationVersionId"]
+        api.add_application_cloud_watch_logging_option(ApplicationName="a", CurrentApplicationVersionId=version, CloudWatchLoggingOption={
+            "LogStreamARN": "arn:aws:logs:us-east-1:000000000000:log-group:g:log-stream:s"})
+    expire_input(own_cluster, monkeypatch)
+    shift_signatures(monkeypatch, 90)
+    if call != "start":
+        control(app, "start")
+        await_loss(app)
+        api.stop_application(ApplicationName="a")
+    api.start_application(ApplicationName="a")
+    wait_for("the wait", 30, lambda: "could lose state" in app.trouble() and describe(own_cluster)["state"] == "BLOCKED")
+    expect_kept(app, WINDOWED)
+
+
+def test_a_start_can_give_consent(own_cluster, own_admin, monkeypatch):
+    app = stopped(own_cluster, RUNNING)
+    control(app, "update", "-", sql=RUNNING.replace("(v)", "(ABS(v))"))
+    expire_input(own_cluster, monkeypatch)
+    shift_signatures(monkeypatch, 90)
+    own_admin.client("kinesisanalyticsv2").start_application(
+        ApplicationName="a", RunConfiguration={"FlinkRunConfiguration": {"AllowNonRestoredState": True}})
+    app.put(row(11, v=2))
+    assert app.sums() == [1, 2]
+
+
 def test_an_update_that_only_removes_a_query_continues(own_cluster, monkeypatch):
     app = stopped(own_cluster, RUNNING + output("p", TOTALS % "w"))
     control(app, "update", "-", sql=RUNNING)
@@ -100,6 +140,42 @@ def test_compute_tasks_stay_until_the_window_has_closed(own_cluster, monkeypatch
     app.put(row(11, v=2))
     wait_for("the other tasks", 60, lambda: app.put(row(next(seconds), k=9)) or has_tasks(app, after))
     assert app.sums() == [3]
+
+
+@pytest.mark.parametrize(("before", "change"), [("1", "1+1"), ("1", "1+2"), ("1+2", "1"), ("1+1", "update"), ("1+2", "update")])
+def test_a_stop_during_a_change_keeps_the_open_window(own_cluster, monkeypatch, before, change):
+    """Each application is stopped at another stage of the change."""
+    c, delays = own_cluster, {f"a{i}": delay for i, delay in enumerate([0.3, 0.8, 1.5, 2.2, 3, 4, 5])}
+
+    def run(command, name, *words, query=MINUTES):
+        c.run("weirctl", "sql", command, name, *words, stdin=WATERMARKED + output(name, query % "v"))
+
+    def change_and_stop(name):
+        if change == "update":
+            run("update", name, "-", query=MINUTES.replace("BY k,", "BY k, w,"))
+        else:
+            run("scale", name, change)
+        time.sleep(delays[name])
+        run("stop", name)
+
+    def states():
+        return [c.json("weirctl", "sql", "describe", name) for name in delays]
+
+    c.create("f", 1)
+    c.run("weir", "put", "f", stdin=lines([row(1)]))
+    for name in delays:
+        c.create(name, 1)
+        run("create", name, "-", "--from", "trim-horizon", "--tasks", before)
+    wait_for("the tasks", 60, lambda: all((len(s["tasks"]), s["records"]) == (sum(map(int, before.split("+"))), 1) for s in states()))
+    with ThreadPoolExecutor(len(delays)) as pool:
+        list(pool.map(change_and_stop, delays))
+    wait_for("the snapshots", 60, lambda: not any(s["trouble"] for s in states()))
+    expire_input(c, monkeypatch)
+    for name in delays:
+        run("start", name)
+    c.run("weir", "put", "f", stdin=lines([row(2, v=2), *END]))
+    assert {name: wait_for("the window", 60, partial(rows_of, c, name))[0] for name in delays} == dict.fromkeys(delays, (1, 3))
+    assert not any("may lack" in s["trouble"] for s in states())
 
 
 def test_a_task_that_waits_to_be_divided_stops_with_a_snapshot(own_cluster, monkeypatch):
@@ -290,7 +366,10 @@ def test_a_stop_without_a_snapshot_is_reported_until_there_is_one(own_cluster, m
     control(app, "stop")
     own_cluster.local("start", "analyst-1")
     wait_for("the warning", 60, lambda: "is not saved" in own_cluster.run("weirctl", "health", check=False).stdout)
+    assert "retries by itself" not in own_cluster.run("weirctl", "health", check=False).stdout
     control(app, "start")
+    started = describe(own_cluster)
+    assert started["state"] == "STARTING" or started["tasks"]
     app.put(row(3, k=2))
     control(app, "stop")
     expire_input(own_cluster, monkeypatch)

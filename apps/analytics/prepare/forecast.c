@@ -215,7 +215,8 @@ static void list_fates(const struct outlook *o, struct forecast *out)
             out->lost++;
         }
     }
-    out->keeps_all = o->has_snapshots && o->diff->rebuilt + o->diff->dropped == 0;
+    out->changes_state = o->diff->rebuilt + o->diff->dropped > 0;
+    out->keeps_all = o->has_snapshots && !out->changes_state;
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);

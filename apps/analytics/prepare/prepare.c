@@ -296,6 +296,23 @@ static enum weir_status choose_rules(const struct preparation *p, struct definit
     return status;
 }
 
+/* An earlier update may still be pending. A version that changes no state, such as that of AWS's
+ * StartApplication, leaves the consent to its loss as it is, unless the caller says otherwise. */
+static void set_consents(const struct preparation *p, const struct forecast *forecast,
+                         struct definition_body *body)
+{
+    const bool inherits =
+        !p->accepts_loss && !p->rejects_loss && !p->starts_over && !forecast->changes_state;
+    const bool loses =
+        forecast->lost > 0 || (forecast->waits_for_loss && !p->rejects_loss && !inherits);
+    body->repeats_version = p->accepts_repeats ? p->version : 0;
+    body->lossless_ms = inherits                                  ? p->old->lossless_ms
+                        : p->rejects_loss && p->old->sql.size > 0 ? p->now_ms
+                                                                  : 0;
+    body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
+    body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
+}
+
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error)
 {
@@ -327,11 +344,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
     }
-    body->repeats_version = p->accepts_repeats ? p->version : 0;
-    body->lossless_ms = p->rejects_loss && p->old->sql.size > 0 ? p->now_ms : 0;
-    bool loses = out->lost > 0 || (out->waits_for_loss && !p->rejects_loss);
-    body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
-    body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
+    set_consents(p, out, body);
     return status;
 }
 

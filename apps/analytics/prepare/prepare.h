@@ -37,6 +37,7 @@ struct forecast {
     size_t count, lost;
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
+    bool changes_state;     /* it rebuilds or drops some */
     bool waits_for_loss;    /* the version before it waits for consent to one */
     bool is_running;        /* the old version is; else workers may continue from an earlier one */
     bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
