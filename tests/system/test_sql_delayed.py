@@ -1,14 +1,11 @@
 """Records expire between a change of a stopped application and its start. The first one is lost only with consent."""
 import datetime
 import itertools
-import time
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 
 import botocore.auth
 import pytest
 import test_sql_expired
-from test_sql_closed import describe, lines, rows_of
+from test_sql_closed import describe, lines
 from test_sql_mismatches import expire_input, restart_later, start_later
 from test_sql_rewrites import await_wait, lose_snapshot
 from test_sql_update_errors import checkpointed
@@ -140,42 +137,6 @@ def test_compute_tasks_stay_until_the_window_has_closed(own_cluster, monkeypatch
     app.put(row(11, v=2))
     wait_for("the other tasks", 60, lambda: app.put(row(next(seconds), k=9)) or has_tasks(app, after))
     assert app.sums() == [3]
-
-
-@pytest.mark.parametrize(("before", "change"), [("1", "1+1"), ("1", "1+2"), ("1+2", "1"), ("1+1", "update"), ("1+2", "update")])
-def test_a_stop_during_a_change_keeps_the_open_window(own_cluster, monkeypatch, before, change):
-    """Each application is stopped at another stage of the change."""
-    c, delays = own_cluster, {f"a{i}": delay for i, delay in enumerate([0.3, 0.8, 1.5, 2.2, 3, 4, 5])}
-
-    def run(command, name, *words, query=MINUTES):
-        c.run("weirctl", "sql", command, name, *words, stdin=WATERMARKED + output(name, query % "v"))
-
-    def change_and_stop(name):
-        if change == "update":
-            run("update", name, "-", query=MINUTES.replace("BY k,", "BY k, w,"))
-        else:
-            run("scale", name, change)
-        time.sleep(delays[name])
-        run("stop", name)
-
-    def states():
-        return [c.json("weirctl", "sql", "describe", name) for name in delays]
-
-    c.create("f", 1)
-    c.run("weir", "put", "f", stdin=lines([row(1)]))
-    for name in delays:
-        c.create(name, 1)
-        run("create", name, "-", "--from", "trim-horizon", "--tasks", before)
-    wait_for("the tasks", 60, lambda: all((len(s["tasks"]), s["records"]) == (sum(map(int, before.split("+"))), 1) for s in states()))
-    with ThreadPoolExecutor(len(delays)) as pool:
-        list(pool.map(change_and_stop, delays))
-    wait_for("the snapshots", 60, lambda: not any(s["trouble"] for s in states()))
-    expire_input(c, monkeypatch)
-    for name in delays:
-        run("start", name)
-    c.run("weir", "put", "f", stdin=lines([row(2, v=2), *END]))
-    assert {name: wait_for("the window", 60, partial(rows_of, c, name))[0] for name in delays} == dict.fromkeys(delays, (1, 3))
-    assert not any("may lack" in s["trouble"] for s in states())
 
 
 def test_a_task_that_waits_to_be_divided_stops_with_a_snapshot(own_cluster, monkeypatch):

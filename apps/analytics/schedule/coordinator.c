@@ -166,9 +166,9 @@ static void follow_definitions(struct round *r)
         const struct wanted_app *wanted = wanted_app(r->wanted, app->id);
         if (!wanted) {
             decide(r, ENTRY_DELETE, app, 0, 0);
-        } else if (app_awaits_key_move(app) && !is_check_current(r, app)) {
+        } else if (app_key_move_is_stalled(app) && !is_check_current(r, app)) {
             decide(r, ENTRY_CANCEL, app, 0, app->next.number); /* it is proposed and checked anew */
-        } else if (!wanted->is_paused || !app_is_finishing(app)) {
+        } else if (!wanted->is_paused || !(app_is_finishing(app) || app_rebuilds_keys(app))) {
             choose_layout(r, app, wanted->version);
         }
     }

@@ -12,8 +12,10 @@ bool schedule_apply_entry(struct schedule *schedule, uint64_t author, const stru
 /* After every change of an application. False: out of memory. */
 bool app_advance(struct scheduled_app *app);
 bool layout_is_valid(const struct layout *layout);
-/* Whether the next layout is prepared, and its writers take keys over once the present ones reach the limit. */
-bool app_awaits_key_move(const struct scheduled_app *app);
+/* Whether keys are to move at the limit, but a task is blocked or has no worker. */
+bool app_key_move_is_stalled(const struct scheduled_app *app);
+/* Whether writers have taken keys over, and only the input has their state. */
+bool app_rebuilds_keys(const struct scheduled_app *app);
 /* Until that migration ends, the stored snapshots still contain the rows that were drained. */
 bool app_migrates_after_drain(const struct scheduled_app *app);
 

@@ -67,28 +67,33 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task)
            (task < app->layout.writers || app->tasks[task].status.checkpoint.time_ms != 0);
 }
 
-bool app_awaits_key_move(const struct scheduled_app *app)
+static bool is_blocked(const struct scheduled_task *task)
 {
-    return moves_keys(app) && !is_draining(app);
+    return task->status.trouble[0] != '\0' && !task->status.is_advice;
 }
 
-/* Whether a writer has taken keys over, and may have their state only in the input. */
-static bool lacks_first_snapshot(const struct scheduled_app *app)
+bool app_key_move_is_stalled(const struct scheduled_app *app)
 {
-    bool lacks = false;
-    for (uint32_t i = 0; app->epoch_ms != 0 && !app_has_fallback(app) && i < app->layout.writers;
-         i++) {
-        const struct task_status *status = &app->tasks[i].status;
-        lacks |= status->checkpoint.snapshot_ms == 0 &&
-                 status->checkpoint.time_ms == app->epoch_ms &&
-                 (status->start_ms == 0 || status->wanted_ms != 0);
+    bool is_stalled = false;
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        is_stalled |= app->tasks[i].worker == 0 || is_blocked(&app->tasks[i]);
     }
-    return lacks;
+    return is_stalled && moves_keys(app) && !is_draining(app);
+}
+
+bool app_rebuilds_keys(const struct scheduled_app *app)
+{
+    bool rebuilds = false;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        const struct checkpoint *checkpoint = &app->tasks[i].status.checkpoint;
+        rebuilds |= checkpoint->has_new_keys && checkpoint->snapshot_ms == 0;
+    }
+    return rebuilds && !app_has_fallback(app);
 }
 
 bool app_is_unsaved(const struct scheduled_app *app)
 {
-    bool is_unsaved = lacks_first_snapshot(app);
+    bool is_unsaved = app_rebuilds_keys(app);
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         is_unsaved |= checkpoint_is_unsaved(&app->tasks[i].status.checkpoint);
     }
@@ -98,14 +103,12 @@ bool app_is_unsaved(const struct scheduled_app *app)
 /* No task gets a second lease for this, so that a stop also ends one that crashes its workers. */
 bool app_is_finishing(const struct scheduled_app *app)
 {
-    const bool may_start = app->epoch == app->layout.number && lacks_first_snapshot(app);
-    bool is_finishing =
-        lacks_first_snapshot(app) || (layout_is_by_key(&app->layout) && !is_at_limit(app));
+    const bool rebuilds = app_rebuilds_keys(app);
+    bool is_finishing = rebuilds || (layout_is_by_key(&app->layout) && !is_at_limit(app));
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         const struct scheduled_task *task = &app->tasks[i];
-        bool is_blocked = task->status.trouble[0] != '\0' && !task->status.is_advice;
-        bool runs = task->worker != 0 || (may_start && task->leased_ms == 0);
-        is_finishing &= runs && !is_blocked && !task->status.has_gap;
+        bool runs = task->worker != 0 || (rebuilds && task->leased_ms == 0);
+        is_finishing &= runs && !is_blocked(task) && !task->status.has_gap;
     }
     return is_finishing;
 }
@@ -203,6 +206,18 @@ static struct past_drains common_drains(const struct scheduled_app *app)
     return first->drains;
 }
 
+/* Whether the writers hold state that needs snapshots. */
+static bool has_state(const struct scheduled_app *app)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        const struct checkpoint *checkpoint = &app->tasks[i].status.checkpoint;
+        found |=
+            checkpoint->snapshot_ms != 0 || checkpoint->has_backlog || checkpoint->has_new_keys;
+    }
+    return found;
+}
+
 static bool switch_layout(struct scheduled_app *app)
 {
     struct scheduled_task *tasks = calloc(layout_tasks(&app->next), sizeof(*tasks));
@@ -212,6 +227,7 @@ static bool switch_layout(struct scheduled_app *app)
     }
     struct checkpoint last = app_checkpoint(app);
     last.drains = common_drains(app);
+    last.has_new_keys = moves_keys(app) && has_state(app);
     CHECK(app->next.writers > 0);
     bool falls_back = app->next.writers == app->fallback.layout.writers;
     for (uint32_t i = 0; i < app->next.writers; i++) {

@@ -104,16 +104,18 @@ static void code_checkpoint(struct codec *c, struct checkpoint *checkpoint)
     checkpoint->text_sum = (uint32_t)both;
     checkpoint->spared = (uint16_t)(both >> 32);
     both = code_number(
-        c, (uint64_t)checkpoint->has_backlog << 53 | (uint64_t)checkpoint->is_postponed << 52 |
-               (uint64_t)checkpoint->is_undrained << 51 | (uint64_t)checkpoint->is_checked << 50 |
-               (uint64_t)checkpoint->keeps_mismatch << 49 | (uint64_t)checkpoint->lacks_rows << 48 |
-               (uint64_t)checkpoint->mismatched << 32 | checkpoint->attempts);
+        c, (uint64_t)checkpoint->has_new_keys << 54 | (uint64_t)checkpoint->has_backlog << 53 |
+               (uint64_t)checkpoint->is_postponed << 52 | (uint64_t)checkpoint->is_undrained << 51 |
+               (uint64_t)checkpoint->is_checked << 50 | (uint64_t)checkpoint->keeps_mismatch << 49 |
+               (uint64_t)checkpoint->lacks_rows << 48 | (uint64_t)checkpoint->mismatched << 32 |
+               checkpoint->attempts);
     checkpoint->attempts = (uint32_t)both;
     checkpoint->mismatched = (uint16_t)(both >> 32);
     checkpoint->lacks_rows = both >> 48 & 1;
     checkpoint->keeps_mismatch = both >> 49 & 1;
     checkpoint->is_postponed = both >> 52 & 1;
     checkpoint->has_backlog = both >> 53 & 1;
+    checkpoint->has_new_keys = both >> 54 & 1;
     checkpoint->is_checked = both >> 50 & 1;
     checkpoint->is_undrained = both >> 51 & 1;
     CODE(c, checkpoint->snapshot_ms);

@@ -101,6 +101,7 @@ struct checkpoint {
     bool keeps_mismatch; /* the update must yet report a possible one that it does not drain */
     bool is_postponed;   /* the old version runs on, so only a further update ends the wait */
     bool has_backlog;    /* it needs snapshots, and the last one lacks records */
+    bool has_new_keys;   /* it has yet to rebuild the state of keys that have moved to it */
 };
 
 static inline bool checkpoint_is_unsaved(const struct checkpoint *checkpoint)

@@ -179,13 +179,9 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
         return backlog.bytes > 0; /* it may become the fallback */
     }
     if (run->course->is_halting) {
-        /* Only writers with other keys have no use for it. */
-        bool is_needed =
-            next->number == 0 ||
-            (next->version == now->version &&
-             (!app->is_prepared || runner->view.is_paused || next->writers == now->writers));
-        return is_needed ? backlog.bytes > 0 || run->counts.put > run->backlog_put
-                         : next->version != now->version && next->writers == now->writers;
+        bool is_taken_over =
+            next->number != 0 && next->version != now->version && next->writers == now->writers;
+        return is_taken_over || backlog.bytes > 0 || run->counts.put > run->backlog_put;
     }
     return clock_steady_ms() >= run->snapshot_due_ms &&
            snapshot_is_due(last, backlog, runner->task->server->snapshot_ms);
@@ -275,6 +271,7 @@ bool run_snapshot(struct run *run, const struct checkpoint *former)
     for (unsigned attempt = 1;; attempt++) {
         const bool has_failed = !snapshot_if_due(run);
         checkpoint->has_backlog = run->needs_snapshots && run->course->bytes > run->backlog_bytes;
+        checkpoint->has_new_keys = false;
         const bool blocks_position =
             run->rewritten != 0 && checkpoint->snapshot_ms == 0 && checkpoint->has_backlog;
         if (blocks_position) {

@@ -296,19 +296,6 @@ TEST(an_update_waits_for_writers_that_have_yet_to_run)
     assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
-TEST(a_writer_with_new_keys_stores_a_snapshot_before_it_stops)
-{
-    begin(1, 1, DIVISION_NONE);
-    pass(3);
-    struct scheduled_app *app = s.schedule.apps;
-    struct checkpoint *checkpoint = &app->tasks->status.checkpoint;
-    assert_false(app_is_finishing(app));
-    app->epoch_ms = checkpoint->time_ms;
-    assert_true(app_is_finishing(app));
-    checkpoint->snapshot_ms = checkpoint->time_ms;
-    assert_false(app_is_finishing(app));
-}
-
 TEST(an_update_waits_for_the_migration_after_a_drain)
 {
     enum { ENDS, IS_STUCK, IS_SLOW };
@@ -572,25 +559,28 @@ TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
     assert_int_equal(s.schedule.apps->layout.version, 2);
 }
 
-static void prepare_key_move(void)
+static void prepare_key_move(int64_t snapshot_ms)
 {
     begin(1, 1, DIVISION_BY_KEY);
+    s.snapshot_ms = snapshot_ms;
     pass(5);
     s.profile.parallelism = (struct parallelism){3, 2};
     pass(2);
     assert_true(s.schedule.apps->next.writers == 2 && s.schedule.apps->is_prepared);
 }
 
-TEST(a_move_of_keys_that_has_waited_is_checked_again)
+TEST(a_move_of_keys_that_has_stalled_is_checked_again)
 {
-    for (int is_stopped = 0; is_stopped < 2; is_stopped++) {
-        prepare_key_move();
+    enum { IS_STOPPED, IS_BLOCKED, IS_SLOW };
+    for (int cause = IS_STOPPED; cause <= IS_SLOW; cause++) {
+        prepare_key_move(7);
         s.is_stuck = s.has_no_exchange = true;
-        s.apps->is_paused = is_stopped;
+        s.apps->is_paused = cause == IS_STOPPED;
+        s.has_error = cause == IS_BLOCKED;
         pass(300);
-        s.apps->is_paused = s.is_stuck = false;
+        s.apps->is_paused = s.is_stuck = s.has_error = false;
         pass(30);
-        ASSERT_TASKS(0, 1);
+        assert_int_equal(s.schedule.apps->layout.writers, cause == IS_SLOW ? 2 : 1);
         s.has_no_exchange = false;
         move_keys(2);
     }
@@ -598,27 +588,34 @@ TEST(a_move_of_keys_that_has_waited_is_checked_again)
 
 TEST(new_writers_of_a_stopped_application_get_one_attempt_to_store_a_snapshot)
 {
-    enum { SAVES, CRASHES, IS_LATE };
+    enum { SAVES, GETS_READERS, HAS_NO_STATE, CRASHES, IS_LATE };
     for (int outcome = SAVES; outcome <= IS_LATE; outcome++) {
-        prepare_key_move();
+        prepare_key_move(outcome == HAS_NO_STATE ? 0 : 7);
         const struct scheduled_app *app = s.schedule.apps;
         for (int i = 0; i < 20 && app->layout.writers == 1; i++, s.now_ms += 1000) {
             report(app, 0);
         }
-        ASSERT_TASKS(1, 2);
+        if (outcome == GETS_READERS) {
+            post(1, (struct entry){ENTRY_RESIZE, 0, app->id, app->layout.number,
+                                   .layout = {.version = 1, .writers = 2, .readers = 2}});
+            post(1, (struct entry){
+                        .type = ENTRY_PREPARED, .app = app->id, .number = app->next.number});
+        }
+        ASSERT_TASKS(outcome == GETS_READERS ? 2 : 1, 2);
         s.apps->is_paused = true;
         s.now_ms += outcome == IS_LATE ? 10 * MS_MINUTE : 0;
         post(1, (struct entry){.type = ENTRY_HEARTBEAT});
         post(1, (struct entry){.type = ENTRY_ADOPT, .number = SCHEDULE_ALL_SLOTS});
         pass(1);
-        assert_int_equal(tasks_of(1), outcome == IS_LATE ? 0 : 2);
+        assert_int_equal(tasks_of(1), outcome == IS_LATE || outcome == HAS_NO_STATE ? 0 : 2);
         if (outcome == CRASHES) {
             post(1, (struct entry){.type = ENTRY_LEAVE});
+            s.apps->version++;
         }
         s.snapshot_ms = s.now_ms;
-        pass(5);
+        pass(100);
         assert_int_equal(tasks_of(1), 0);
-        assert_int_equal(app_is_unsaved(app), outcome != SAVES);
+        assert_int_equal(app_is_unsaved(app), outcome >= CRASHES);
     }
 }
 

@@ -1,0 +1,82 @@
+"""Applications are stopped at different stages of a change of their tasks. Their open window must outlive its records."""
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import pytest
+import test_sql_expired
+from test_sql_closed import lines, rows_of
+from test_sql_mismatches import expire_input
+from test_sql_update_inputs import END, MINUTES, WATERMARKED, output, row
+
+from harness import wait_for
+from harness.feeder import Feeder
+
+pytestmark = test_sql_expired.pytestmark
+
+NAMES = [f"a{i}" for i in range(10)]
+
+
+def run(cluster, command, name, *words, query=MINUTES):
+    cluster.run("weirctl", "sql", command, name, *words, stdin=WATERMARKED + output(name, query % "v"))
+
+
+def states(cluster):
+    return [cluster.json("weirctl", "sql", "describe", name) for name in NAMES]
+
+
+def sums(cluster, name):
+    return [total for key, total in rows_of(cluster, name) if key == 1]
+
+
+def stop_after(cluster, change, step_s, tasks, records=1):
+    cluster.create("f", 1)
+    for name in NAMES:
+        cluster.create(name, 1)
+        run(cluster, "create", name, "-", "--from", "trim-horizon", "--tasks", tasks)
+    wait_for("the tasks", 60, lambda: all(len(s["tasks"]) == sum(map(int, tasks.split("+"))) for s in states(cluster)))
+    cluster.run("weir", "put", "f", stdin=lines([row(1)]) * records)
+    wait_for("the records", 60, lambda: all(s["counts"]["read"] == records for s in states(cluster)))
+
+    def change_and_stop(name):
+        change(name)
+        time.sleep(step_s * NAMES.index(name))
+        run(cluster, "stop", name)
+
+    with Feeder(cluster, "f", 50, lambda _: json.dumps(row(1, k=2))), ThreadPoolExecutor(len(NAMES)) as pool:
+        list(pool.map(change_and_stop, NAMES))
+    wait_for("the end of all reports", 60, lambda: not any(s["trouble"] or s["behind_s"] for s in states(cluster)))
+
+
+def expect_windows(cluster, monkeypatch, records=1):
+    expire_input(cluster, monkeypatch)
+    for name in NAMES:
+        run(cluster, "start", name)
+    cluster.run("weir", "put", "f", stdin=lines([row(2), *END]))
+    assert [wait_for("the window", 60, partial(sums, cluster, name)) for name in NAMES] == [[records + 1]] * len(NAMES)
+    assert not any("may lack" in s["trouble"] for s in states(cluster))
+
+
+@pytest.mark.cluster(controllers=1, analysts=2)
+@pytest.mark.parametrize(("before", "after", "step_s"), [("1", "1+1", 0.3), ("1", "1+2", 0.3), ("1+2", "1", 0.6)])
+def test_scaling(own_cluster, monkeypatch, before, after, step_s):
+    stop_after(own_cluster, lambda name: run(own_cluster, "scale", name, after), step_s, before)
+    expect_windows(own_cluster, monkeypatch)
+
+
+def test_an_update_of_the_keys(own_cluster, monkeypatch):
+    stop_after(own_cluster, lambda name: run(own_cluster, "update", name, "-", query=MINUTES.replace("BY k,", "BY k, w,")), 0.3, "1+2")
+    expect_windows(own_cluster, monkeypatch)
+
+
+def test_a_single_task_that_gets_a_reader_during_its_rebuild(own_cluster, monkeypatch):
+    def scale(name):
+        def runs():
+            return own_cluster.log("analyst-1").count(f" {name}: resuming")
+        before = runs()
+        run(own_cluster, "scale", name, "1+1")
+        wait_for("the single task", 60, lambda: runs() > before)
+
+    stop_after(own_cluster, scale, 0.15, "1+2", records=250_000)
+    expect_windows(own_cluster, monkeypatch, records=250_000)
