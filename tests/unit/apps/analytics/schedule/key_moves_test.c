@@ -1,0 +1,136 @@
+/* Keys move to other writers, also beside a stop. */
+#include "tests/unit/apps/analytics/schedule/scene.h"
+
+static void move_keys(uint32_t writers)
+{
+    s.profile.parallelism = (struct parallelism){1 + writers, writers};
+    for (int i = 0; i < 20 && (!s.schedule.apps || s.schedule.apps->layout.writers != writers);
+         i++) {
+        pass(1);
+    }
+    ASSERT_TASKS(1, writers);
+}
+
+TEST(the_writers_of_a_table_can_resume_until_the_new_ones_have_snapshots)
+{
+    struct encoder saved = {0};
+    begin(1, 1, DIVISION_BY_KEY);
+    s.profile.reach_ms = INT64_MAX;
+    s.snapshot_ms = 7;
+    move_keys(2);
+    pass(3);
+    assert_false(app_has_fallback(s.schedule.apps));
+    uint32_t epoch = s.schedule.apps->epoch;
+    move_keys(3);
+    s.snapshot_ms = 0;
+    schedule_save(&s.schedule, &saved);
+    schedule_release(&s.schedule);
+    assert_int_equal(schedule_load(&s.schedule, encoded(&saved)), STATUS_OK);
+    buf_release(&saved.buf);
+    move_keys(2);
+    assert_int_equal(s.schedule.apps->epoch, epoch);
+    assert_int_equal(s.schedule.apps->tasks[1].status.checkpoint.snapshot_ms, 7);
+}
+
+TEST(the_keys_of_a_table_stay_until_drained_windows_have_closed)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    s.profile.reach_ms = INT64_MAX;
+    s.snapshot_ms = 7;
+    move_keys(2);
+    s.is_drained = true;
+    pass(3);
+    s.profile.parallelism = (struct parallelism){4, 3};
+    pass(30);
+    ASSERT_TASKS(1, 2);
+    s.is_drained = false;
+    move_keys(3);
+}
+
+TEST(a_single_task_gets_no_readers_until_it_has_migrated)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    pass(5);
+    s.profile.text_sum = 2;
+    s.profile.parallelism = (struct parallelism){2, 1};
+    pass(30);
+    ASSERT_TASKS(0, 1);
+    s.profile.text_sum = 1;
+    pass(10);
+    ASSERT_TASKS(1, 1);
+}
+
+TEST(writers_stop_at_the_limit_and_their_version_does_not_resume)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    move_keys(2);
+    pass(3);
+    s.apps->is_paused = true;
+    pass(6);
+    assert_int_equal(tasks_of(1), 0);
+    s.apps[0] = (struct wanted_app){.id = s.apps->id, .version = 2};
+    pass(1);
+    assert_int_equal(tasks_of(1), 0);
+    pass(1);
+    assert_int_equal(s.schedule.apps->layout.version, 2);
+}
+
+static void prepare_key_move(int64_t snapshot_ms)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    s.snapshot_ms = snapshot_ms;
+    pass(5);
+    s.profile.parallelism = (struct parallelism){3, 2};
+    pass(2);
+    assert_true(s.schedule.apps->next.writers == 2 && s.schedule.apps->is_prepared);
+}
+
+TEST(a_move_of_keys_that_has_stalled_is_checked_again)
+{
+    enum { IS_STOPPED, IS_BLOCKED, IS_SLOW };
+    for (int cause = IS_STOPPED; cause <= IS_SLOW; cause++) {
+        prepare_key_move(7);
+        s.is_stuck = s.has_no_exchange = true;
+        s.apps->is_paused = cause == IS_STOPPED;
+        s.has_error = cause == IS_BLOCKED;
+        pass(300);
+        s.apps->is_paused = s.is_stuck = s.has_error = false;
+        pass(30);
+        assert_int_equal(s.schedule.apps->layout.writers, cause == IS_SLOW ? 2 : 1);
+        s.has_no_exchange = false;
+        move_keys(2);
+    }
+}
+
+TEST(new_writers_of_a_stopped_application_get_one_attempt_to_store_a_snapshot)
+{
+    enum { SAVES, GETS_READERS, HAS_NO_STATE, CRASHES, IS_LATE };
+    for (int outcome = SAVES; outcome <= IS_LATE; outcome++) {
+        prepare_key_move(outcome == HAS_NO_STATE ? 0 : 7);
+        const struct scheduled_app *app = s.schedule.apps;
+        for (int i = 0; i < 20 && app->layout.writers == 1; i++, s.now_ms += 1000) {
+            report(app, 0);
+        }
+        if (outcome == GETS_READERS) {
+            post(1, (struct entry){ENTRY_RESIZE, 0, app->id, app->layout.number,
+                                   .layout = {.version = 1, .writers = 2, .readers = 2}});
+            post(1, (struct entry){
+                        .type = ENTRY_PREPARED, .app = app->id, .number = app->next.number});
+        }
+        ASSERT_TASKS(outcome == GETS_READERS ? 2 : 1, 2);
+        s.apps->is_paused = true;
+        s.now_ms += outcome == IS_LATE ? 10 * MS_MINUTE : 0;
+        post(1, (struct entry){.type = ENTRY_HEARTBEAT});
+        post(1, (struct entry){.type = ENTRY_ADOPT, .number = SCHEDULE_ALL_SLOTS});
+        pass(1);
+        assert_int_equal(tasks_of(1), outcome == IS_LATE || outcome == HAS_NO_STATE ? 0 : 2);
+        if (outcome == CRASHES) {
+            post(1, (struct entry){.type = ENTRY_LEAVE});
+            s.apps->version++;
+        }
+        s.snapshot_ms = s.now_ms;
+        pass(100);
+        assert_int_equal(tasks_of(1), 0);
+        assert_int_equal(app_is_unsaved(app), outcome >= CRASHES);
+    }
+}
