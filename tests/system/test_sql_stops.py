@@ -6,8 +6,10 @@ from functools import partial
 
 import pytest
 import test_sql_expired
-from test_sql_closed import lines, rows_of
-from test_sql_mismatches import expire_input
+from test_sql_closed import describe, lines, rows_of
+from test_sql_failing import feed
+from test_sql_further import drain_by_key, wait_for_migration
+from test_sql_mismatches import expire_input, restart_later
 from test_sql_update_inputs import END, MINUTES, WATERMARKED, output, row
 
 from harness import wait_for
@@ -80,3 +82,28 @@ def test_a_single_task_that_gets_a_reader_during_its_rebuild(own_cluster, monkey
 
     stop_after(own_cluster, scale, 0.15, "1+2", records=250_000)
     expect_windows(own_cluster, monkeypatch, records=250_000)
+
+
+def test_a_task_that_replays_a_drain(own_cluster, monkeypatch):
+    c, records = own_cluster, 400_000
+    sql = drain_by_key(c)
+    wait_for_migration(c, 0, 2)
+    feed(c, [90] * records)
+    wait_for("the records", 60, lambda: describe(c)["counts"]["read"] == 90 + records)
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("BY k,", "BY k + 0,").replace("SELECT k,", "SELECT MIN(k) AS id,"))
+    wait_for("the replay", 60, lambda: "replaying a drain" in c.log("analyst-1"))
+    c.run("weirctl", "sql", "stop", "a")
+    wait_for("the end of its reports", 60, lambda: not any(describe(c)[key] for key in ("trouble", "behind_s")))
+    c.run("weirctl", "stream", "retention", "e", "1h")
+    restart_later(c, monkeypatch, "+90m")
+    wait_for("the expiry", 30, lambda: not c.run("weir", "get", "e").stdout)
+    c.run("weirctl", "sql", "start", "a")
+    feed(c, [9000])
+
+    def total(name):
+        return sum(n for key, n in rows_of(c, name) if key == 90)
+
+    wait_for("the window or the wait", 60, lambda: total("p") or "could lose state" in describe(c)["trouble"])
+    if not total("p"):  # the stop has come before the update took effect
+        c.run("weirctl", "sql", "update", "a", "-", "--accept-loss", stdin=sql)
+    assert [wait_for("the window", 30, partial(total, name)) for name in "op"] == [records, records]

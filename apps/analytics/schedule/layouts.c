@@ -86,7 +86,7 @@ bool app_rebuilds_keys(const struct scheduled_app *app)
     bool rebuilds = false;
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         const struct checkpoint *checkpoint = &app->tasks[i].status.checkpoint;
-        rebuilds |= checkpoint->has_new_keys && checkpoint->snapshot_ms == 0;
+        rebuilds |= checkpoint->has_new_keys && checkpoint->snapshot_ms < checkpoint->time_ms;
     }
     return rebuilds && !app_has_fallback(app);
 }

@@ -240,6 +240,7 @@ void replay_finish(struct run *run)
         checkpoint->snapshot_ms = 0; /* one of an earlier replay would pass for the lost one */
     } else if (migration_save(run, &drain)) {
         checkpoint->snapshot_ms = past->time_ms;
+        checkpoint->has_backlog = true;
     } else {
         return;
     }
