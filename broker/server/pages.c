@@ -61,17 +61,22 @@ static const char *why_unready(void *context, char why[PROCESS_WHY_BYTES])
     if (all.halted > 0) {
         return explain_unready(why, "replica_halted", "it has a halted replica");
     }
-    if (controllers_floor_version(s->controllers) == 0 ||
-        controllers_session(s->controllers) == NULL) {
+    const struct route *route = s->control->view.route;
+    const uint64_t floor_version = controllers_floor_version(s->controllers);
+    const bool knows_metadata = floor_version != 0 && route_version(route) >= floor_version;
+    /* An outage of the controllers must not hide an empty disk. */
+    const char *code =
+        knows_metadata ? assigned_unready(route, s->config->id, why, PROCESS_WHY_BYTES) : NULL;
+    if (code != NULL) {
+        return code;
+    }
+    if (floor_version == 0 || controllers_session(s->controllers) == NULL) {
         return explain_unready(why, "not_registered",
                                "it is not registered with the active controller");
     }
-    if (!controllers_is_watching(s->controllers) ||
-        route_version(s->control->view.route) < controllers_floor_version(s->controllers)) {
+    if (!controllers_is_watching(s->controllers) || !knows_metadata) {
         return explain_unready(why, "metadata_stale", "its metadata is stale");
     }
-    const char *code =
-        assigned_unready(s->control->view.route, s->config->id, why, PROCESS_WHY_BYTES);
     for (uint32_t i = 0; code == NULL && i < s->loop_count; i++) {
         if (s->loops[i].error.status != STATUS_OK) {
             code = explain_unready(why, "under_replicated", s->loops[i].error.text);

@@ -1,4 +1,5 @@
 """What can be lost next, as readiness, health, the upgrade check and forced recoveries see it."""
+import http.server
 import json
 import os
 import pathlib
@@ -7,6 +8,8 @@ import resource
 import shutil
 import signal
 import socket
+import subprocess
+import threading
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -124,6 +127,42 @@ def test_disks_that_are_replaced_at_each_green_signal_lose_nothing(c):
             wait_for(f"{name} is rebuilt", 60, lambda name=name, is_green=is_green: is_green(name))
             assert not old & {replica["disk_gen"] for shard in c.shards("s") for replica in shard["replicas"] if replica["broker"] == name}
     assert sorted(read(c)) == records
+
+
+@pytest.mark.parametrize("requests", [1, 2])
+def test_a_broker_that_registers_during_the_probe_does_not_pass_with_an_empty_disk(tmp_path, requests):
+    paths = []
+
+    class Broker(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            is_registered = len(paths) >= requests
+            paths.append(self.path)
+            self.send_response(200 if is_registered and self.path == "/serving" else 503)
+            self.send_header("Weir-Reason", "rebuilding" if is_registered else "not_registered")
+            self.end_headers()
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Broker) as server, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        (tmp_path / "broker.conf").write_text(f"metrics-listen = 127.0.0.1:{server.server_port}\n")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        probe = subprocess.run([f"{TREE}/deploy/docker/healthcheck", "--in-service", f"127.0.0.1:{closed.getsockname()[1]}"],
+                               env=dict(os.environ, WEIR_RUN_DIR=str(tmp_path)), check=False)
+        server.shutdown()
+    assert (probe.returncode, sorted(paths)) == (1, ["/readyz", "/serving"])
+
+
+@pytest.mark.cluster(controllers=1, settings=[*SMALL, "copy-bandwidth=1MiB"])
+def test_an_outage_of_the_controllers_does_not_hide_an_empty_disk(c):
+    fill(c, 400, 100000)
+    c.local("kill", "broker-1")
+    shutil.rmtree(c.groups("broker-1")[0])
+    c.local("start", "broker-1")
+    wait_for("the rebuild", 30, lambda: "not rebuilt" in why_not_ready(c, "broker-1"))
+    c.local("kill", "controller-1")
+    wait_for("the brokers notice", 30, lambda: "not registered" in why_not_ready(c, "broker-2"))
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        expect_throughout(2, lambda: not passes_probe(c, "broker-1", "--in-service", f"127.0.0.1:{closed.getsockname()[1]}"), "the probe passes")
 
 
 @pytest.mark.cluster(settings=SMALL)
