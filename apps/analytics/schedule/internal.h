@@ -7,6 +7,8 @@
 void schedule_advance_clock(struct schedule *schedule, int64_t time_ms);
 /* False: out of memory. */
 bool schedule_apply_entry(struct schedule *schedule, uint64_t author, const struct entry *entry);
+/* Whether it reports a trouble that keeps it from running. */
+bool task_is_blocked(const struct task_status *status);
 
 /* layouts.c */
 /* After every change of an application. False: out of memory. */

@@ -67,16 +67,11 @@ bool app_task_can_run(const struct scheduled_app *app, uint32_t task)
            (task < app->layout.writers || app->tasks[task].status.checkpoint.time_ms != 0);
 }
 
-static bool is_blocked(const struct scheduled_task *task)
-{
-    return task->status.trouble[0] != '\0' && !task->status.is_advice;
-}
-
 bool app_key_move_is_stalled(const struct scheduled_app *app)
 {
     bool is_stalled = false;
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
-        is_stalled |= app->tasks[i].worker == 0 || is_blocked(&app->tasks[i]);
+        is_stalled |= app->tasks[i].worker == 0 || task_is_blocked(&app->tasks[i].status);
     }
     return is_stalled && moves_keys(app) && !is_draining(app);
 }
@@ -108,7 +103,7 @@ bool app_is_finishing(const struct scheduled_app *app)
     for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
         const struct scheduled_task *task = &app->tasks[i];
         bool runs = task->worker != 0 || (rebuilds && task->leased_ms == 0);
-        is_finishing &= runs && !is_blocked(task) && !task->status.has_gap;
+        is_finishing &= runs && !task_is_blocked(&task->status) && !task->status.has_gap;
     }
     return is_finishing;
 }

@@ -75,7 +75,7 @@ static void end_lease(struct scheduled_task *task)
     task->is_revoked = false;
 }
 
-static bool is_failing(const struct task_status *status)
+bool task_is_blocked(const struct task_status *status)
 {
     return status->trouble[0] != '\0' && !status->is_advice;
 }
@@ -94,7 +94,8 @@ static bool is_single_writer(const struct scheduled_app *app)
 static void note_shards_ahead(struct scheduled_app *app, const struct task_status *status,
                               int64_t now_ms)
 {
-    if (app->profile.division == DIVISION_BY_SHARD && (status->put > 0 || !is_failing(status))) {
+    if (app->profile.division == DIVISION_BY_SHARD &&
+        (status->put > 0 || !task_is_blocked(status))) {
         app->crashed_ms = now_ms;
     }
 }
@@ -103,7 +104,7 @@ static void note_shards_ahead(struct scheduled_app *app, const struct task_statu
 static void note_failure(struct scheduled_app *app, const struct task_status *status,
                          int64_t now_ms)
 {
-    if (!is_failing(status) || status->put == 0) {
+    if (!task_is_blocked(status) || status->put == 0) {
         return;
     }
     note_shards_ahead(app, status, now_ms);
