@@ -1,5 +1,6 @@
 """Applications are stopped at different stages of a change of their tasks. Their open window must outlive its records."""
 import json
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -18,6 +19,7 @@ from harness.feeder import Feeder
 pytestmark = test_sql_expired.pytestmark
 
 NAMES = [f"a{i}" for i in range(10)]
+OTHER_KEYS = MINUTES.replace("BY k,", "BY k, w,")
 
 
 def run(cluster, command, name, *words, query=MINUTES):
@@ -51,11 +53,13 @@ def stop_after(cluster, change, step_s, tasks, records=1):
     wait_for("the end of all reports", 60, lambda: not any(s["trouble"] or s["behind_s"] for s in states(cluster)))
 
 
-def expect_windows(cluster, monkeypatch, records=1):
+def expect_windows(cluster, monkeypatch, records=1, on_started=lambda name: None):
     expire_input(cluster, monkeypatch)
     for name in NAMES:
         run(cluster, "start", name)
     cluster.run("weir", "put", "f", stdin=lines([row(2), *END]))
+    for name in NAMES:
+        on_started(name)
     assert [wait_for("the window", 60, partial(sums, cluster, name)) for name in NAMES] == [[records + 1]] * len(NAMES)
     assert not any("may lack" in s["trouble"] for s in states(cluster))
 
@@ -68,8 +72,27 @@ def test_scaling(own_cluster, monkeypatch, before, after, step_s):
 
 
 def test_an_update_of_the_keys(own_cluster, monkeypatch):
-    stop_after(own_cluster, lambda name: run(own_cluster, "update", name, "-", query=MINUTES.replace("BY k,", "BY k, w,")), 0.3, "1+2")
+    def update(name):
+        def has_migrated():
+            since = own_cluster.log("analyst-1").partition(f" {name}: the update keeps")[2]
+            return len(re.findall(rf" {name}\b.*: resuming", since)) > 1
+        run(own_cluster, "update", name, "-", query=OTHER_KEYS)
+        wait_for("the migration", 60, has_migrated)
+
+    stop_after(own_cluster, update, 0.3, "1+2")
     expect_windows(own_cluster, monkeypatch)
+
+
+def test_an_update_that_has_yet_to_migrate(own_cluster, monkeypatch):
+    """If the stop interrupts the migration, the update waits, and the old SQL still has the window."""
+    def await_window(name):
+        wait_for("the window or the wait", 60, lambda: sums(own_cluster, name) or
+                 "could lose state" in own_cluster.json("weirctl", "sql", "describe", name)["trouble"])
+        if not sums(own_cluster, name):
+            run(own_cluster, "update", name, "-", "--accept-loss")
+
+    stop_after(own_cluster, lambda name: run(own_cluster, "update", name, "-", query=OTHER_KEYS), 0.05, "1+2", records=250_000)
+    expect_windows(own_cluster, monkeypatch, records=250_000, on_started=await_window)
 
 
 def test_a_single_task_that_gets_a_reader_during_its_rebuild(own_cluster, monkeypatch):
