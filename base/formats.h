@@ -4,52 +4,18 @@
  *
  * Raise it when a program of a release would misread what is written now. A new optional field, or
  * a new table that the older one does not need, is no reason; a field that changes its meaning is.
- * A released version never changes: a change after a release takes a new version, and names its
- * first commit below. Whoever meets a newer version than its own refuses it with format_refuse()
- * and changes nothing.
+ * A released version never changes. New data gets a new field or version, which is written once all
+ * processes know it; it is never hidden in an old one. Whoever meets a newer version than its own
+ * refuses it with format_refuse() and changes nothing.
  *
  * Every released format stays readable in every later release, so `oldest` is never raised above a
  * released version (tests/unit/base/formats_test.c, tests/compat).
  *
- *   release   versions                         first commit
- *   ecd3ef3   command 2, state 5, journal 2,
- *             and 1 of all others
- *   557dabd   command 3, state 6, directory 2  9b7c3c4
- *   bc0af23f  command 4, directory 3, epochs 1 72b65b2
- *             ledger 1                         6fc3ba8
- *             state 7                          874479d
- *             topic 1                          c508e93
- *             archive 1                        faa98a2
- *   2ec14c71  command 5                        45f686d
- *             archive 2                        70c9491
- *             escrow 1                         cfeea8d
- *             SQL state 2, SQL tasks 2         83394b6
- *   1.1.0     command 6                        968c09b
- *             origin 1                         968c09b
- *             SQL tasks 3                      9575685
- *             escrow 2                         60cac7f
- *             filler 1                         502e562
- *             producers 2                      a4dd098
- *             window note 3                    3c727f9
- *             stamps 1                         2087c54
- *             SQL rules 3 and 4                8a46307
- *             Iceberg mark 1                   5267469
- *             ledger 2                         05f5fac
- *             SQL state 3                      7373712
+ * docs/internals/formats.md explains each format, and docs/reference/upgrade-notes.md has the
+ * versions of each release. `weirctl upgrade check` shows those of the servers.
  *
- * Fillers, snapshots of producers, window notes, SQL's rules and Iceberg's marks have no macro here.
- * docs/internals/formats.md says what other releases do with them.
- *
- * Ledger 2 marks tentative receives, which release 1.0 takes for plain ones, and adds the times of
- * marks and cursors where 1.0 ignores them. So records still say 1.
- * It also stores what a raised retention leaves expired, after a zero byte in a part's name.
- * Its context labels (proto/schema/queue_keys.h) are plain labels to 1.0.
- * The rows and values that only command 6 writes into the state belong to that version.
- *
- * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version
- * and are not in the list: they only gain fields, which older brokers ignore.
- *
- * docs/reference/upgrade-notes.md lists them; `weirctl upgrade check` shows those of a process. */
+ * The session tokens of roles (lib/aws/role_token.h) pass between releases too, but have no version:
+ * they only gain fields, which older brokers ignore. */
 #pragma once
 
 #include <stddef.h>
@@ -57,9 +23,14 @@
 
 #include "base/status.h"
 
-enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_ALL = 3 };
+enum format_role {
+    FORMAT_OF_BROKERS = 1,
+    FORMAT_OF_CONTROLLERS = 2,
+    FORMAT_OF_WORKERS = 4,
+    FORMAT_OF_ALL = 7,
+};
 
-/* X(NAME, "name", version written, oldest version read, who) */
+/* X(NAME, "name", newest version, oldest version read, who) */
 #define WEIR_FORMATS(X)                                                                            \
     /* Methods, messages and what they mean; agreed on in the HELLO (proto/net/hello.c). */        \
     X(PROTOCOL, "protocol", 1, 1, FORMAT_OF_ALL)                                                   \
@@ -79,8 +50,14 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(SCRUB, "scrub", 1, 1, FORMAT_OF_BROKERS)                                                     \
     /* Known damage (broker/storage/log/holes.c): found again when of another version. */          \
     X(DAMAGE, "damage", 1, 1, FORMAT_OF_BROKERS)                                                   \
-    /* The records of queues in a ledger (broker/queue/core). */                                   \
-    X(LEDGER, "ledger", 1, 1, FORMAT_OF_BROKERS)                                                   \
+    /* The file `origin` on each disk (broker/cluster/controllers/seen.h). */                      \
+    X(ORIGIN, "origin", 1, 1, FORMAT_OF_BROKERS)                                                   \
+    /* Batches in place of records that were given up (proto/wire/filler.h). */                    \
+    X(FILLER, "filler", 1, 1, FORMAT_OF_BROKERS)                                                   \
+    /* Snapshots for deduplication (broker/stream/shard/producer_snapshot.c). */                   \
+    X(PRODUCERS, "producers", 2, 1, FORMAT_OF_BROKERS)                                             \
+    /* Records of queues (broker/queue/core). A header has the version needed to read it: 1. */    \
+    X(LEDGER, "ledger", 2, 1, FORMAT_OF_BROKERS)                                                   \
     /* The records in streams of topics (proto/schema/topic.proto). */                             \
     X(TOPIC, "topic", 1, 1, FORMAT_OF_BROKERS)                                                     \
     /* A controller's data directory: its file `identity`. */                                      \
@@ -89,18 +66,42 @@ enum format_role { FORMAT_OF_BROKERS = 1, FORMAT_OF_CONTROLLERS = 2, FORMAT_OF_A
     X(RAFT_LOG, "raft-log", 1, 1, FORMAT_OF_CONTROLLERS)                                           \
     /* Commands in the Raft log (controller/state/command/version.c): raised for a new one,  \
      * or a new field of one. None is proposed before all controllers know it. */     \
-    X(COMMAND, "command", 6, 2, FORMAT_OF_CONTROLLERS)                                             \
+    X(COMMAND, "command", 7, 2, FORMAT_OF_CONTROLLERS)                                             \
     /* Tables of state.db, also in snapshots and backups (controller/state/db/schema.c). */        \
     X(STATE, "state", 7, 5, FORMAT_OF_CONTROLLERS)                                                 \
     X(BACKUP, "backup", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
     /* Secrets under the cluster key (controller/state/secret/secret.h). */                        \
-    X(SEALED, "sealed", 1, 1, FORMAT_OF_CONTROLLERS)
+    X(SEALED, "sealed", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
+    /* What KMS's Encrypt returns (controller/gateway/kms/use.c). */                               \
+    X(CIPHERTEXT, "ciphertext", 1, 1, FORMAT_OF_CONTROLLERS)                                       \
+    /* proto/schema/escrow.proto. A page has the version needed to read it: 1. */                  \
+    X(ESCROW, "escrow", 2, 1, FORMAT_OF_CONTROLLERS)                                               \
+    /* The file `stamps` (controller/active/stamps_file.h). */                                     \
+    X(STAMPS, "stamps", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
+    /* Objects of the archive (apps/archivist/core/object.h): 2 only in heads with holes. */       \
+    X(ARCHIVE, "archive", 2, 1, FORMAT_OF_WORKERS)                                                 \
+    /* What a delivery stores with a prepared window (apps/delivery/window/window.h). */           \
+    X(WINDOW_NOTE, "window-note", 3, 1, FORMAT_OF_WORKERS)                                         \
+    /* Positions in the properties of a table (apps/delivery/catalog/marks.h). */                  \
+    X(ICEBERG_MARK, "iceberg-mark", 1, 1, FORMAT_OF_WORKERS)                                       \
+    /* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */               \
+    X(SQL_STATE, "sql-state", 3, 1, FORMAT_OF_WORKERS)                                             \
+    /* apps/analytics/schedule/records.c. A header has the version needed to read it: 1. */        \
+    X(SQL_TASKS, "sql-tasks", 3, 1, FORMAT_OF_WORKERS)                                             \
+    /* The blocks of rows that tasks exchange (apps/analytics/exchange). */                        \
+    X(SQL_BLOCK, "sql-block", 2, 1, FORMAT_OF_WORKERS)                                             \
+    /* The rules by which an application computes its results (lib/sql/value/rules.h). */          \
+    X(SQL_RULES, "sql-rules", 4, 1, FORMAT_OF_WORKERS)
 
 enum {
 #define X(name, text, version, oldest, who) FORMAT_##name = (version), OLDEST_##name = (oldest),
     WEIR_FORMATS(X)
 #undef X
 };
+
+/* Version 3 adds op.drained_ms and deferred errors, and is written only if there are any.
+ * Applications under SQL_RULES_1 write version 1. */
+enum { USUAL_SQL_STATE = 2 };
 
 struct format {
     const char *name;
@@ -115,33 +116,3 @@ extern const size_t format_count;
  * was written by (or met data from before the first release): "WHAT has format 5, ...". */
 NODISCARD enum status format_refuse(struct error *error, const char *what, uint64_t found,
                                     uint32_t version, uint32_t oldest);
-
-/* What SQL workers store in internal streams. Brokers and controllers do not read it, so it is not
- * in their list. Applications under SQL_RULES_1 still write version 1, for older workers. */
-/* Snapshots (lib/sql/operator/archive.h), and rows as bytes (codec.h there). */
-#define FORMAT_SQL_STATE 3
-#define OLDEST_SQL_STATE 1
-/* Version 3 adds op.drained_ms and deferred errors, and is written only if there are any. */
-#define USUAL_SQL_STATE 2
-/* The log of tasks (apps/analytics/schedule/records.c). Version 3 adds crashes, counts, drains and flags where
- * earlier releases do not read, so a record's header still says 1: the version needed to read it. */
-#define FORMAT_SQL_TASKS 3
-#define OLDEST_SQL_TASKS 1
-/* The blocks of rows that tasks exchange. Up to release 1.0 they had the version of the log. */
-#define FORMAT_SQL_BLOCK 2
-#define OLDEST_SQL_BLOCK 1
-
-/* The objects of the archive, which only weir-archivist reads (apps/archivist/core/object.h). */
-#define FORMAT_ARCHIVE 2 /* only of heads with holes */
-#define OLDEST_ARCHIVE 1
-
-/* The pages that brokers store for the controllers (proto/schema/escrow.proto). Version 2 adds all
- * streams and shards and their archive, so a page still says 1: the version needed to read it. */
-#define FORMAT_ESCROW 2
-#define OLDEST_ESCROW 1
-
-/* The file `stamps` in a controller's directory (controller/active/stamps_file.h). */
-#define FORMAT_STAMPS "1"
-
-/* The file `origin` on brokers' disks (broker/cluster/controllers/seen.h). */
-#define FORMAT_ORIGIN 1

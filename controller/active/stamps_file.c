@@ -1,5 +1,6 @@
 #include "controller/active/stamps_file.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -16,7 +17,8 @@
 #include "base/text_file.h"
 #include "base/trace.h"
 
-#define STAMPS_HEADER "weir stamps " FORMAT_STAMPS "\n"
+#define STAMPS_HEADER "weir stamps 1\n"
+static_assert(FORMAT_STAMPS == 1, "the header names the version");
 
 enum { STAMPS_LINE_BYTES = sizeof("18446744073709551615\n") };
 

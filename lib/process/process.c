@@ -23,7 +23,7 @@ enum { FORMAT_MESSAGES_MAX = 32 };
 /* Those of a worker are reloaded by the thread of its client. */
 static bool owns_certificates(const struct process *p)
 {
-    return p->options.role != FORMAT_OF_ALL && p->options.tls[0] != NULL;
+    return p->options.role != FORMAT_OF_WORKERS && p->options.tls[0] != NULL;
 }
 
 /* The cause may quote the configuration, so pages without authentication leave it out. */
@@ -275,9 +275,9 @@ struct format_messages {
 static void fill_formats(const struct process *p, struct format_messages *all,
                          Weir__ProcessState *out)
 {
-    CHECK(format_count <= FORMAT_MESSAGES_MAX);
     for (size_t i = 0; i < format_count; i++) {
         if ((formats[i].who & (unsigned)p->options.role) != 0) {
+            CHECK(out->n_formats < FORMAT_MESSAGES_MAX);
             Weir__FormatVersion *message = &all->message[out->n_formats];
             weir__format_version__init(message);
             message->name = text_of(formats[i].name);

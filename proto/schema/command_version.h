@@ -7,3 +7,6 @@ enum { COMMAND_VERSION_5 = 5 };
 
 /* The first after release 1.0. */
 enum { COMMAND_VERSION_6 = 6 };
+
+/* The first after release 1.1. */
+enum { COMMAND_VERSION_7 = 7 };

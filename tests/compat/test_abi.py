@@ -1,4 +1,4 @@
-"""Programs that were built for libweir 1.0 run with today's libweir.so.0."""
+"""Programs that were built for libweir 1.0 and later run with today's libweir.so.0."""
 import os
 import pathlib
 import re
@@ -6,18 +6,18 @@ import subprocess
 
 import pytest
 from harness.base import TREE
-from old_programs import commit_of, extract
+from old_programs import commit_of, extract, releases
 
-RELEASE = "2ec14c71"  # 1.0.0
+RELEASES = releases()[releases().index("2ec14c71"):] if "2ec14c71" in releases() else releases()  # from 1.0.0 on
 
 
 def output(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    commit, why = commit_of(RELEASE)
+@pytest.fixture(scope="module", params=RELEASES)
+def released(request, tmp_path_factory):
+    commit, why = commit_of(request.param)
     if commit is None:
         pytest.skip(why)
     source = tmp_path_factory.mktemp("release") / "source"
@@ -68,13 +68,13 @@ def test_new_members_follow_the_released_ones(released):
     assert not [name for name, members in structs_of(interface(released)) if today[name][:len(members)] != members]
 
 
-def test_the_tests_of_the_release_pass(released, cluster, admin, bin_dir, tmp_path):
+def test_the_tests_of_the_release_pass(released, own_cluster, own_admin, bin_dir, tmp_path):
     """They call every public function, and are compiled with the release's headers only."""
     library, program = pathlib.Path(bin_dir).parent / "lib", tmp_path / "tests"
     racy = released / "tests/library/streams.c"  # it archives plaintext, which is rejected once the broker has reported it
     racy.write_text(racy.read_text().replace(".local_s = 7200}", ".local_s = 7200, .allow_clear = true}"))
     output("cc", "-w", "-D_GNU_SOURCE", "-I.", "-Iclient/include", "-o", program, *released.glob("tests/library/*.c"), "tests/support/test.c",
            "base/check.c", "base/status.c", library / "libweir.so.0", f"-Wl,-rpath,{library}", "-lcmocka", cwd=released)
-    admin.sns.create_topic(Name="news")
-    cluster.run("weirctl", "delivery", "target", "create", "store", "--folder", str(tmp_path))
-    cluster.run(os.fspath(program))
+    own_admin.sns.create_topic(Name="news")
+    own_cluster.run("weirctl", "delivery", "target", "create", "store", "--folder", str(tmp_path))
+    own_cluster.run(os.fspath(program))

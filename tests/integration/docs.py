@@ -43,6 +43,19 @@ def configuration(bin_dir):
     return f"{count} keys"
 
 
+def formats():
+    """The manual has each format with its version, and the versions of its releases add up to them."""
+    known = {name: int(version) for name, version in re.findall(r'X\(\w+, "([a-z-]+)", (\d+),', read("base/formats.h"))}
+    explained = {name: int(version) for name, version in re.findall(r"^\| `([a-z-]+)` \| (\d+) \|", read("docs/internals/formats.md"), re.M)}
+    expect(explained == known, f"docs/internals/formats.md and base/formats.h differ in {set(explained.items()) ^ set(known.items())}")
+    table = read("docs/reference/upgrade-notes.md").split("\n## Formats\n")[1]
+    released = dict.fromkeys(known, 1) | {name: int(version) for name, version in re.findall(r"`([a-z-]+)` (\d+)[,;]", table)}
+    expect(released == known, f"the upgrade notes and base/formats.h differ in {set(released.items()) ^ set(known.items())}")
+    for commit in re.findall(r"^[0-9a-f]+$", read("tests/compat/releases"), re.M):
+        expect(f"| `{commit}` |" in table, f"the upgrade notes list release {commit}")
+    return f"{len(known)} formats"
+
+
 def prose(document):
     return re.sub(r"^ *```.*?^ *```$", "", read(document), flags=re.M | re.S)
 
@@ -110,6 +123,7 @@ def help_texts(bin_dir):
 def main():
     bin_dir = os.path.abspath(arguments_of(__doc__).bin)
     return run_all([("every configuration key is documented", lambda: configuration(bin_dir)), ("links lead somewhere", links),
+                    ("every format is documented", formats),
                     ("the index lists every page", index), ("named paths exist", paths), ("repeated figures agree", figures),
                     ("every program explains itself", lambda: help_texts(bin_dir))])
 

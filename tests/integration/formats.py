@@ -193,8 +193,8 @@ def every_process_tells_its_formats(c):
         docs = file.read()
     names = {f["name"] for p in said["processes"] for f in p["formats"]}
     expect(len(said["processes"]) == 6 and all(p["formats"] for p in said["processes"]), f"all six tell their formats: {said}")
-    for name in names:
-        expect(f"| `{name}` |" in docs, f"docs/internals/formats.md explains the format {name}")
+    for name, version in {(f["name"], f["writes"]) for p in said["processes"] for f in p["formats"]}:
+        expect(f"| `{name}` | {version} |" in docs, f"docs/internals/formats.md explains the format {name} {version}")
         expect(any(line.split()[:1] == [name] for line in text.splitlines()), f"upgrade check shows {name}: {text}")
     return f"{len(names)} formats"
 

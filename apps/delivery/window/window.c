@@ -1,11 +1,14 @@
 #include "apps/delivery/window/window.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "apps/delivery/window/mutant.h"
 #include "base/check.h"
+#include "base/formats.h"
 
 enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, FUNCTION_FORMAT = 3, NOTE_BYTES = 12, MOVE_BYTES = 8 };
+static_assert((int)FUNCTION_FORMAT == (int)FORMAT_WINDOW_NOTE, "it is the newest");
 enum { REF_BYTES = sizeof(struct window_results), FUNCTION_BYTES = 4 + 2 * REF_BYTES };
 enum { PART_BITS = 2 }; /* a move's checksum is stored above its part */
 

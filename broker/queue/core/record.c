@@ -21,7 +21,8 @@ bool header_matches(struct reader *from, uint64_t part, enum kind *kind)
 {
     uint64_t version = take(from, U8);
     *kind = (enum kind)take(from, U8);
-    return take(from, U64) == part && version == FORMAT_LEDGER && !from->failed;
+    return take(from, U64) == part && version >= OLDEST_LEDGER && version <= FORMAT_LEDGER &&
+           !from->failed;
 }
 
 void ref_encode(struct fields *to, const struct ref *ref)

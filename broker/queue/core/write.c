@@ -25,7 +25,7 @@ void emit_header(struct ledger *ledger, enum kind kind, uint64_t part)
 {
     CHECK(ledger->is_entered);
     emit_flush(ledger);
-    uint8_t header[HEADER_BYTES] = {FORMAT_LEDGER, (uint8_t)kind};
+    uint8_t header[HEADER_BYTES] = {OLDEST_LEDGER, (uint8_t)kind};
     put_u64(header + 2, part);
     emit_bytes(ledger, bytes_of(header, sizeof(header)));
     ledger->end++;

@@ -3,12 +3,12 @@
  * A ciphertext has its format (1 byte), the id of the primary key (36) and its version (4), and
  * then the result of kms_seal(), which is bound to that header and the encryption context. */
 #include "base/cleanup.h"
+#include "base/formats.h"
 #include "base/random.h"
 #include "base/sha256.h"
 #include "controller/gateway/kms/private.h"
 
 enum {
-    CIPHERTEXT_FORMAT = 1,
     ID_BYTES = DB_RING_ID_BYTES - 1,
     VERSION_AT = 1 + ID_BYTES,
     HEADER_BYTES = VERSION_AT + 4,
@@ -63,7 +63,7 @@ static struct bytes binding(const struct kms_call *call, const uint8_t header[HE
 
 static void write_ciphertext(struct kms_call *call, const Weir__RingKey *key, struct bytes plain)
 {
-    uint8_t blob[BLOB_BYTES_MAX] = {CIPHERTEXT_FORMAT}, digest[SHA256_BYTES];
+    uint8_t blob[BLOB_BYTES_MAX] = {FORMAT_CIPHERTEXT}, digest[SHA256_BYTES];
     uint32_t version = 0;
     AUTO(kms_wipe) struct bytes secret = use_key(call, key, false, &version);
     if (secret.size == 0) {
@@ -108,7 +108,7 @@ bool kms_fill_decryption(struct kms_call *call, const struct value *input,
                          Weir__CmdRing__Change *change)
 {
     struct bytes blob = call->ciphertext = kms_blob(call, input, "CiphertextBlob", BLOB_BYTES_MAX);
-    if (blob.size <= HEADER_BYTES || blob.data[0] != CIPHERTEXT_FORMAT) {
+    if (blob.size <= HEADER_BYTES || blob.data[0] != FORMAT_CIPHERTEXT) {
         return kms_refuse(call, "InvalidCiphertextException",
                           "This cluster did not encrypt CiphertextBlob.");
     }

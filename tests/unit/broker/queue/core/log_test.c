@@ -35,7 +35,7 @@ RIG_TEST(every_prefix_of_the_log_is_a_ledger_that_a_new_leader_continues)
 
 RIG_TEST(a_record_of_a_newer_format_or_an_unknown_kind_stops_the_ledger)
 {
-    const uint8_t records[][10] = {{2, 3, 1}, {1, 63, 1}, {1, 15, 1}};
+    const uint8_t records[][10] = {{3, 3, 1}, {1, 63, 1}, {1, 15, 1}};
     const enum status statuses[] = {STATUS_UNSUPPORTED, STATUS_UNSUPPORTED, STATUS_CORRUPT};
     for (size_t i = 0; i < 3; i++) {
         struct ledger *ledger = rig_load(0, 0);
