@@ -7,6 +7,7 @@ import pytest
 from . import Administrator, Cluster, Subscriber, crashes
 from .base import TREE
 from .iceberg import Lakehouse
+from .site import enter_namespaces, running_site
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -49,6 +50,16 @@ def cluster(request, bin_dir):
 def own_cluster(request, bin_dir):
     """A cluster for one test."""
     with cluster_for(request.node, bin_dir) as running:
+        yield running
+
+
+@pytest.fixture
+def site(request, bin_dir):
+    """Machines with links and disks that can be made slow, for one test. The marker `site` takes the arguments of Site."""
+    if not enter_namespaces():
+        pytest.skip("needs root to make network namespaces")
+    marker = request.node.get_closest_marker("site")
+    with running_site(bin_dir, **(marker.kwargs if marker else {})) as running:
         yield running
 
 

@@ -1,16 +1,22 @@
-"""A World as an operator runs it: brokers with several loops and disks, two workers of each kind, and machines that come and go."""
+"""A World as an operator runs it: brokers with several loops and disks, two workers of each kind, and machines that come and go.
+
+Machine N is the processes with the number N. The links between machines can be made slow, and so can their disks."""
+import contextlib
 import ctypes
 import os
 import pathlib
 import re
 import shutil
+import tempfile
 
 from .base import FAKETIME, expect, not_installed, wait_for, wait_until
+from .links import CLIENT, Links
 from .network import address, kind_of, number, run
 from .world import CONTROLLER_SETTINGS, World, is_there
 
 WORKER_KINDS = "delivery", "analyst", "archivist"
 SETTINGS = "loops=2", "disk-reserve=48MiB", "journal-file-bytes=4MiB", "journal-files=4", "ring-bytes=4MiB", "block-bytes=512KiB"
+FOREVER_MS = 10 ** 9
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
@@ -22,19 +28,43 @@ def enter_namespaces():
     return True
 
 
-class Site(World):
+def merged(*lines):
+    """Of the lines KEY=VALUE with the same key, the last."""
+    return list({line.split("=")[0].strip(): line for line in lines}.values())
 
-    def __init__(self, bin_dir, directory, older=None, workers=2):
-        super().__init__(bin_dir, directory, 7400, older=older, workers=[f"{kind}-{i}" for kind in WORKER_KINDS for i in range(1, workers + 1)],
-                         deliveries=workers, analysts=workers, archivists=workers, settings=SETTINGS,
-                         controller_settings=(*CONTROLLER_SETTINGS, "topic-shards=2"))
+
+@contextlib.contextmanager
+def running_site(bin_dir, **options):
+    """A Site in a directory of its own, after enter_namespaces(). Unless `options` differ, it has no workers, and brokers have one loop and disk."""
+    directory = tempfile.mkdtemp(prefix="weir-site-")
+    try:
+        with Site(bin_dir, directory, **{"workers": 0, "disks": 1, "slow_disks": True, **options,
+                                         "settings": ("loops=1", *options.get("settings", ()))}) as site:
+            yield site
+    finally:
+        if not os.environ.get("WEIR_TEST_KEEP"):
+            shutil.rmtree(directory, ignore_errors=True)
+
+
+class Site(World):
+    """`workers`: of each kind. `slow_disks`: sync() has an effect, and brokers do without io_uring."""
+
+    def __init__(self, bin_dir, directory, older=None, workers=2, brokers=3, disks=2, slow_disks=False, settings=(), controller_settings=()):
+        super().__init__(bin_dir, directory, 7400, brokers, older, [f"{kind}-{i}" for kind in WORKER_KINDS for i in range(1, workers + 1)],
+                         deliveries=workers, analysts=workers, archivists=workers, settings=merged(*SETTINGS, *settings),
+                         controller_settings=merged(*CONTROLLER_SETTINGS, "topic-shards=2", *controller_settings))
         self.certs, self.disks, self.may_exit, self.older = pathlib.Path(self.dir, "certs"), {}, set(), older
+        self.links, self.slow_disks = Links(self.network), slow_disks
         for name in self.names_of("broker"):
-            self.set_disks(name, [self.new_disk(name), self.new_disk(name)])
+            self.set_disks(name, [self.new_disk(name) for _ in range(disks)])
         for name in self.names_of("analyst"):
             self.place(name, "--snapshot-interval", "3s", "--scratch-directory", directory)
+        for name in self.names_of(("controller", "broker")):
+            self.environment(name)
 
     def __exit__(self, *problem):
+        self.links.close()
+        self.sync(0)
         self.kill(*(name for name in self.network.holders if number(name) > 3))  # weir-local does not know these
         super().__exit__(*problem)
 
@@ -62,6 +92,35 @@ class Site(World):
             self.term(name)
             self.start(name)
         self.wait_safe()
+
+    def page(self, name, path="metrics"):
+        """The text of a server's monitoring page, whatever its status."""
+        return run(*self.network.inside(name), "curl", "-s", "--noproxy", "*", "--max-time", "20",
+                   f"http://{self.configuration(name)['metrics-listen']}/{path}").stdout
+
+    # -- distance and slow disks ------------------------------------------------------------------------
+
+    def zones(self, rtt_ms, **options):
+        """Shapes the links between all machines, also those that come later. `options` are those of Links.shape()."""
+        self.links.shape(Links.MACHINES, Links.MACHINES, rtt_ms, **options)
+
+    def far_clients(self, rtt_ms, **options):
+        self.links.shape([CLIENT], Links.MACHINES, rtt_ms, **options)
+
+    def environment(self, name, **more):
+        is_paced = self.slow_disks and kind_of(name) in ("controller", "broker")
+        super().environment(name, **(more or (self.preloading(name) if is_paced else {})))
+
+    def sync(self, ms, *where, mb_per_s=0):
+        """Each sync takes so long, after the written bytes have passed at that rate. `where`: machines or processes; by default, all."""
+        expect(self.slow_disks or not (ms or mb_per_s), "this site has no slow_disks")
+        for name in self.names_of(("controller", "broker")):
+            if not where or name in where or number(name) in where:
+                self.write(name, "control/pace", f"{ms * 1000:.0f} {mb_per_s * 1e6:.0f}")
+
+    def hang(self, *where):
+        """No sync ends, until the next sync()."""
+        self.sync(FOREVER_MS, *where)
 
     # -- configuration ----------------------------------------------------------------------------------
 
@@ -117,10 +176,12 @@ class Site(World):
         new = certified or 1 + max(number(name) for name in self.network.holders if kind_of(name) == kind)
         name, port = f"{kind}-{new}", self.base_port + new
         self.network.add(name)
+        self.links.apply()
         if not certified:
             self.issue(name)
         os.makedirs(self.data(name))
         self.write(name, "programs", self.real_bin)
+        self.environment(name)
         self.edit(name, {"id": new, "data-dir": self.data(name), "cert-file": f"{self.certs}/{name}.crt", "key-file": f"{self.certs}/{name}.key"}, like)
         if kind == "broker":
             self.edit(name, {"listen-port": port + 10, "kinesis-listen-port": port + 30})

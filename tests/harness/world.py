@@ -245,21 +245,23 @@ class World(Cluster):
     # -- disks ------------------------------------------------------------------------------------------
 
     def bad_disk(self, name):
-        """NAME's next start is on the disk of tests/support/bad_disk.c."""
-        if self.library is None:
-            self.library = os.path.join(self.work, "bad_disk.so")
-            source = os.path.join(TREE, "tests", "support", "bad_disk.c")
-            run("cc", "-O1", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", self.library, source, "-ldl")
+        """NAME's next start is on the disk of tests/support/bad_disk.c, ready for a power cut."""
         home = os.path.join(self.dir, name)
         for directory in ("keep", "control"):
             shutil.rmtree(os.path.join(home, directory), ignore_errors=True)
             os.mkdir(os.path.join(home, directory))
         if os.path.exists(os.path.join(self.work, name + ".changes")):
             os.unlink(os.path.join(self.work, name + ".changes"))
+        self.environment(name, BAD_DISK_KEEP=os.path.join(home, "keep"), BAD_DISK_LOG=os.path.join(self.work, name + ".changes"), **self.preloading(name))
+
+    def preloading(self, name):
+        """The environment in which NAME's disk follows order()."""
+        if self.library is None:
+            self.library = os.path.join(self.work, "bad_disk.so")
+            source = os.path.join(TREE, "tests", "support", "bad_disk.c")
+            run("cc", "-O1", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", self.library, source, "-ldl")
         more = {"WEIR_IO_BACKEND": "threads"} if name.startswith("broker") else {}
-        self.environment(name, LD_PRELOAD=self.library, BAD_DISK_ROOT=self.data(name), BAD_DISK_KEEP=os.path.join(home, "keep"),
-                         BAD_DISK_CONTROL=os.path.join(home, "control"), BAD_DISK_LOG=os.path.join(self.work, name + ".changes"),
-                         **more)
+        return {"LD_PRELOAD": self.library, "BAD_DISK_ROOT": self.data(name), "BAD_DISK_CONTROL": os.path.join(self.dir, name, "control"), **more}
 
     def order(self, name, what, on=True):
         path = os.path.join(self.dir, name, "control", what)

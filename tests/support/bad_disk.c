@@ -5,12 +5,14 @@
  * happened. Whoever kills the process can then take back all that was not synced, as a power cut
  * would (tests/harness/power.py); removed and replaced files are kept by hard links in
  * $BAD_DISK_KEEP until then. The caches of the kernel survive a killed process, so this is the only
- * difference between the two.
+ * difference between the two. Without $BAD_DISK_LOG, the disk only fails and dawdles.
  *
  *     $BAD_DISK_CONTROL/eio         exists: writes and syncs fail with EIO
  *     $BAD_DISK_CONTROL/eio-write   exists: writes do, syncs succeed
  *     $BAD_DISK_CONTROL/eio-sync    exists: syncs do, and writes that are synced with it
  *     $BAD_DISK_CONTROL/slow        exists: each sync takes $BAD_DISK_SLOW_MS (200) longer
+ *     $BAD_DISK_CONTROL/pace        "US RATE": each sync takes US microseconds longer, after all
+ * that was written has passed at RATE bytes a second (0: at once). It also applies to running syncs
  *     $BAD_DISK_CONTROL/hang        while it exists, writes and syncs do not return
  *     $BAD_DISK_CONTROL/lies        exists: syncs of data succeed and count for nothing
  *     $BAD_DISK_CONTROL/die-W-C     exists: the process is killed W (before, after) its next call
@@ -32,9 +34,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { FD_MAX = 65536, SLOW_MS = 200, HUNG_LOOK_US = 5000, OLD_MAX = 64 * 1024 * 1024 };
+enum { PACE_LOOK_US = 50 * 1000 };
 
 enum kind {
     KIND_WRITE = 1, /* a: position, b: size, c: size of the file before; bytes: what was there */
@@ -58,6 +62,7 @@ static struct {
     char root[PATH_MAX];
     int log, eio;
     uint64_t at, kept;
+    _Atomic uint64_t written, passed; /* bytes; those that a sync has waited for */
     char keep[PATH_MAX], control[PATH_MAX];
     bool watched[FD_MAX];
 } disk = {.lock = PTHREAD_MUTEX_INITIALIZER, .log = -1};
@@ -128,11 +133,43 @@ static void perhaps_die(const char *when, const char *call)
     }
 }
 
+static uint64_t now_us(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* How long a sync of so many bytes takes at the present pace. */
+static uint64_t paced_us(uint64_t bytes)
+{
+    char path[PATH_MAX + 16], text[64] = "", *rest = NULL;
+    (void)snprintf(path, sizeof(path), "%s/pace", disk.control);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return 0;
+    }
+    uint64_t us = fgets(text, sizeof(text), file) == NULL ? 0 : strtoull(text, &rest, 10);
+    uint64_t rate = rest == NULL ? 0 : strtoull(rest, NULL, 10);
+    (void)fclose(file);
+    return us + (rate == 0 ? 0 : bytes * 1000000 / rate);
+}
+
+/* Comes before each sync. */
 static void dawdle(void)
 {
-    const char *text = getenv("BAD_DISK_SLOW_MS");
-    long ms = text == NULL ? 0 : strtol(text, NULL, 10);
-    (void)usleep((useconds_t)(ms > 0 ? ms : SLOW_MS) * 1000);
+    if (ordered("slow")) {
+        const char *text = getenv("BAD_DISK_SLOW_MS");
+        long ms = text == NULL ? 0 : strtol(text, NULL, 10);
+        (void)usleep((useconds_t)(ms > 0 ? ms : SLOW_MS) * 1000);
+    }
+    uint64_t began_us = now_us(), passed = disk.passed, written = disk.written;
+    for (int64_t left; (left = (int64_t)(began_us + paced_us(written - passed) - now_us())) > 0;) {
+        (void)usleep(left < PACE_LOOK_US ? (useconds_t)left : PACE_LOOK_US);
+    }
+    if (disk.passed < written) {
+        disk.passed = written;
+    }
 }
 
 /* Whether a call fails, `kind` of which is ordered to; a disk that hangs holds it up before. */
@@ -150,13 +187,13 @@ static bool is_out(const char *kind)
 
 static bool is_watched(int fd)
 {
-    return disk.log >= 0 && fd >= 0 && fd < FD_MAX && disk.watched[fd];
+    return fd >= 0 && fd < FD_MAX && disk.watched[fd];
 }
 
 static bool is_below(const char *path)
 {
     size_t size = strlen(disk.root);
-    return disk.log >= 0 && strncmp(path, disk.root, size) == 0 && path[size] == '/';
+    return size > 0 && strncmp(path, disk.root, size) == 0 && path[size] == '/';
 }
 
 /* With the lock held. A log that cannot be written makes the test worthless: the process ends. */
@@ -165,7 +202,7 @@ static void note(struct entry entry, const void *bytes)
     REAL("write", write_fn)
     struct iovec parts[2] = {{.iov_base = &entry, .iov_len = sizeof(entry)},
                              {.iov_base = (void *)bytes, .iov_len = entry.size}};
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 2 && disk.log >= 0; i++) {
         if (parts[i].iov_len > 0 &&
             real(disk.log, parts[i].iov_base, parts[i].iov_len) != (ssize_t)parts[i].iov_len) {
             abort();
@@ -179,7 +216,7 @@ static void note_old(int fd, uint32_t kind, uint64_t at, uint64_t size)
     struct stat st;
     char link[64];
     REAL("open", open_fn)
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+    if (disk.log < 0 || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
         return;
     }
     struct entry entry = {.kind = kind, .inode = st.st_ino, .a = at, .b = size};
@@ -224,7 +261,7 @@ static void keep(const char *path, char *out)
 {
     (void)snprintf(out, PATH_MAX, "%.4000s/%ld.%llu", disk.keep, (long)getpid(),
                    (unsigned long long)disk.kept++);
-    if (link(path, out) != 0) {
+    if (disk.log < 0 || link(path, out) != 0) {
         out[0] = '\0';
     }
 }
@@ -324,7 +361,8 @@ static ssize_t write_at(int fd, const struct iovec *from, int count, off_t at)
     for (int i = 0; i < count; i++) {
         size += from[i].iov_len;
     }
-    if (synced && ordered("slow")) {
+    disk.written += size;
+    if (synced) {
         dawdle();
     }
     (void)pthread_mutex_lock(&disk.lock);
@@ -369,6 +407,7 @@ ssize_t write(int fd, const void *buf, size_t n)
     if (is_out("eio-write")) {
         return -1;
     }
+    disk.written += n;
     bool append = (fcntl(fd, F_GETFL) & O_APPEND) != 0;
     (void)pthread_mutex_lock(&disk.lock);
     off_t at = lseek(fd, 0, append ? SEEK_END : SEEK_CUR);
@@ -416,7 +455,7 @@ static int sync_it(int fd, fd_fn *real, uint32_t kind)
     if (is_on_disk && is_out("eio-sync")) {
         return -1;
     }
-    if (is_on_disk && ordered("slow")) {
+    if (is_on_disk) {
         dawdle();
     }
     if (disk.log < 0 || fstat(fd, &st) != 0) {
