@@ -4,13 +4,13 @@
 
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/record/route.h"
+#include "apps/delivery/record/tombstone.h"
 #include "apps/delivery/record/unpack.h"
 #include "base/cleanup.h"
 #include "base/json_reader.h"
 #include "base/sha256.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/gzip/gzip.h"
-#include "lib/record/change.h"
 #include "lib/record/columns.h"
 #include "lib/record/scan.h"
 
@@ -324,30 +324,15 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     return status;
 }
 
-/* Debezium's tombstone only follows a deletion, and mere white space is none. */
-static bool is_keyed_tombstone(const struct spec *spec, struct bytes data)
-{
-    return spec->unique_keys[0] != '\0' &&
-           (spec->input == INPUT_RAW || spec->input == INPUT_JSON) && change_is_tombstone(data) &&
-           (data.size == 0 || scan_trimmed(data).size > 0);
-}
-
-/* It deletes the row whose key is its partition key, as in SQL. */
 static enum status add_tombstone(const struct arrival *a, struct bytes data)
 {
     AUTO(json_release) struct json json = {.compact = true};
-    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
-    if (spec_unique_keys(a->spec, keys) > 1 || a->partition_key.size == 0) {
-        return fail(
-            a, data, "DataFormatConversion.MalformedData",
-            "An empty or null record can delete a row only if its partition key is the only unique key");
+    struct error why;
+    enum status status = tombstone_write(a->spec, a->partition_key, &json, &why);
+    if (status == STATUS_VALIDATION) {
+        return fail(a, data, "DataFormatConversion.MalformedData", why.text);
     }
-    json_object_begin(&json, NULL);
-    json_key(&json, keys[0]);
-    json_text(&json, NULL, a->partition_key);
-    json_bool(&json, CHANGE_DELETED, true);
-    json_object_end(&json);
-    return json.failed ? STATUS_NO_MEMORY : add_one(a, buf_bytes(&json.out));
+    return status == STATUS_OK ? add_one(a, buf_bytes(&json.out)) : status;
 }
 
 enum status record_add(const struct spec *spec, const struct columns *columns, struct bytes data,
@@ -366,7 +351,7 @@ enum status record_add(const struct spec *spec, const struct columns *columns, s
         struct group *source = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
         status = source == NULL ? STATUS_NO_MEMORY : bundle_add(bundle, source, data, behind, item);
     }
-    if (status == STATUS_OK && is_keyed_tombstone(spec, data)) {
+    if (status == STATUS_OK && tombstone_applies(spec, data)) {
         return add_tombstone(&a, data);
     }
     if (status == STATUS_OK) {

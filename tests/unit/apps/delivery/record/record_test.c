@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "apps/delivery/record/tombstone.h"
 #include "base/cleanup.h"
 #include "lib/delivery/spec/path.h"
 #include "tests/support/test.h"
@@ -239,4 +240,30 @@ TEST(records_wait_for_the_function_and_the_backup_has_them_as_they_came)
                      STATUS_OK);
     assert_group(&bundle, 2, "x\n");
     assert_true(bytes_equal(bundle.groups[2].values[0], bytes_of_string("ann")));
+}
+
+/* The deletion, or why there is none. */
+static const char *deletion_by(const char *unique_keys, const char *partition_key)
+{
+    static struct spec spec;
+    static struct error error;
+    AUTO(json_release) struct json json = {.compact = true};
+    (void)snprintf(spec.unique_keys, sizeof(spec.unique_keys), "%s", unique_keys);
+    if (tombstone_write(&spec, bytes_of_string(partition_key), &json, &error) == STATUS_OK) {
+        (void)snprintf(error.text, sizeof(error.text), "%.*s", (int)json.out.size,
+                       (const char *)json.out.data);
+    }
+    return error.text;
+}
+
+TEST(a_tombstone_takes_its_key_from_the_partition_key)
+{
+    assert_string_equal(deletion_by("id", "7"), "{\"id\":\"7\",\"__deleted\":true}");
+    assert_string_equal(deletion_by("id", "{7}"), "{\"id\":\"{7}\",\"__deleted\":true}");
+    assert_string_equal(deletion_by("id", "{\"ID\": 7, \"table\": \"t\"}"),
+                        "{\"id\":7,\"__deleted\":true}");
+    assert_string_equal(deletion_by("a, b", "{\"schema\":{},\"payload\":{\"b\":\"x\",\"a\":1}}"),
+                        "{\"a\":1,\"b\":\"x\",\"__deleted\":true}");
+    assert_non_null(strstr(deletion_by("email", "{\"id\":7}"), "lacks the unique key email"));
+    assert_non_null(strstr(deletion_by("a,b", "7"), "a JSON object with all unique keys"));
 }
