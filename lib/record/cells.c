@@ -72,9 +72,15 @@ static enum status new_cells(struct reading *r, size_t count, struct cell **out)
 static enum status decode_binary(struct reading *r, const struct column *column, struct bytes *text)
 {
     struct arena *arena = r->json.arena;
-    if (scalar_read_hex(*text, arena, text) || !r->reader->columns->is_debezium ||
+    const struct columns *columns = r->reader->columns;
+    if (scalar_read_hex(*text, arena, text) || !(columns->is_debezium || columns->encodes_bytes) ||
         column->variant == COLUMN_UUID) {
         return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
+    }
+    if (!columns->is_debezium) {
+        return scalar_read_encoded(*text, column->length, arena, text) ? STATUS_OK
+               : arena->failed                                         ? STATUS_NO_MEMORY
+                               : mismatch(r, column, *text, "it is neither base64 nor hex");
     }
     size_t size = 0;
     uint8_t *bytes = arena_take_bytes(arena, base64_decoded_max(text->size) + 1);

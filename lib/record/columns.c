@@ -447,6 +447,7 @@ enum status columns_parse_with(const char *text, const struct column_options *op
 {
     struct columns columns = {.is_case_sensitive = options->is_case_sensitive,
                               .converts_dots = options->converts_dots,
+                              .encodes_bytes = options->encodes_bytes,
                               .is_debezium = options->is_debezium};
     struct parser p = {.at = text, .arena = &columns.arena, .error = error};
     p.options.members = copy_option(p.arena, options->members);

@@ -80,6 +80,7 @@ struct column_options {
     bool is_case_sensitive;
     bool converts_dots; /* the member a.b fills the field a_b */
     bool is_debezium;   /* bytes may be base64, and times must pass debezium_check_time() */
+    bool encodes_bytes; /* they are in hex or base64, as for Firehose's Iceberg tables */
 };
 
 /* A zeroed struct has no columns. */
@@ -90,7 +91,7 @@ struct columns {
         *all; /* depth first, parents before children; all[0] is the row's struct */
     size_t total;
     const struct column *rest; /* COLUMN_REST; NULL: there is none */
-    bool is_case_sensitive, converts_dots, is_debezium;
+    bool is_case_sensitive, converts_dots, is_debezium, encodes_bytes;
     struct arena arena;
 };
 

@@ -60,6 +60,43 @@ bool scalar_read_hex(struct bytes text, struct arena *arena, struct bytes *out)
     return true;
 }
 
+/* Hex encoders write one case, so "AbCd" is base64. */
+static bool mixes_cases(struct bytes digits)
+{
+    bool has_lower = false, has_upper = false;
+    for (size_t i = 0; i < digits.size; i++) {
+        has_lower |= digits.data[i] >= 'a';
+        has_upper |= digits.data[i] >= 'A' && digits.data[i] <= 'Z';
+    }
+    return has_lower && has_upper;
+}
+
+bool scalar_read_encoded(struct bytes text, size_t wanted, struct arena *arena, struct bytes *out)
+{
+    uint8_t *bytes = arena_take_bytes(arena, text.size + 3);
+    uint8_t *basic = arena_take_bytes(arena, text.size + 3);
+    size_t size = text.size / 2, length = 0;
+    if (bytes == NULL || basic == NULL) {
+        return false;
+    }
+    if (text.size % 2 != 0 || (wanted > 0 && size != wanted) || mixes_cases(text) ||
+        !hex_read(text.data, size, bytes)) {
+        for (size_t i = 0; i < text.size; i++) {
+            uint8_t one = text.data[i];
+            basic[length] = one == '-' ? '+' : one == '_' ? '/' : one;
+            length += one != '\r' && one != '\n';
+        }
+        while (length % 4 != 0) {
+            basic[length++] = '=';
+        }
+        if (base64_decode(bytes_of(basic, length), bytes, &size) != BASE64_OK) {
+            return false;
+        }
+    }
+    *out = bytes_of(bytes, size);
+    return true;
+}
+
 const char *scalar_read_real(struct bytes text, bool is_float, double *out)
 {
     char room[64], *end = NULL;

@@ -24,3 +24,7 @@ const char *scalar_read_real(struct bytes text, bool is_float, double *out);
 /* X'3F', as SQL writes bytes; they are allocated in the arena. False, with *out unchanged: the text is
  * anything else, or the arena has failed. */
 bool scalar_read_hex(struct bytes text, struct arena *arena, struct bytes *out);
+
+/* The same for bare hex digits, and base64 in its basic, MIME and URL-safe forms. "c0ffee00" could be
+ * either. It counts as hex, unless only base64 gives the `wanted` size; 0: any size will do. */
+bool scalar_read_encoded(struct bytes text, size_t wanted, struct arena *arena, struct bytes *out);

@@ -114,6 +114,17 @@ def test_records_choose_their_operation(admin, lakehouse, subscribers, query, ha
                                                                    6: "The operation must be insert, update or delete"})
 
 
+def test_firehose_takes_bytes_in_base64_and_hex(admin, lakehouse):
+    texts = {"AP8=": "00ff", "AP8": "00ff", "00ff": "00ff", "X'00FF'": "00ff", "+/8=": "fbff", "-_8": "fbff", "AAEC\r\nAw==": "00010203",
+             "AbCd": "01b09d", "": ""}
+    lakehouse.create("db.bytes", {"id": "long", "b": "binary", "three": "fixed[3]"})
+    create(admin.firehose, "bytes", destination("bytes"))
+    put(admin.firehose, "bytes", *({"id": at, "b": text, "three": "AAAA"} for at, text in enumerate(texts)), {"id": 99, "b": "not encoded"})
+    wait_for("the rows", 30, lambda: len(lakehouse.rows("db.bytes")) == len(texts))
+    assert {row["id"]: (row["b"], row["three"]) for row in lakehouse.rows("db.bytes")} == {at: (b, "000000") for at, b in enumerate(texts.values())}
+    assert "neither base64 nor hex" in wait_for("the error", 30, lambda: errors(lakehouse, "bytes"))[99]
+
+
 def test_changes_by_key_outlast_an_outage_of_the_function(admin, lakehouse, subscribers):
     failures = [503] * 5
 

@@ -112,6 +112,7 @@ static enum status make_writer(const struct open_table *table, struct iceberg_wr
                     .time_formats = spec->time_formats,
                     .is_case_sensitive = spec->case_sensitive,
                     .converts_dots = spec->convert_dots,
+                    .encodes_bytes = spec->has_api,
                     .is_debezium = spec->input == INPUT_DEBEZIUM},
         .codec = codecs[spec->format]};
     return iceberg_writer_new(&table->metadata, &options, out, error);
