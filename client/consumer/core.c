@@ -156,6 +156,7 @@ static bool lease_next(struct core *core, struct core_lease *lease, uint64_t now
         idmap_remove(&core->by_shard, &lease->by_shard);
         idmap_remove(&core->by_counter, &lease->by_counter);
         core->lease_count--;
+        core_end_loan(core, lease);
         core->sync_again = true; /* its next tenure may have been refused */
         out->kind = EFFECT_FREE;
         return true;

@@ -155,6 +155,8 @@ struct core_lease {
     uint64_t checkpointed_ms;
     struct list batches, dropped; /* core_batch */
     uint64_t queued_bytes, queued_records;
+    uint64_t loan_bytes; /* of memory, beyond its equal share */
+    bool is_behind; /* its last read left records at the broker */
     struct list requests, answered; /* core_request */
     uint64_t bytes_processed;       /* ever */
     double bytes_per_s;             /* of late */
@@ -176,7 +178,8 @@ struct core {
     struct core_options options;
     struct list leases, dirty;
     struct idmap by_shard, by_counter; /* their memory goes with the last lease */
-    uint32_t lease_count;
+    uint32_t lease_count, behind_count;
+    uint64_t lent_bytes; /* the leases' loan_bytes */
     uint64_t queued_records, queued_bytes; /* of all leases */
     uint64_t due_ms;                       /* no lease wants to be looked at before, by itself */
     bool joined;                           /* the controllers know this incarnation */
@@ -235,7 +238,7 @@ void core_touch_all(struct core *core);
 
 /* How much a reader should read at once, so that all of them keep within their budget. A batch
  * may take twice that in memory, and the reader as much again. */
-uint32_t core_read_bytes(const struct core *core);
+uint32_t core_read_bytes(const struct core *core, const struct core_lease *lease);
 
 /* ---- the controllers ---- */
 
@@ -273,6 +276,8 @@ void core_rewind(struct core *core, struct core_lease *lease, uint64_t offset);
 void core_open_failed(struct core *core, struct core_lease *lease, uint64_t now);
 /* Records are missing before what is read next. Before core_opened(), core_fetched(), core_ended(). */
 void core_note_gaps(struct core_lease *lease, uint32_t gaps);
+/* Whether the broker has more than a read brought: it sizes the next reads. Before core_fetched(). */
+void core_note_demand(struct core *core, struct core_lease *lease, bool is_behind);
 /* `next`: the offset behind all that was read. */
 void core_fetched(struct core *core, struct core_lease *lease, struct core_batch *batch,
                   uint64_t next);

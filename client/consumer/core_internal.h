@@ -22,6 +22,7 @@ void core_drop_batch(struct core *core, struct core_lease *lease, struct core_ba
 void core_drop_batches(struct core *core, struct core_lease *lease);
 /* A lease's share shrinks when others are assigned. What exceeds it is read again later. */
 void core_drop_excess(struct core *core, struct core_lease *lease);
+void core_end_loan(struct core *core, struct core_lease *lease);
 /* No word of it to the processor but this; nothing of it is checkpointed any more. */
 void core_lose(struct core *core, struct core_lease *lease);
 void core_drain(struct core *core, struct core_lease *lease, uint64_t now);

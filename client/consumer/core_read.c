@@ -1,28 +1,78 @@
 /* The core's side of the brokers: when a lease's reader is opened, asked and closed, and how much
  * memory its records may take. */
 #include "base/backoff.h"
+#include "base/check.h"
 #include "base/minmax.h"
 #include "client/consumer/core_internal.h"
 
 /* In units of core_read_bytes(): a lease's share, and what one more read may add to its batches. */
 enum { SHARE_READS = 6, AHEAD_READS = 4 };
 
-static uint64_t share_bytes(const struct core *core)
+/* Half of the memory is divided equally, and the other half is lent to the leases that are behind.
+ * With 64 MiB and 200 shards, each has 164 KiB and reads 64 KiB in a round trip. One that is behind
+ * borrows up to 6 MiB, and reads 1 MiB. If all are behind, each has a 200th of the whole. */
+static uint64_t lendable_bytes(const struct core *core)
 {
-    return core->options.prefetch_bytes / max_u64(core->lease_count, 1);
+    return core->options.prefetch_bytes / 2;
 }
 
-uint32_t core_read_bytes(const struct core *core)
+static uint64_t own_bytes(const struct core *core)
 {
-    uint64_t bytes = min_u64(share_bytes(core) / SHARE_READS, CORE_READ_BYTES_MAX);
-    return (uint32_t)max_u64(bytes, CORE_READ_BYTES_MIN);
+    return (core->options.prefetch_bytes - lendable_bytes(core)) / max_u64(core->lease_count, 1);
+}
+
+uint32_t core_read_bytes(const struct core *core, const struct core_lease *lease)
+{
+    uint64_t bytes = (own_bytes(core) + lease->loan_bytes) / SHARE_READS;
+    return (uint32_t)max_u64(min_u64(bytes, CORE_READ_BYTES_MAX), CORE_READ_BYTES_MIN);
+}
+
+static uint64_t wanted_loan(const struct core *core, const struct core_lease *lease)
+{
+    if (!lease->is_behind) {
+        /* With a steady load, reads reach the tip and still need their size. */
+        return lease->loan_bytes < CORE_READ_BYTES_MIN ? 0 : lease->loan_bytes / 2;
+    }
+    uint64_t own = own_bytes(core);
+    uint64_t useful = max_u64(2 * own, (uint64_t)SHARE_READS * CORE_READ_BYTES_MAX) - own;
+    uint64_t available = lendable_bytes(core) - core->lent_bytes + lease->loan_bytes;
+    return min_u64(min_u64(useful, available), lendable_bytes(core) / core->behind_count);
+}
+
+static void set_loan(struct core *core, struct core_lease *lease, uint64_t bytes)
+{
+    core->lent_bytes = core->lent_bytes - lease->loan_bytes + bytes;
+    lease->loan_bytes = bytes;
+    CHECK(core->lent_bytes <= lendable_bytes(core));
+}
+
+static void set_behind(struct core *core, struct core_lease *lease, bool is_behind)
+{
+    core->behind_count = core->behind_count - lease->is_behind + is_behind;
+    lease->is_behind = is_behind;
+}
+
+void core_note_demand(struct core *core, struct core_lease *lease, bool is_behind)
+{
+    set_behind(core, lease, is_behind);
+    uint64_t loan = wanted_loan(core, lease);
+    if (loan > lease->loan_bytes || lease->queued_bytes == 0) { /* else batches may fill it */
+        set_loan(core, lease, loan);
+    }
+}
+
+void core_end_loan(struct core *core, struct core_lease *lease)
+{
+    set_behind(core, lease, false);
+    set_loan(core, lease, 0);
 }
 
 /* Whether a lease with so much may read once more. With nothing, it always may. */
-static bool has_room(const struct core *core, uint64_t queued_bytes)
+static bool has_room(const struct core *core, const struct core_lease *lease, uint64_t queued_bytes)
 {
     return queued_bytes == 0 || MUTANT_IS(CONSUMER_MUTANT_READS_WITHOUT_ROOM) ||
-           queued_bytes + AHEAD_READS * (uint64_t)core_read_bytes(core) <= share_bytes(core);
+           queued_bytes + AHEAD_READS * (uint64_t)core_read_bytes(core, lease) <=
+               own_bytes(core) + lease->loan_bytes;
 }
 
 void core_drop_batch(struct core *core, struct core_lease *lease, struct core_batch *batch)
@@ -46,7 +96,7 @@ void core_drop_excess(struct core *core, struct core_lease *lease)
 {
     while (lease->batches.next != lease->batches.prev) {
         struct core_batch *last = CONTAINER_OF(lease->batches.prev, struct core_batch, node);
-        if (has_room(core, lease->queued_bytes - last->bytes)) {
+        if (has_room(core, lease, lease->queued_bytes - last->bytes)) {
             return;
         }
         lease->from = mark_at(last->records[0].position.offset, 0);
@@ -76,7 +126,7 @@ bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t 
         out->kind = EFFECT_OPEN;
         return true;
     }
-    if (wanted && lease->reader == READER_OPEN && has_room(core, lease->queued_bytes)) {
+    if (wanted && lease->reader == READER_OPEN && has_room(core, lease, lease->queued_bytes)) {
         lease->reader = READER_FETCHING;
         out->kind = EFFECT_FETCH;
         return true;
@@ -166,6 +216,9 @@ void core_fetched(struct core *core, struct core_lease *lease, struct core_batch
 void core_fetched_nothing(struct core *core, struct core_lease *lease)
 {
     lease->open_failures = 0;
+    if (lease->queued_bytes == 0) {
+        core_end_loan(core, lease);
+    }
     fetch_over(core, lease);
 }
 

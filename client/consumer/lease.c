@@ -148,7 +148,7 @@ void lease_open(struct weir_lease *lease)
     lease->reader->opening.learns_history = true;
     lease->reader->history = lease->history;
     lease->reader->coder = &consumer->coder;
-    reader_limit(lease->reader, core_read_bytes(&consumer->core));
+    reader_limit(lease->reader, core_read_bytes(&consumer->core, &lease->core));
 }
 
 static void note_lag(struct weir_lease *lease, const struct weir_records *records)
@@ -186,6 +186,7 @@ static void keep(struct weir_lease *lease, struct weir_records *records)
     fetched->core.count = (uint32_t)records->count;
     fetched->left = bytes_of_records(records->records, records->count);
     fetched->core.bytes = records_block_bytes(CONTAINER_OF(records, struct records_block, records));
+    core_note_demand(&consumer->core, &lease->core, records->bytes_behind > 0);
     core_fetched(&consumer->core, &lease->core, &fetched->core, records->next_offset);
     fetched->left -= bytes_of_records(records->records, fetched->core.taken); /* at a checkpoint */
 }
@@ -245,7 +246,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
 
 void lease_fetch(struct weir_lease *lease)
 {
-    reader_limit(lease->reader, core_read_bytes(&lease->consumer->core));
+    reader_limit(lease->reader, core_read_bytes(&lease->consumer->core, &lease->core));
     enum weir_status status = weir_reader_get_async(lease->reader, FETCH_WAIT_MS, on_got, lease);
     CHECK(status == WEIR_OK); /* the core asks for one at a time */
 }

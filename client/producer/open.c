@@ -163,6 +163,19 @@ static void allocated(struct cluster_call *call, const struct cluster_reply *rep
     finish(opening);
 }
 
+/* Their handshakes then run while the controllers allocate the id. */
+static void dial_leaders(struct cluster *cluster, uint32_t id)
+{
+    const struct route_stream *stream = route_stream(cluster_metadata(cluster), id);
+    for (uint32_t i = 0; stream != NULL && i < stream->shard_count; i++) {
+        const struct route_shard *shard = &stream->shards[i];
+        uint32_t serial;
+        if (shard->open) {
+            (void)cluster_replica(cluster, shard, shard->leader_broker, &serial);
+        }
+    }
+}
+
 static void found(struct stream_find *find, uint32_t stream, const struct error *error)
 {
     struct opening *opening = CONTAINER_OF(find, struct opening, find);
@@ -176,6 +189,7 @@ static void found(struct stream_find *find, uint32_t stream, const struct error 
         finish(opening);
         return;
     }
+    dial_leaders(client->cluster, stream);
     random_fill(opening->request, sizeof(opening->request));
     weir__allocate_producers__init(&opening->body);
     opening->body.request.data = opening->request;

@@ -121,14 +121,16 @@ static void grant(struct weir_reader *reader)
     }
 }
 
+/* The credit follows reader_limit(): it grows at once, and shrinks as it is used. */
 void reader_push_taken(struct weir_reader *reader, size_t bytes)
 {
     if (reader->asked == ASK_PUSH) {
         struct reader_push *push = &reader->push;
         uint64_t excess = push->credit - min_u64(push->credit, reader->read_bytes);
-        uint32_t withheld = (uint32_t)min_u64(excess, bytes); /* after reader_limit() */
-        push->credit -= withheld;
-        push->owed += bytes - withheld;
+        uint32_t withheld = (uint32_t)min_u64(excess, bytes);
+        uint32_t added = reader->read_bytes - (uint32_t)min_u64(push->credit, reader->read_bytes);
+        push->credit = push->credit - withheld + added;
+        push->owed += bytes - withheld + added;
         grant(reader);
     }
 }

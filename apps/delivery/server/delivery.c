@@ -15,7 +15,7 @@ enum {
     CALL_MS = 5000,
     OPEN_AGAIN_MS = 2000,
     SETTLE_MS = 20000, /* of the 30 s that a hand-over has */
-    PREFETCH_BYTES = 2 * 1024 * 1024,
+    PREFETCH_BYTES = 8 * 1024 * 1024,
     TELL_AGAIN_MS = 8000, /* the controllers forget it after 15 s */
 };
 

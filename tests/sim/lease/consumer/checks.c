@@ -152,10 +152,11 @@ static uint64_t memory_of(struct weir_records *records)
            block->decoded.count * sizeof(struct weir_read_record);
 }
 
-/* What is in a callback or in the reader may stem from when the worker had fewer shards. */
+/* What is in a callback or in the reader may stem from when the worker had fewer shards, or
+ * the shard a larger loan. The core checks that the loans fit into the other half of the memory. */
 static void check_memory(const struct host *host, const struct weir_lease *lease)
 {
-    uint64_t all = 0, waiting = 0;
+    uint64_t all = 0, waiting = 0, divided = host->prefetch_bytes / 2;
     LIST_FOR_EACH (node, &lease->core.batches) {
         waiting = all;
         all += memory_of(CONTAINER_OF(node, struct fetched, core.node)->records);
@@ -166,8 +167,8 @@ static void check_memory(const struct host *host, const struct weir_lease *lease
             all += CONTAINER_OF(node, struct records_block, node)->batches.size;
         }
     }
-    if (all > max_u64(host->prefetch_bytes / host->fewest_leases, SHARD_BYTES_MIN) ||
-        waiting > host->prefetch_bytes / host->consumer->core.lease_count) {
+    if (all > max_u64(divided / host->fewest_leases + divided, SHARD_BYTES_MIN) ||
+        waiting > divided / host->consumer->core.lease_count + lease->core.loan_bytes) {
         violate(sim.w, "M", "a shard holds %u bytes", (unsigned)all);
     }
 }

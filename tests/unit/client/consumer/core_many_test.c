@@ -56,3 +56,72 @@ TEST(an_event_costs_no_more_with_ten_thousand_leases_than_with_ten)
     clock_t few = time_of_events(10), many = time_of_events(10000);
     assert_true(many < 20 * few + CLOCKS_PER_SEC / 50);
 }
+
+struct crowd {
+    struct core core;
+    struct core_lease lease[200];
+};
+
+/* A worker with 200 open shards and the default memory. */
+static struct crowd *crowd_open(void)
+{
+    struct crowd *crowd = calloc(1, sizeof(*crowd));
+    assert_non_null(crowd);
+    core_init(&crowd->core, &(struct core_options){.prefetch_bytes = 64 << 20});
+    run(&crowd->core, 1000);
+    for (size_t i = 0; i < 200; i++) {
+        assert_true(core_assigned(&crowd->core, &crowd->lease[i], i, 100 + i, mark_at(0, 0), 1000));
+    }
+    run(&crowd->core, 2000);
+    return crowd;
+}
+
+static void crowd_free(struct crowd *crowd)
+{
+    idmap_clear(&crowd->core.by_shard);
+    idmap_clear(&crowd->core.by_counter);
+    free(crowd);
+}
+
+TEST(a_busy_shard_among_idle_ones_reads_at_full_size_until_it_is_idle)
+{
+    struct crowd *crowd = crowd_open();
+    struct core *core = &crowd->core;
+    struct core_lease *busy = &crowd->lease[7];
+    assert_int_equal(core_read_bytes(core, busy), CORE_READ_BYTES_MIN);
+    core_note_demand(core, busy, true);
+    assert_int_equal(core_read_bytes(core, busy), CORE_READ_BYTES_MAX);
+    assert_int_equal(core_read_bytes(core, &crowd->lease[8]), CORE_READ_BYTES_MIN);
+    core_note_demand(core, busy, false);
+    assert_in_range(core_read_bytes(core, busy), CORE_READ_BYTES_MAX / 2, CORE_READ_BYTES_MAX - 1);
+    core_fetched_nothing(core, busy);
+    assert_int_equal(core->lent_bytes, 0);
+    crowd_free(crowd);
+}
+
+TEST(shards_that_are_all_behind_end_with_equal_loans)
+{
+    struct crowd *crowd = crowd_open();
+    struct core *core = &crowd->core;
+    for (size_t i = 0; i < 2 * (size_t)200; i++) {
+        core_note_demand(core, &crowd->lease[i % 200], true);
+        assert_true(core->lent_bytes <= 32 << 20);
+    }
+    for (size_t i = 0; i < 200; i++) {
+        assert_int_equal(crowd->lease[i].loan_bytes, (32 << 20) / 200);
+    }
+    crowd_free(crowd);
+}
+
+TEST(a_loan_does_not_shrink_while_batches_may_fill_it)
+{
+    struct crowd *crowd = crowd_open();
+    struct core_lease *busy = &crowd->lease[0];
+    core_note_demand(&crowd->core, busy, true);
+    uint64_t loan = busy->loan_bytes;
+    busy->queued_bytes = loan;
+    core_note_demand(&crowd->core, busy, false);
+    core_fetched_nothing(&crowd->core, busy);
+    assert_int_equal(busy->loan_bytes, loan);
+    crowd_free(crowd);
+}

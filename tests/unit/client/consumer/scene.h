@@ -120,6 +120,7 @@ static inline void bring(struct scene *s, struct core_lease *lease, uint64_t off
     }
     s->batches[b] =
         (struct core_batch){.count = count, .bytes = bytes * count, .records = s->records[b]};
+    core_note_demand(&s->core, lease, true);
     core_fetched(&s->core, lease, &s->batches[b], offset + count);
     settle(s);
 }
