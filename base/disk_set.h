@@ -43,10 +43,3 @@ static inline struct disk_set disk_set_of(const uint32_t *gens, size_t count)
     }
     return set;
 }
-
-/* Ends every refusal of a disk that has gone back in time. It may have the last copy of some records. */
-#define OLD_COPY_ADVICE \
-    "mount the newer disk. If that is lost, move this directory aside and keep it"
-/* Follows the name of a disk that has writes which the copy in service lacks. */
-#define DISPLACED_DISK_ADVICE \
-    "is newer than a copy that has run in its place: keep both. To return to it, add the empty file accept-copy"

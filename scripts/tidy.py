@@ -35,6 +35,7 @@ LAYERS = {
     "lib/analytics": "lib/aws",
     "lib/archive": "proto/schema",
     "lib/flow": "proto/schema",
+    "lib/identity": "proto/schema",
     "lib/risk": "",
     "lib/dynamodb": "",
     "lib/gzip": "",
@@ -51,7 +52,7 @@ LAYERS = {
     "broker/storage/crypt": "proto/wire proto/schema",
     "broker/storage/journal": "proto/wire broker/storage/disk broker/replica",
     "broker/storage/log": "proto/wire broker/storage/disk broker/storage/journal broker/replica",
-    "broker/storage/disks": "proto/schema broker/storage/disk broker/storage/log",
+    "broker/storage/disks": "lib/identity proto/schema broker/storage/disk broker/storage/log",
     "broker/stream/shard": "proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
     "broker/stream/api": "lib/archive lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
                          "proto/route broker/stream/shard",
@@ -91,12 +92,12 @@ LAYERS = {
     "controller/state/secret": "",
     "controller/state/db": "lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
-    "controller/state/command": "lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema controller/state/db "
-                                "controller/core/lease controller/core/moves controller/core controller/state",
+    "controller/state/command": "lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
+                                "controller/state/db controller/core/lease controller/core/moves controller/core controller/state",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
-    "controller/active": "lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
+    "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/state/db lib/analytics "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
@@ -163,7 +164,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
           "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/delivery/iceberg/", "apps/worker/probes", "lib/risk/",
+        "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

@@ -155,8 +155,8 @@ struct core_lease {
     uint64_t checkpointed_ms;
     struct list batches, dropped; /* core_batch */
     uint64_t queued_bytes, queued_records;
-    uint64_t loan_bytes; /* of memory, beyond its equal share */
-    bool is_behind; /* its last read left records at the broker */
+    uint64_t loan_bytes;            /* of memory, beyond its equal share */
+    bool is_behind;                 /* its last read left records at the broker */
     struct list requests, answered; /* core_request */
     uint64_t bytes_processed;       /* ever */
     double bytes_per_s;             /* of late */
@@ -179,7 +179,7 @@ struct core {
     struct list leases, dirty;
     struct idmap by_shard, by_counter; /* their memory goes with the last lease */
     uint32_t lease_count, behind_count;
-    uint64_t lent_bytes; /* the leases' loan_bytes */
+    uint64_t lent_bytes;                   /* the leases' loan_bytes */
     uint64_t queued_records, queued_bytes; /* of all leases */
     uint64_t due_ms;                       /* no lease wants to be looked at before, by itself */
     bool joined;                           /* the controllers know this incarnation */

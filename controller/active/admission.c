@@ -4,6 +4,7 @@
 
 #include "base/random.h"
 #include "controller/active/duty.h"
+#include "lib/identity/identity.h"
 #include "proto/schema/command_version.h"
 
 enum {
@@ -50,30 +51,6 @@ const struct duty admission_duty = {.state_bytes = sizeof(struct admission),
 
 /* ---- disks of other metadata ---- */
 
-static const char *reject_origin(struct controller *c, struct session_call *call,
-                                 const Weir__CmdRegisterBroker *command, struct origin theirs,
-                                 struct origin ours)
-{
-    struct db_result result = {0};
-    if (theirs.founding == ours.founding && theirs.founding != 0) {
-        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
-                            "the controllers run on directories from before the last restore: "
-                            "start them on the restored ones, or restore a backup again");
-        return "outdated";
-    }
-    if (command_restored_disks(c->db, command, &result) != 0) {
-        /* Without the hint that marks the disks: this cluster may be a drill. */
-        session_reply_error(call, STATUS_STALE, NULL, "%s", result.text);
-    } else {
-        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
-                            "the controllers' metadata has another origin than the disks of "
-                            "broker-%u: start the controllers on their former directories, or "
-                            "restore a backup",
-                            command->broker);
-    }
-    return "origin";
-}
-
 /* A broker reports only versions from an active controller that has registered it. */
 static uint64_t newest_version_for(const struct controller *c, uint32_t broker)
 {
@@ -83,73 +60,81 @@ static uint64_t newest_version_for(const struct controller *c, uint32_t broker)
     return is_first_visit ? admission->first_version : db_meta(c->db)->version;
 }
 
-/* The active controller has all that was ever committed, unless its directory is an old copy. The
- * finding is recorded, because the copy's numbers catch up. */
-static bool is_ahead(struct controller *c, const Weir__RegisterBroker *in, struct origin ours)
-{
-    const struct db_meta *meta = db_meta(c->db);
-    uint64_t disk = get_u64(in->disk.data);
-    if (origin_has_disk_ahead(watch_settings(c->watch), disk)) {
-        return true;
-    }
-    /* After a restore, disks rightly have streams that the metadata lacks. */
-    if (in->seen->version > newest_version_for(c, in->broker) ||
-        (ours.restore == 0 && in->highest_stream >= meta->next_stream)) {
-        propose(c, disk);
-        return true;
-    }
-    return false;
-}
-
 /* Controllers whose mounts fail load whatever restore-file still names. Nobody has asked for that if
- * the file has not been touched since the restore before. The finding is recorded, so that it
- * outlasts the key. */
-static bool is_unasked_restore(struct controller *c, const Weir__RegisterBroker *in,
-                               struct origin theirs, struct origin ours)
+ * the file has not been touched since the restore before. */
+static bool is_unasked_restore(const struct controller *c, struct origin theirs, struct origin ours)
 {
-    uint64_t disk = get_u64(in->disk.data), file_ms = c->options.restore_file_ms;
-    if (theirs.restore == 0 || ours.restore <= theirs.restore || !controller_awaits_escrow(c)) {
-        return false;
-    }
-    if (watch_settings(c->watch)->n_disks_ahead > 0) {
-        return true;
-    }
+    uint64_t file_ms = c->options.restore_file_ms;
     /* A failed mount uncovers a directory that has been empty for longer. */
     bool is_retry = ours.restore <= theirs.restore + RESTORE_RETRY_MS &&
                     c->options.emptied_ms >= theirs.restore;
-    if (file_ms != 0 && file_ms < theirs.restore && !is_retry) {
-        propose(c, disk);
-        return true;
-    }
-    return false;
+    return controller_awaits_escrow(c) && (watch_settings(c->watch)->n_disks_ahead > 0 ||
+                                           (file_ms != 0 && file_ms < theirs.restore && !is_retry));
 }
 
-static const char *check_metadata(struct controller *c, struct session_call *call,
-                                  const Weir__RegisterBroker *in,
-                                  const Weir__CmdRegisterBroker *command)
+/* A broker of a release up to 1.0 tells nothing about the metadata that it has seen. */
+static void read_metadata(const struct controller *c, const Weir__RegisterBroker *in,
+                          struct disk_claim *claim, struct disk_memory *memory)
 {
-    struct origin ours = origin_of_state(c->db, watch_settings(c->watch));
-    struct origin theirs = origin_from_message(in->seen->origin);
-    bool is_unused = !in->has_replicas && ours.restore > theirs.restore;
-    if (!origin_accepts(theirs, ours) && !is_unused) {
-        return reject_origin(c, call, command, theirs, ours);
+    if (in->seen == NULL) {
+        return;
     }
-    if (is_unasked_restore(c, in, theirs, ours)) {
-        session_reply_error(
-            call, STATUS_WRONG_CLUSTER, "origin",
-            "the controllers have started from a restore-file that is older than the "
-            "last restore: start them on their former directories, or touch the "
-            "file and restore again");
-        return "repeated";
-    }
-    if (theirs.restore == ours.restore && is_ahead(c, in, ours)) {
+    claim->origin = origin_from_message(in->seen->origin);
+    claim->version = in->seen->version;
+    claim->highest_stream = in->highest_stream;
+    claim->has_replicas = in->has_replicas;
+    memory->has_metadata = true;
+    memory->origin = origin_of_state(c->db, watch_settings(c->watch));
+    memory->version = newest_version_for(c, in->broker);
+    memory->next_stream = db_meta(c->db)->next_stream;
+    memory->was_ahead = origin_has_disk_ahead(watch_settings(c->watch), get_u64(in->disk.data));
+    memory->is_unasked_restore = is_unasked_restore(c, claim->origin, memory->origin);
+}
+
+/* Returns the label of the rejection. Old copies of the controllers catch up, and a restore-file may
+ * be removed, so these two findings are recorded. */
+static const char *reject_foreign(struct controller *c, struct session_call *call,
+                                  const Weir__CmdRegisterBroker *command,
+                                  struct disk_verdict verdict)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    uint64_t disk = get_u64(command->disk.data);
+    struct db_result result = {0};
+    if (verdict.reason == DISK_OF_LATER_RESTORE) {
         session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
-                            "the controllers lack changes that broker-%u has seen: start them on "
-                            "their newest directories, or restore a backup",
-                            in->broker);
+                            "the controllers run on directories from before the last restore: %s",
+                            verdict.way_out);
         return "outdated";
     }
-    return NULL;
+    if (verdict.reason == DISK_BEFORE_UNASKED_RESTORE) {
+        if (settings->n_disks_ahead == 0) {
+            propose(c, disk);
+        }
+        session_reply_error(
+            call, STATUS_WRONG_CLUSTER, "origin",
+            "the controllers have started from a restore-file that is older than the last restore: %s",
+            verdict.way_out);
+        return "repeated";
+    }
+    if (verdict.reason == DISK_AHEAD_OF_METADATA) {
+        if (!origin_has_disk_ahead(settings, disk)) {
+            propose(c, disk);
+        }
+        session_reply_error(call, STATUS_WRONG_CLUSTER, "origin",
+                            "the controllers lack changes that broker-%u has seen: %s",
+                            command->broker, verdict.way_out);
+        return "outdated";
+    }
+    if (command_restored_disks(c->db, command, &result) != 0) {
+        /* Without the hint that marks the disks: this cluster may be a drill. */
+        session_reply_error(call, STATUS_STALE, NULL, "%s", result.text);
+    } else {
+        session_reply_error(
+            call, STATUS_WRONG_CLUSTER, "origin",
+            "the controllers' metadata has another origin than the disks of broker-%u: %s",
+            command->broker, verdict.way_out);
+    }
+    return "origin";
 }
 
 /* ---- a second process ---- */
@@ -165,18 +150,22 @@ static bool is_another_process(const struct session_call *call, const Weir__Regi
            strcmp(row->host, in->address->host) != 0 || row->port != in->address->port;
 }
 
-static const char *check_process(struct controller *c, struct session_call *call,
-                                 const Weir__RegisterBroker *in)
+static bool is_place_taken(struct controller *c, const struct session_call *call,
+                           const Weir__RegisterBroker *in)
+{
+    const struct liveness_broker *live = liveness_get(&c->liveness, in->broker);
+    const struct db_broker *row = watch_broker(c->watch, in->broker);
+    return live != NULL && row != NULL && !live->dead && !live->lost &&
+           controller_now(c) <= live->beat_ms + c->options.broker_timeout_ms &&
+           is_another_process(call, in, brokers_client(c, in->broker), row);
+}
+
+static const char *reject_duplicate(struct controller *c, struct session_call *call,
+                                    const Weir__RegisterBroker *in, struct disk_verdict verdict)
 {
     struct client *client = session_data(call->session);
     const struct liveness_broker *live = liveness_get(&c->liveness, in->broker);
     const struct db_broker *row = watch_broker(c->watch, in->broker);
-    if (live == NULL || row == NULL || live->dead || live->lost ||
-        controller_now(c) > live->beat_ms + c->options.broker_timeout_ms ||
-        !is_another_process(call, in, brokers_client(c, in->broker), row)) {
-        client->duplicate_ms = 0;
-        return NULL;
-    }
     client->duplicate_ms = client->duplicate_ms == 0 ? controller_now(c) : client->duplicate_ms;
     /* One with replicas of its own may be the true broker, so it only waits. */
     bool is_dispensable = (in->seen != NULL && !in->has_replicas) ||
@@ -188,9 +177,8 @@ static const char *check_process(struct controller *c, struct session_call *call
                      in->address->host, in->address->port);
     }
     session_reply_error(call, is_final ? STATUS_STALE : STATUS_BUSY, "duplicate",
-                        "broker-%u already runs at %.64s:%u: give this machine its own ID and "
-                        "certificate, or stop the other one first",
-                        in->broker, row->host, (unsigned)row->port);
+                        "broker-%u already runs at %.64s:%u: %s", in->broker, row->host,
+                        (unsigned)row->port, verdict.way_out);
     return "duplicate";
 }
 
@@ -205,7 +193,17 @@ bool admission_rejects(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_BUSY, NULL, "the restore has not been committed yet");
         return true;
     }
-    const char *rejection = in->seen == NULL ? NULL : check_metadata(c, call, in, command);
-    client->rejection = rejection != NULL ? rejection : check_process(c, call, in);
+    struct disk_claim claim = {.broker = in->broker, .boot = in->boot};
+    struct disk_memory memory = {.is_place_taken = is_place_taken(c, call, in)};
+    read_metadata(c, in, &claim, &memory);
+    const struct disk_verdict verdict = disk_judge(&claim, &memory);
+    if (verdict.kind == DISK_FOREIGN) {
+        client->rejection = reject_foreign(c, call, command, verdict);
+    } else if (verdict.kind == DISK_DUPLICATE) {
+        client->rejection = reject_duplicate(c, call, in, verdict);
+    } else {
+        client->rejection = NULL;
+        client->duplicate_ms = 0;
+    }
     return client->rejection != NULL;
 }

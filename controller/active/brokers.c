@@ -172,7 +172,7 @@ void handle_register_broker(struct controller *c, struct session_call *call,
         registration.n_disks = in->n_disks;
         if (!admission_rejects(c, call, in, &registration) &&
             !stamps_reject_displaced(c, call, in, &registration) &&
-            !disks_reject(c, call, &registration) && !stamps_reject(c, call, in)) {
+            !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {
             command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
                              answer_register);
         }

@@ -20,12 +20,10 @@ enum {
 
 /* It is sent and stored as words, in this order. */
 struct stamp_row {
-    uint64_t key;       /* broker << 32 | disk_gen */
-    uint64_t stamp;     /* the highest of start[0].boot */
-    uint64_t displaced; /* only rises; odd while a displaced disk is reported */
-    struct {
-        uint64_t boot, stamp; /* that boot began with this stamp, or a lower one */
-    } start[STAMP_STARTS];    /* the newest first */
+    uint64_t key;                          /* broker << 32 | disk_gen */
+    uint64_t stamp;                        /* the highest of start[0].boot */
+    uint64_t displaced;                    /* only rises; odd while a displaced disk is reported */
+    struct disk_start start[STAMP_STARTS]; /* the newest first */
 };
 
 enum { STAMP_WORDS = sizeof(struct stamp_row) / sizeof(uint64_t) };
@@ -327,60 +325,61 @@ void stamps_close(struct controller *c)
 
 /* ---- registrations ---- */
 
-static size_t stamps_to_check(const struct controller *c, const Weir__RegisterBroker *in)
+static uint32_t stamps_to_check(const struct controller *c, const Weir__RegisterBroker *in)
 {
-    return c->active ? min_u64(in->n_stamps, DISKS_MAX) : 0;
+    return c->active ? (uint32_t)min_u64(in->n_stamps, DISKS_MAX) : 0;
 }
+
+struct stamped_disk {
+    struct stamp_row row;
+    uint64_t boot; /* of its last registration */
+    struct disk_verdict verdict;
+};
 
 /* False: the broker has never registered its disk `i`. */
-static bool find_stamped_disk(const struct controller *c, const Weir__RegisterBroker *in, size_t i,
-                              struct db_disk *out_disk, struct stamp_row *out_row)
+static bool judge_stamped_disk(const struct controller *c, const Weir__RegisterBroker *in,
+                               const Weir__CmdRegisterBroker *command, uint32_t i,
+                               struct stamped_disk *out)
 {
-    const ProtobufCBinaryData id = i < in->n_disks ? in->disks[i]->id : in->disk;
-    if (id.len != DB_DISK_ID_BYTES || !db_disk_get(c->db, id.data, out_disk) ||
-        out_disk->broker != in->broker) {
+    struct registered_disk disk;
+    if (!command_registered_disk(c->db, command, i, &disk) || disk.memory.owner != in->broker) {
         return false;
     }
-    *out_row = get_stamp(c, stamp_key(out_disk->broker, out_disk->disk_gen));
+    out->row = get_stamp(c, stamp_key(in->broker, disk.disk_gen));
+    out->boot = disk.memory.boot;
+    disk.claim.stamp = in->stamps[i];
+    disk.memory.starts = out->row.start;
+    disk.memory.start_count = STAMP_STARTS;
+    disk.memory.stamp = out->row.stamp;
+    out->verdict = disk_judge(&disk.claim, &disk.memory);
     return true;
-}
-
-/* An old copy has at most the stamp that any later boot began with. */
-static bool is_ahead_of_later_boot(const struct stamp_row *row, uint64_t last_boot, uint64_t stamp)
-{
-    for (size_t i = 0; i < STAMP_STARTS; i++) {
-        if (row->start[i].boot > last_boot && row->start[i].stamp < stamp) {
-            return true;
-        }
-    }
-    return false;
 }
 
 bool stamps_reject_displaced(struct controller *c, struct session_call *call,
                              const Weir__RegisterBroker *in, const Weir__CmdRegisterBroker *command)
 {
-    struct db_result result = {0};
-    size_t count = stamps_to_check(c, in);
-    unsigned long long stale = count == 0 ? 0 : command_restored_disks(c->db, command, &result);
     unsigned long long displaced = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct db_disk disk;
-        struct stamp_row row;
-        uint64_t last_boot = i < in->n_disks ? in->disks[i]->previous_boot : in->boot - 1;
-        if ((stale >> i & 1) != 0 && find_stamped_disk(c, in, i, &disk, &row) &&
-            is_ahead_of_later_boot(&row, last_boot, in->stamps[i])) {
+    const char *way_out = NULL;
+    for (uint32_t i = 0; i < stamps_to_check(c, in); i++) {
+        struct stamped_disk disk;
+        if (judge_stamped_disk(c, in, command, i, &disk) && disk.verdict.kind == DISK_DISPLACED) {
             displaced |= 1ULL << i;
-            set_displaced(c, row.key, true);
+            way_out = disk.verdict.way_out;
+            set_displaced(c, disk.row.key, true);
         }
     }
-    if (displaced != 0) {
+    if (way_out != NULL) {
+        struct db_result result = {0};
+        unsigned long long stale = command_restored_disks(c->db, command, &result);
         char hint[STAMP_HINT_BYTES];
         (void)snprintf(hint, sizeof(hint), "restored-%llx-%llx", stale, displaced);
         write_stamps(c);
-        session_reply_error(call, STATUS_STALE, hint, "a disk of broker-%u " DISPLACED_DISK_ADVICE,
-                            in->broker);
+        session_reply_error(
+            call, STATUS_STALE, hint,
+            "a disk of broker-%u is newer than a copy that has run in its place: %s", in->broker,
+            way_out);
     }
-    return displaced != 0;
+    return way_out != NULL;
 }
 
 /* The controllers' directories are older than that disk (docs/decisions/0129-uneven-snapshots.md). */
@@ -391,32 +390,34 @@ static bool has_forgotten_reports(const struct stamp_row *row, const Weir__Regis
            in->reported_stamps[i] > row->stamp + STAMP_LAG_MAX;
 }
 
-/* The stamp 0 stands for `accept-copy`, or for the loss of the file, after which it begins anew. */
-bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in)
+bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in,
+                   const Weir__CmdRegisterBroker *command)
 {
     unsigned long long copies = 0;
+    const char *way_out = NULL;
     uint64_t starting[DISKS_MAX] = {0}; /* the keys of known disks with a new boot ID */
-    size_t count = stamps_to_check(c, in);
-    for (size_t i = 0; i < count; i++) {
-        struct db_disk disk;
-        struct stamp_row row;
-        if (find_stamped_disk(c, in, i, &disk, &row) && in->boot > disk.boot) {
-            bool has_gone_back =
-                in->stamps[i] != 0 && row.start[0].boot >= disk.boot && in->stamps[i] < row.stamp;
-            copies |= has_gone_back ? 1ULL << i : 0;
-            starting[i] = row.key;
-            if (row.start[0].boot >= disk.boot && has_forgotten_reports(&row, in, i)) {
-                set_displaced(c, SNAPSHOTS_KEY, true);
-            }
+    uint32_t count = stamps_to_check(c, in);
+    for (uint32_t i = 0; i < count; i++) {
+        struct stamped_disk disk;
+        if (!judge_stamped_disk(c, in, command, i, &disk) || in->boot <= disk.boot) {
+            continue;
+        }
+        starting[i] = disk.row.key;
+        if (disk.verdict.reason == DISK_OLDER_STAMP) {
+            copies |= 1ULL << i;
+            way_out = disk.verdict.way_out;
+        }
+        if (disk.row.start[0].boot >= disk.boot && has_forgotten_reports(&disk.row, in, i)) {
+            set_displaced(c, SNAPSHOTS_KEY, true);
         }
     }
-    if (copies != 0) {
+    if (way_out != NULL) {
         char hint[STAMP_HINT_BYTES];
         (void)snprintf(hint, sizeof(hint), "restored-%llx", copies);
         session_reply_error(
             call, STATUS_STALE, hint,
-            "broker-%u lacks writes that it has reported: the disk was restored from a copy; " OLD_COPY_ADVICE,
-            in->broker);
+            "broker-%u lacks writes that it has reported: the disk was restored from a copy; %s",
+            in->broker, way_out);
         return true;
     }
     for (size_t i = 0; i < count; i++) {

@@ -34,7 +34,8 @@ bool stamps_reject_displaced(struct controller *c, struct session_call *call,
                              const Weir__RegisterBroker *in,
                              const Weir__CmdRegisterBroker *command);
 /* The last check of a registration. True: a disk has gone back in time, and the call was answered. */
-bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in);
+bool stamps_reject(struct controller *c, struct session_call *call, const Weir__RegisterBroker *in,
+                   const Weir__CmdRegisterBroker *command);
 
 /* A displaced disk is reported until it is accepted, or acknowledged as "disks/broker-N". */
 void stamps_write_metrics(const struct controller *c, struct metrics *m);

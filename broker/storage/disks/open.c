@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/storage/disks/roster.h"
+#include "lib/identity/identity.h"
 
 /* ---- which directories ---- */
 
@@ -179,28 +180,50 @@ static bool lacks_space(const struct disks *disks, const struct group_disk *disk
     return false;
 }
 
+static unsigned marks_of(const struct disks *disks, const struct group_disk *disk)
+{
+    unsigned marks = disk->is_accepted_copy ? DISK_MARK_ACCEPT_COPY : 0;
+    marks |= rejection_is_marked(disks->files, disk->path, "displaced") ? DISK_MARK_DISPLACED : 0;
+    marks |= rejection_is_marked(disks->files, disk->path, "restored") ? DISK_MARK_RESTORED : 0;
+    marks |= rejection_is_marked(disks->files, disk->path, "duplicate") ? DISK_MARK_DUPLICATE : 0;
+    return marks;
+}
+
+NODISCARD static enum status refuse_group(struct group_disk *disk, struct disk_verdict verdict,
+                                          uint32_t broker)
+{
+    if (verdict.kind == DISK_DISPLACED) {
+        return error_set(&disk->error, STATUS_STALE,
+                         "%s is newer than a copy that has run in its place: %s", disk->path,
+                         verdict.way_out);
+    }
+    if (verdict.kind == DISK_DUPLICATE) {
+        return error_set(&disk->error, STATUS_STALE,
+                         "%s was started while another broker-%u ran: %s", disk->path, broker,
+                         verdict.way_out);
+    }
+    return error_set(
+        &disk->error, STATUS_STALE,
+        "%s was restored from a copy: %s. The only or newest copy needs the file " ACCEPT_COPY,
+        disk->path, verdict.way_out);
+}
+
 /* With the cause in disk->error. */
 NODISCARD static enum status open_group(const struct disks *disks, struct group_disk *disk,
                                         struct store_options options, const struct roster *roster)
 {
-    if (disk->is_accepted_copy) {
+    const struct disk_claim claim = {.previous_boot = disk->previous_boot,
+                                     .marks = marks_of(disks, disk)};
+    const struct disk_verdict verdict =
+        disk_judge(&claim, &(struct disk_memory){.roster_boot = roster_boot_of(roster, disk->id)});
+    if (verdict.way_out != NULL) {
+        return refuse_group(disk, verdict, options.broker);
+    }
+    if (verdict.reason == DISK_ACCEPTED_COPY) {
         trace(TRACE_WARNING, "disks", "%s is an accepted copy: its replicas count as damaged",
               disk->path);
         disk->previous_boot = disks->boot - 1;
         options.is_old_copy = true;
-    } else if (rejection_is_marked(disks->files, disk->path, "displaced")) {
-        return error_set(&disk->error, STATUS_STALE, "%s " DISPLACED_DISK_ADVICE, disk->path);
-    } else if (disk->previous_boot < roster_boot_of(roster, disk->id) ||
-               rejection_is_marked(disks->files, disk->path, "restored")) {
-        return error_set(&disk->error, STATUS_STALE,
-                         "%s was restored from a copy: " OLD_COPY_ADVICE
-                         ". The only or newest copy needs the file " ACCEPT_COPY,
-                         disk->path);
-    } else if (rejection_is_marked(disks->files, disk->path, "duplicate")) {
-        return error_set(&disk->error, STATUS_STALE,
-                         "%s was started while another broker-%u ran: empty it, and give this "
-                         "machine its own ID or stop the other one",
-                         disk->path, options.broker);
     }
     if (lacks_space(disks, disk, JOURNAL_FILES_MIN * options.journal_file_bytes)) {
         return error_set(

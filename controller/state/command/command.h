@@ -15,6 +15,7 @@
 #include "base/status.h"
 #include "controller/state/command/lease_start.h"
 #include "controller/state/db/db.h"
+#include "lib/identity/identity.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/origin.h"
 #include "proto/schema/queue_rows.pb-c.h"
@@ -108,6 +109,16 @@ bool command_topic_has_abandoned(struct db *db, const Weir__TopicRow *row, size_
                                  uint64_t at_ms);
 bool command_topic_lease_holds(struct db *db, const Weir__TopicCursors *in);
 
+/* What the state knows of a disk in a registration, for those who add facts before disk_judge(). */
+struct registered_disk {
+    uint32_t disk_gen; /* 0: it has no row */
+    struct disk_claim claim;
+    struct disk_memory memory;
+};
+
+/* Changes nothing. False: the registration is malformed, or has no disk `i`. */
+bool command_registered_disk(struct db *db, const Weir__CmdRegisterBroker *in, uint32_t i,
+                             struct registered_disk *out);
 /* A bit for each disk of a registration that has gone back in time, with the reason in result->text.
  * Changes nothing. */
 uint64_t command_restored_disks(struct db *db, const Weir__CmdRegisterBroker *in,

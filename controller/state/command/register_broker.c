@@ -3,7 +3,7 @@
  * (docs/internals/moves.md). */
 #include <stdio.h>
 
-#include "base/minmax.h"
+#include "base/check.h"
 #include "controller/state/command/internal.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/control.pb-c.h"
@@ -73,49 +73,81 @@ static uint32_t disk_count(const Weir__CmdRegisterBroker *in)
     return in->n_disks == 0 ? 1 : (uint32_t)in->n_disks;
 }
 
-/* The boot id of a process is above those of all its disks, so what a disk had before decides. */
+/* `row` gets the disk as it will be, with the generation 0 if it is not known. */
+static void read_facts(struct db *db, const Weir__CmdRegisterBroker *in, uint32_t i,
+                       struct db_disk *row, struct registered_disk *out)
+{
+    *row = (struct db_disk){.broker = in->broker, .boot = in->boot};
+    memcpy(row->id, in->n_disks == 0 ? in->disk.data : in->disks[i]->id.data, sizeof(row->id));
+    if (in->process.len == sizeof(row->process)) {
+        memcpy(row->process, in->process.data, sizeof(row->process));
+    }
+    *out = (struct registered_disk){
+        .claim = {.broker = in->broker,
+                  .boot = in->boot,
+                  .previous_boot = in->n_disks == 0 ? in->boot - 1 : in->disks[i]->previous_boot}};
+    struct db_disk known;
+    if (db_disk_get(db, row->id, &known)) {
+        out->disk_gen = row->disk_gen = known.disk_gen;
+        out->memory = (struct disk_memory){
+            .owner = known.broker,
+            .boot = known.boot,
+            .is_same_process = memcmp(known.process, row->process, sizeof(known.process)) == 0,
+            .is_given_up = known.boot == DB_BOOT_OF_LOST_DISK};
+    }
+}
+
+bool command_registered_disk(struct db *db, const Weir__CmdRegisterBroker *in, uint32_t i,
+                             struct registered_disk *out)
+{
+    struct db_result ignored = {0};
+    struct db_disk row;
+    if (!fields_are_good(in, &ignored) || i >= disk_count(in)) {
+        return false;
+    }
+    read_facts(db, in, i, &row, out);
+    return true;
+}
+
+static void refuse_disk(const struct registered_disk *disk, struct disk_verdict verdict,
+                        struct db_result *result)
+{
+    uint32_t broker = disk->claim.broker;
+    unsigned long long boot = disk_claimed_boot(&disk->claim);
+    if (verdict.reason == DISK_OF_OTHER_BROKER) {
+        command_refuse(result, STATUS_WRONG_IDENTITY,
+                       "this disk belongs to broker-%u: broker-%u %s", disk->memory.owner, broker,
+                       verdict.way_out);
+    } else if (verdict.reason == DISK_GIVEN_UP) {
+        command_refuse(result, STATUS_STALE,
+                       "this disk of broker-%u is from before the cluster was restored: %s", broker,
+                       verdict.way_out);
+    } else if (verdict.reason == DISK_OLDER_BOOT) {
+        command_refuse(result, STATUS_STALE,
+                       "boot %llu of broker-%u is older than boot %llu, which was seen: the disk "
+                       "was restored from a copy; %s",
+                       boot, broker, (unsigned long long)disk->memory.boot, verdict.way_out);
+    } else {
+        CHECK(verdict.reason == DISK_REUSED_BOOT);
+        command_refuse(result, STATUS_STALE,
+                       "boot %llu of broker-%u was another process: the disk was copied or "
+                       "restored; %s",
+                       boot, broker, verdict.way_out);
+    }
+}
+
 static bool read_disk(struct db *db, const Weir__CmdRegisterBroker *in, uint32_t i,
                       struct registered *out, struct db_result *result)
 {
-    struct db_disk known, *disk = &out->disk[i];
-    *disk = (struct db_disk){.broker = in->broker, .boot = in->boot};
-    memcpy(disk->id, in->n_disks == 0 ? in->disk.data : in->disks[i]->id.data, sizeof(disk->id));
-    if (in->process.len == sizeof(disk->process)) {
-        memcpy(disk->process, in->process.data, sizeof(disk->process));
+    struct registered_disk disk;
+    read_facts(db, in, i, &out->disk[i], &disk);
+    const struct disk_verdict verdict = disk_judge(&disk.claim, &disk.memory);
+    if (verdict.way_out != NULL) {
+        refuse_disk(&disk, verdict, result);
+        return false;
     }
-    if (!db_disk_get(db, disk->id, &known)) {
-        out->is_repeated = false;
-        return true;
-    }
-    uint64_t boot =
-        in->n_disks == 0 ? in->boot : min_u64(in->boot, in->disks[i]->previous_boot + 1);
-    bool is_repeated =
-        in->boot == known.boot && memcmp(known.process, disk->process, sizeof(known.process)) == 0;
-    if (known.broker != in->broker) {
-        command_refuse(result, STATUS_WRONG_IDENTITY,
-                       "this disk belongs to broker-%u: broker-%u needs a directory of its own",
-                       known.broker, in->broker);
-    } else if (known.boot == DB_BOOT_OF_LOST_DISK) {
-        command_refuse(result, STATUS_STALE,
-                       "this disk of broker-%u is from before the cluster was restored: with an "
-                       "empty data directory the broker may join anew",
-                       in->broker);
-    } else if (!is_repeated && boot < known.boot) {
-        command_refuse(result, STATUS_STALE,
-                       "boot %llu of broker-%u is older than boot %llu, which was seen: the disk "
-                       "was restored from a copy; " OLD_COPY_ADVICE,
-                       (unsigned long long)boot, in->broker, (unsigned long long)known.boot);
-    } else if (!is_repeated && boot == known.boot) {
-        command_refuse(result, STATUS_STALE,
-                       "boot %llu of broker-%u was another process: the disk was copied or "
-                       "restored; " OLD_COPY_ADVICE,
-                       (unsigned long long)boot, in->broker);
-    } else {
-        disk->disk_gen = known.disk_gen;
-        out->is_repeated = out->is_repeated && is_repeated;
-        return true;
-    }
-    return false;
+    out->is_repeated = out->is_repeated && disk_is_reconnecting(&disk.claim, &disk.memory);
+    return true;
 }
 
 static bool read_disks(struct db *db, const Weir__CmdRegisterBroker *in, struct registered *out,

@@ -1,0 +1,1 @@
+weir_library(identity SOURCES identity.c LINK base proto_schema)
