@@ -46,7 +46,7 @@ void reader_ask_push(struct weir_reader *reader)
     body.offset = reader->offset;
     body.id = push->id;
     body.credit = push->credit = reader->read_bytes;
-    body.max_bytes = reader->read_bytes;
+    body.max_bytes = (uint32_t)max_u64(reader->read_bytes, READ_BYTES); /* the credit may grow */
     enum status status =
         session_call(session, RPC_SUBSCRIBE, (struct session_payload){.body = &body.base}, 0,
                      &reader->request, reader_on_reply);
