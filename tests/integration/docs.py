@@ -87,6 +87,8 @@ def index():
     records = set(glob.glob("docs/decisions/[0-9]*.md", root_dir=TREE))
     missing = records - {path for path, _ in targets("docs/decisions/README.md")}
     expect(not missing, f"docs/decisions/README.md does not list {sorted(missing)}")
+    senders = [page for page in pages if re.match("docs/(using|operating|reference)/", page) and any(path in records for path, _ in targets(page))]
+    expect(not senders, f"these pages send users to decision records: {senders}")
     return f"{len(pages)} pages, {len(records)} decisions"
 
 
