@@ -21,6 +21,7 @@ void flow_write(const Weir__Flow *flow, struct json *json)
     json_string(json, "state", flow_state_name(flow_state(flow)));
     json_bool(json, "dropping", flow_is_dropping(flow));
     json_bool(json, "rejecting", flow->is_rejecting);
+    json_bool(json, "wrong_table", flow->has_wrong_table);
     json_number(json, "waiting", flow->waiting);
     json_bool(json, "waiting_is_upper_bound", flow_waiting_is_upper_bound(flow));
     json_bool(json, "waiting_is_estimate", flow->is_estimate);
@@ -65,9 +66,9 @@ static void read_age(const struct probe *probe, Weir__Flow *flow, struct arena *
 
 static int urgency(const Weir__Flow *flow)
 {
-    return flow_is_dropping(flow) || flow->is_rejecting ? FLOW_STATES
-           : flow_has_finding(flow)                     ? (int)flow_state(flow)
-                                                        : -1;
+    return flow_is_dropping(flow) || flow->is_rejecting || flow->has_wrong_table ? FLOW_STATES
+           : flow_has_finding(flow) ? (int)flow_state(flow)
+                                    : -1;
 }
 
 static int most_urgent_first(const void *left, const void *right)

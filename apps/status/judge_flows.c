@@ -1,4 +1,4 @@
-/* The state of a flow in words, with advice. No command that it names changes any data. */
+/* The state of a flow in words, with advice. No command that it names loses any data. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 #include "apps/status/archive.h"
 #include "apps/status/flows.h"
 #include "apps/status/rules.h"
+#include "base/date.h"
 #include "lib/flow/totals.h"
 
 struct wording {
@@ -298,6 +299,36 @@ static void add_rejecting(struct judge *judge, const struct phrases *p)
               records > rejected ? records : rejected, p->wording->unit, totals->reason);
 }
 
+static void add_flaws(struct judge *judge, struct phrases *p, const Weir__TableFlaws *flaws)
+{
+    char since[DATE_ISO_BYTES], advice[2 * JUDGE_TEXT_BYTES],
+        todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
+    char rewind[JUDGE_TEXT_BYTES];
+    (void)date_write(since, sizeof(since), DATE_ISO, flaws->since_unix_ms);
+    (void)snprintf(rewind, sizeof(rewind), "weirctl delivery rewind %s --from %s", p->flow->name,
+                   since);
+    if (flaws->dropped_values > 0) {
+        (void)snprintf(advice, sizeof(advice), "%s%s%s", flaws->remedy,
+                       flaws->has_keys ? "; fill them with " : "", flaws->has_keys ? rewind : "");
+        p->about.code = "table_lacks_columns";
+        judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
+                  "%s has dropped %" PRIu64 " value%s without a column since %s: %s", p->who,
+                  flaws->dropped_values, flaws->dropped_values == 1 ? "" : "s", since,
+                  flaws->dropped_fields);
+    }
+    if (flaws->rejected_changes > 0) {
+        (void)snprintf(
+            advice, sizeof(advice),
+            "change the row at its source again, or correct the table or the delivery and run %s",
+            rewind);
+        p->about.code = "table_lacks_changes";
+        judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
+                  "the table of %s lacks %" PRIu64 " rejected change%s%s %s", p->who,
+                  flaws->rejected_changes, flaws->rejected_changes == 1 ? "" : "s",
+                  flaws->rejected_changes == 1 ? ":" : ", such as", flaws->rejected_change);
+    }
+}
+
 static void add_old_rules(struct judge *judge, const struct phrases *p)
 {
     char todo[JUDGE_TEXT_BYTES];
@@ -399,6 +430,9 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     if (flow->is_rejecting && flow->counts != NULL) {
         p.about.code = "flow_rejecting";
         add_rejecting(judge, &p);
+    }
+    if (flow->counts != NULL && flow->counts->flaws != NULL) {
+        add_flaws(judge, &p, flow->counts->flaws);
     }
     p.about.code = p.wording->codes[state] != NULL ? p.wording->codes[state] : common_codes[state];
     add_state(judge, &p, state);

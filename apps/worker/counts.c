@@ -5,6 +5,7 @@
 #include "apps/worker/internal.h"
 #include "base/clock.h"
 #include "client/admin/admin.h"
+#include "lib/flow/flaws.h"
 #include "lib/flow/totals.h"
 
 enum { COUNTS_PAUSE_MS = 250, COUNTS_CALL_MS = 2000, COUNTS_CLOSE_MS = 2000 };
@@ -14,6 +15,10 @@ struct waiting_count {
     struct list in_order;
     uint64_t ticket;
     Weir__FlowIncrement increment; /* owns its reason, which may be NULL */
+    struct waiting_flaws {
+        struct flow_flaws sum;
+        Weir__TableFlaws message;
+    } * flaws; /* owned; NULL: it has none */
     uint8_t subscription[UUID_BYTES];
     uint8_t exceptions[];
 };
@@ -95,8 +100,9 @@ static void make_first_urgent(struct count_outbox *box, struct list *from, size_
     }
 }
 
-static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *from)
+static void merge_increment(struct waiting_count *waiting, const Weir__FlowIncrement *from)
 {
+    Weir__FlowIncrement *to = &waiting->increment;
     bool is_later = from->offset != to->offset ? from->offset > to->offset
                                                : from->sub_sequence > to->sub_sequence;
     if (from->lane != 0 && !is_later) {
@@ -116,6 +122,13 @@ static void merge_increment(Weir__FlowIncrement *to, const Weir__FlowIncrement *
     to->given_up += from->given_up;
     to->errors += from->errors;
     to->unconverted += from->unconverted;
+    if (from->flaws != NULL) {
+        waiting->flaws =
+            waiting->flaws != NULL ? waiting->flaws : calloc(1, sizeof(*waiting->flaws));
+        CHECK(waiting->flaws != NULL); /* as in find_waiting() */
+        flow_flaws_add(&waiting->flaws->sum, from->flaws);
+        to->flaws = flow_flaws_message(&waiting->flaws->sum, &waiting->flaws->message);
+    }
     if (from->reason[0] != '\0') {
         char reason[FLOW_REASON_BYTES];
         flow_reason_copy(reason, from->reason);
@@ -144,7 +157,7 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
         make_urgent(box, waiting);
     }
     uint64_t ticket = waiting->ticket;
-    merge_increment(&waiting->increment, increment);
+    merge_increment(waiting, increment);
     if (wakes) {
         (void)pthread_cond_signal(&box->has_work);
     }
@@ -222,6 +235,7 @@ static void send_counts(struct worker_runtime *runtime, Weir__FlowCount *call)
             CONTAINER_OF(call->increments[i], struct waiting_count, increment);
         box->stored = sent->ticket;
         free(sent->increment.reason);
+        free(sent->flaws);
         free(sent);
     }
     call->n_increments = 0;

@@ -172,6 +172,9 @@ static void write_findings(const struct flow_tracker *tracker, struct metrics *m
         if (flow->facts.is_rejecting) {
             metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "rejecting", NULL);
         }
+        if (flow->facts.has_wrong_table) {
+            metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "wrong_table", NULL);
+        }
         if (flow->facts.has_old_rules) {
             metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "old_rules", NULL);
         }
@@ -228,6 +231,7 @@ static void log_changes(const struct flow_tracker *tracker)
             trace(has_finding ? TRACE_WARNING : TRACE_INFO, "flows", "%s: %s%s", flow->id,
                   flow_is_dropping(&flow->facts) ? "dropping"
                   : flow->facts.is_rejecting     ? "rejecting"
+                  : flow->facts.has_wrong_table  ? "its table is wrong"
                                                  : flow_state_name(flow_state(&flow->facts)),
                   flow->facts.has_old_rules ? ", under old SQL rules" : "");
         }

@@ -20,6 +20,9 @@ static bool is_valid_increment(const Weir__FlowIncrement *in)
     uint64_t bits =
         in->delivered | in->filtered | in->rejected | in->given_up | in->errors | in->unconverted;
     int most_bits = in->run == FLOW_RUN_TOTALS ? TOTAL_BITS : INCREMENT_BITS;
+    if (in->flaws != NULL) {
+        bits |= in->flaws->dropped_values | in->flaws->rejected_changes;
+    }
     return bits >> most_bits == 0 && strlen(in->reason) < FLOW_REASON_BYTES &&
            (uint32_t)in->destination < 32 && in->bucket < FLOW_BUCKETS;
 }
@@ -44,8 +47,18 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
         session_reply_error(call, STATUS_INVALID, NULL, "too many counts, or one is too large");
         return;
     }
+    /* Until all controllers know flaws, the counts go on without them. They stay the request's, which is freed whole. */
+    Weir__TableFlaws *flaws[FLOW_INCREMENTS_MAX];
+    bool has_flaws = command_version_is_known(c, COMMAND_VERSION_7);
+    for (size_t i = 0; i < in->n_increments; i++) {
+        flaws[i] = in->increments[i]->flaws;
+        in->increments[i]->flaws = has_flaws ? flaws[i] : NULL;
+    }
     command.count = in;
     command_for_call(c, call, &COMMAND(FLOWS, flows, &command), 1 + 2 * (uint32_t)rows, on_counted);
+    for (size_t i = 0; i < in->n_increments; i++) {
+        in->increments[i]->flaws = flaws[i];
+    }
 }
 
 /* ---- rounds ---- */
@@ -71,6 +84,7 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     totals->is_pending_inexact = flow_waiting_is_inexact(facts);
     facts->counts = totals;
     facts->is_rejecting = flow_totals_are_rejecting(totals, all->clock_ms);
+    facts->has_wrong_table = totals->flaws != NULL;
     if (totals->given_up > 0) {
         uint64_t ago_ms = all->clock_ms - min_u64(all->clock_ms, totals->given_up_at_ms);
         /* Workers also report these messages of subscriptions as dropped, for older controllers. */

@@ -128,8 +128,9 @@ void handle_flow_acknowledge(struct controller *c, struct session_call *call,
     IDMAP_FOR_EACH (node, &all->tracker.flows) {
         struct flow *flow = CONTAINER_OF(node, struct flow, node);
         const Weir__Flow *facts = &flow->facts;
-        if ((!flow_is_dropping(facts) && !facts->is_rejecting) || !id_is_under(flow->id, in->id) ||
-            command.n_acknowledged == FLOW_LISTED_MAX || !flows_is_visible(c, call, facts)) {
+        if ((!flow_is_dropping(facts) && !facts->is_rejecting && !facts->has_wrong_table) ||
+            !id_is_under(flow->id, in->id) || command.n_acknowledged == FLOW_LISTED_MAX ||
+            !flows_is_visible(c, call, facts)) {
             continue;
         }
         Weir__CmdFlows__Acknowledged *item = &items[command.n_acknowledged];

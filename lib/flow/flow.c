@@ -31,7 +31,7 @@ bool flow_is_dropping(const Weir__Flow *flow)
 bool flow_has_finding(const Weir__Flow *flow)
 {
     return flow_state(flow) != FLOW_OK || flow_is_dropping(flow) || flow->is_rejecting ||
-           flow->has_old_rules;
+           flow->has_wrong_table || flow->has_old_rules;
 }
 
 bool flow_has_unread_records(const Weir__Flow *flow)

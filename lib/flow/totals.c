@@ -86,6 +86,7 @@ void flow_totals_acknowledge(Weir__FlowCounts *totals)
 {
     totals->period_records = totals->period_rejected = 0;
     totals->earlier_records = totals->earlier_rejected = 0;
+    totals->flaws = NULL;
 }
 
 struct flow_counts flow_totals_counts(const Weir__FlowCounts *totals)

@@ -2,13 +2,13 @@
 
 #include <string.h>
 
-#include "base/array.h"
 #include "base/check.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "lib/record/change.h"
 #include "lib/record/debezium.h"
 #include "lib/record/duplicates.h"
+#include "lib/record/map_keys.h"
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
@@ -19,7 +19,7 @@ static const char not_unicode[] = "it is not UTF-8, or has a wrong escape or hal
 
 /* A member that no column takes. */
 struct stray {
-    const struct column *parent;
+    const struct column *parent, *field;
     struct scan_string name;
     struct bytes value;
     struct stray *next;
@@ -133,9 +133,11 @@ static enum status read_scalar(struct reading *r, const struct column *column, s
 
 /* ---- members without a column ---- */
 
-/* Passes over the value at `json`, and remembers it unless it is null. */
+/* Passes over the value at `json`, and remembers it unless it is null. An empty list or object
+ * gets no column before it shows its type. */
 static enum status add_stray(struct reading *r, const struct column *parent,
-                             const struct scan_string *name, struct json_reader *json)
+                             const struct column *field, const struct scan_string *name,
+                             struct json_reader *json)
 {
     const struct row_reader *reader = r->reader;
     struct bytes value;
@@ -143,16 +145,17 @@ static enum status add_stray(struct reading *r, const struct column *parent,
         return STATUS_INVALID;
     }
     bool is_top = parent->number == 0;
-    bool is_wanted = (is_top && reader->columns->rest != NULL) ||
+    bool is_wanted = (is_top && reader->columns->rest != NULL) || reader->on_stray != NULL ||
                      (reader->unmatched != NULL && (is_top || !reader->keeps_nested));
-    if (!is_wanted || value.data[0] == 'n') {
+    if (!is_wanted || value.data[0] == 'n' ||
+        (field == NULL && reader->columns->evolves && scan_is_empty(value))) {
         return STATUS_OK;
     }
     struct stray *stray = arena_take(r->json.arena, sizeof(*stray));
     if (stray == NULL) {
         return STATUS_NO_MEMORY;
     }
-    *stray = (struct stray){.parent = parent, .name = *name, .value = value};
+    *stray = (struct stray){.parent = parent, .field = field, .name = *name, .value = value};
     *r->last_stray = stray;
     r->last_stray = &stray->next;
     return STATUS_OK;
@@ -169,7 +172,9 @@ static enum status fill_rest(struct reading *r, struct cell *cell)
 {
     size_t size = 0;
     for (const struct stray *s = r->strays; s != NULL; s = s->next) {
-        size += s->parent->number == 0 ? s->name.raw.size + s->value.size + sizeof(",\"\":") : 0;
+        size += s->parent->number == 0 && s->field == NULL
+                    ? s->name.raw.size + s->value.size + sizeof(",\"\":")
+                    : 0;
     }
     if (size == 0) {
         return STATUS_OK;
@@ -180,7 +185,7 @@ static enum status fill_rest(struct reading *r, struct cell *cell)
     }
     for (struct stray **link = &r->strays; *link != NULL;) {
         const struct stray *s = *link;
-        if (s->parent->number != 0) {
+        if (s->parent->number != 0 || s->field != NULL) {
             link = &(*link)->next;
             continue;
         }
@@ -201,57 +206,14 @@ static void count_strays(struct reading *r)
         struct bytes name;
         if (scan_decode(&r->json, &s->name, &name) != STATUS_OK) {
             name = bytes_of(s->name.raw.data, utf8_valid(s->name.raw));
+        } else if (r->reader->on_stray != NULL) {
+            r->reader->on_stray(r->reader->context,
+                                &(struct row_stray){s->parent, s->field, name, s->value});
         }
-        unmatched_add(r->reader->unmatched, s->parent->path, name, 1);
-    }
-}
-
-/* ---- keys of maps ---- */
-
-struct key {
-    struct bytes value;
-    struct cell *cell;
-    size_t position;
-};
-
-static int compare_keys(const void *left, const void *right)
-{
-    const struct key *a = left, *b = right;
-    if (a->value.size != b->value.size) {
-        return a->value.size < b->value.size ? -1 : 1;
-    }
-    int order = memcmp(a->value.data, b->value.data, a->value.size);
-    return order != 0 ? order : a->position < b->position ? -1 : 1;
-}
-
-/* Of equal keys the last one stays, as in JSON: DuckDB rejects a file whose map has a key twice. */
-static enum status drop_repeated_keys(struct reading *r, const struct column *column,
-                                      struct cell *map)
-{
-    enum column_type type = column->children[0].type;
-    bool is_text = type == COLUMN_STRING || type == COLUMN_BINARY;
-    struct key *keys = arena_take(r->json.arena, map->count * sizeof(*keys));
-    if (keys == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    struct cell *key = map->first;
-    for (size_t i = 0; i < map->count; i++, key = key->next->next) {
-        struct bytes number = bytes_of(&key->decimal, sizeof(key->decimal)); /* it was zeroed */
-        keys[i] = (struct key){.value = is_text ? key->text : number, .cell = key, .position = i};
-    }
-    array_sort(keys, map->count, sizeof(*keys), compare_keys);
-    for (size_t i = 1; i < map->count; i++) {
-        keys[i - 1].cell->is_set = !bytes_equal(keys[i - 1].value, keys[i].value);
-    }
-    for (struct cell **link = &map->first; *link != NULL;) {
-        if ((*link)->is_set) {
-            link = &(*link)->next->next;
-        } else {
-            *link = (*link)->next->next;
-            map->count--;
+        if (r->reader->unmatched != NULL) {
+            unmatched_add(r->reader->unmatched, s->parent->path, name, 1);
         }
     }
-    return STATUS_OK;
 }
 
 /* ---- nested values ---- */
@@ -309,7 +271,7 @@ static enum status read_map(struct reading *r, const struct column *column, stru
         pair[0].next = &pair[1];
         link = &pair[1].next;
     }
-    return cell->count > 1 ? drop_repeated_keys(r, column, cell) : STATUS_OK;
+    return cell->count > 1 ? map_drop_repeated_keys(column, cell, r->json.arena) : STATUS_OK;
 }
 
 /* A second member for a field that has a value, such as "id" and "ID". The one that is spelled like
@@ -329,10 +291,10 @@ static enum status read_rival(struct reading *r, const struct column *field,
     }
     if (!bytes_equal(first, second) &&
         (json_peek(&r->json) == 'n' || bytes_equal(first, field->spelling))) {
-        return add_stray(r, field->parent, name, &r->json);
+        return add_stray(r, field->parent, NULL, name, &r->json);
     }
     *cell = (struct cell){.member = name->raw.data - 1};
-    enum status status = add_stray(r, field->parent, &earlier_name, &earlier);
+    enum status status = add_stray(r, field->parent, NULL, &earlier_name, &earlier);
     return status == STATUS_OK ? read_value(r, field, cell) : status;
 }
 
@@ -366,6 +328,49 @@ static bool is_passed_over(const struct reading *r, const struct column *field, 
                          : r->is_deletion && !r->reader->is_key[field - r->reader->columns->column];
 }
 
+/* A database is sent the record's own digits. */
+static bool loses_digits(const struct reading *r, const struct column *column,
+                         const struct cell *cell)
+{
+    bool is_double = column->type == COLUMN_DOUBLE;
+    return (cell->is_quoted &&
+            (is_double || column->type == COLUMN_BIGINT || column->type == COLUMN_DECIMAL) &&
+            column->variant == COLUMN_PLAIN && numeral_is_code(cell->text)) ||
+           (is_double && !r->reader->keeps_nested && numeral_exceeds_double(cell->text));
+}
+
+/* A value that outgrows the field goes to the first of its siblings that takes it. */
+static enum status read_widening(struct reading *r, const struct column *field,
+                                 const struct scan_string *name, struct cell *cells)
+{
+    const struct column *parent = field->parent;
+    const uint8_t *from = r->json.at;
+    struct stray **last_stray = r->last_stray;
+    for (const struct column *column = field; column != NULL; column = column->wider) {
+        struct cell *cell = &cells[column - parent->children];
+        if (cell->is_set) {
+            continue;
+        }
+        cell->member = name->raw.data - 1;
+        enum status status = read_value(r, column, cell);
+        if (status == STATUS_OK && loses_digits(r, column, cell)) {
+            status = mismatch(r, column, cell->text, "it would lose digits");
+        }
+        if (status != STATUS_VALIDATION) {
+            return status;
+        }
+        *cell = (struct cell){.member = name->raw.data - 1};
+        r->json.at = from;
+        r->last_stray = last_stray;
+        *last_stray = NULL;
+    }
+    if (r->reader->on_stray == NULL) {
+        return STATUS_VALIDATION;
+    }
+    cells[field - parent->children].is_set = true; /* it may be a key */
+    return add_stray(r, parent, field, name, &r->json);
+}
+
 /* *next is the index of the field that probably comes now: members mostly come in one order. */
 static enum status read_member(struct reading *r, const struct column *parent, struct cell *cells,
                                size_t *next)
@@ -388,7 +393,8 @@ static enum status read_member(struct reading *r, const struct column *parent, s
         return scan_value(&r->json, NULL) ? STATUS_OK : STATUS_INVALID;
     }
     if (field == NULL) {
-        return r->json.arena->failed ? STATUS_NO_MEMORY : add_stray(r, parent, &name, &r->json);
+        return r->json.arena->failed ? STATUS_NO_MEMORY
+                                     : add_stray(r, parent, NULL, &name, &r->json);
     }
     struct cell *cell = &cells[field - parent->children];
     *next = (size_t)(field - parent->children) + 1;
@@ -396,7 +402,8 @@ static enum status read_member(struct reading *r, const struct column *parent, s
         return read_rival(r, field, &name, cell);
     }
     *cell = (struct cell){.member = name.raw.data - 1};
-    return read_value(r, field, cell);
+    return r->reader->columns->evolves ? read_widening(r, field, &name, cells)
+                                       : read_value(r, field, cell);
 }
 
 /* Behind the opening brace, or bracket: a list fills the fields by position, as in OpenX. */
@@ -544,7 +551,7 @@ enum status row_read(struct row_reader *reader, struct bytes *record, struct row
                              .is_deletion = is_deletion};
         status = read_row(&r, &row);
     }
-    if (status == STATUS_OK && reader->unmatched != NULL) {
+    if (status == STATUS_OK && (reader->unmatched != NULL || reader->on_stray != NULL)) {
         count_strays(&r);
     }
     *out = (struct row){

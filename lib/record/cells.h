@@ -29,6 +29,13 @@ struct cell {
     struct cell *next; /* in such a list */
 };
 
+/* A value that no column takes. */
+struct row_stray {
+    const struct column *parent;
+    const struct column *field; /* the one that cannot take it; NULL: none has its name */
+    struct bytes name, value;   /* decoded; JSON */
+};
+
 /* Set `columns` in a zeroed struct, and what else is wanted. */
 struct row_reader {
     const struct columns *columns;
@@ -37,6 +44,10 @@ struct row_reader {
     /* If records are changes (change.h): for each top-level column, whether it is part of the key,
      * which every row must then have. Else NULL. */
     const bool *is_key;
+    /* May be set if the columns evolve. A value that does not fit then rejects no row, and the cells of a
+     * row with such a value are not fit to be stored. */
+    void (*on_stray)(void *context, const struct row_stray *stray);
+    void *context;
     struct arena arena;
 };
 void row_reader_release(struct row_reader *reader);

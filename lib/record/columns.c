@@ -38,6 +38,7 @@ static const struct {
     {"date", COLUMN_DATE},
     {"timestamp", COLUMN_TIMESTAMP},
     {"timestamptz", COLUMN_TIMESTAMP},
+    {"timestamp_ntz", COLUMN_TIMESTAMP},
     {"decimal", COLUMN_DECIMAL},
     {"numeric", COLUMN_DECIMAL},
     {"array", COLUMN_ARRAY},
@@ -276,7 +277,8 @@ static enum status parse_arguments(struct parser *p, struct column *out)
     if (out->type == COLUMN_DOUBLE) {
         (void)take_keyword(p, "precision");
     }
-    if ((!is_decimal && !is_time && out->type != COLUMN_STRING) || !take(p, '(')) {
+    if ((!is_decimal && !is_time && out->type != COLUMN_STRING) || out->variant == COLUMN_LOCAL ||
+        !take(p, '(')) {
         return STATUS_OK;
     }
     bool good = is_decimal ? take_number(p, 1, COLUMN_DECIMAL_DIGITS_MAX, &out->precision) &&
@@ -377,6 +379,7 @@ static enum status parse_type(struct parser *p, struct column *out, unsigned dep
                          COLUMN_DEPTH_MAX);
     }
     out->type = types[at].type;
+    out->variant = strcmp(types[at].name, "timestamp_ntz") == 0 ? COLUMN_LOCAL : COLUMN_PLAIN;
     if (out->type < COLUMN_ARRAY) {
         return parse_arguments(p, out);
     }
@@ -453,6 +456,10 @@ enum status columns_parse_with(const char *text, const struct column_options *op
     p.options.members = copy_option(p.arena, options->members);
     p.options.time_formats = copy_option(p.arena, options->time_formats);
     enum status status = p.arena->failed ? no_memory(&p) : parse_row(&p, &columns);
+    if (status == STATUS_OK && options->evolves) {
+        columns.evolves = true;
+        columns_link_siblings(&columns);
+    }
     if (status == STATUS_OK && out != NULL) {
         *out = columns;
     } else {
@@ -485,4 +492,24 @@ const char *column_type_text(const struct column *column, char out[COLUMN_TYPE_B
         (void)snprintf(out, COLUMN_TYPE_BYTES, "%s", types[at].name);
     }
     return out;
+}
+
+enum status column_write_name(struct bytes name, char quote, struct buf *out)
+{
+    for (size_t i = 0; i < name.size && quote == '\0'; i++) {
+        bool is_plain = name.data[i] < 0x80 && (isalnum(name.data[i]) != 0 || name.data[i] == '_');
+        quote = is_plain ? '\0' : '`';
+    }
+    if (buf_reserve(out, 2 * name.size + 2) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    out->data[out->size] = (uint8_t)quote;
+    out->size += quote != '\0';
+    for (size_t i = 0; i < name.size; i++) {
+        out->data[out->size] = out->data[out->size + 1] = name.data[i];
+        out->size += name.data[i] == (uint8_t)quote ? 2 : 1;
+    }
+    out->data[out->size] = (uint8_t)quote;
+    out->size += quote != '\0';
+    return STATUS_OK;
 }

@@ -40,7 +40,7 @@ enum column_type {
     COLUMN_TYPES,
 };
 
-/* Types that only the schema of an Iceberg table can have, as variants of those above. */
+/* Variants of the types above. Only an Iceberg table can have those after COLUMN_LOCAL. */
 enum column_variant {
     COLUMN_PLAIN,
     COLUMN_LOCAL, /* a timestamp without a zone */
@@ -66,8 +66,9 @@ struct column {
     size_t child_count;
     uint16_t *table; /* of a struct: child index + 1, by the hash of the name */
     size_t table_size;
-    /* Set only for Iceberg. */
+    const struct column *wider; /* the next sibling for a value that it cannot take, or NULL */
     enum column_variant variant;
+    /* Set only for Iceberg. */
     int32_t field_id;
     bool has_field_id;
     bool is_required; /* row_read() does not check it */
@@ -77,6 +78,9 @@ struct column {
 struct column_options {
     const char *members;      /* lines "COLUMN MEMBER": the field of that name takes that member */
     const char *time_formats; /* lines for times_read_formatted() */
+    /* The columns are inferred, so nobody has chosen to lose a value. One that `price` cannot take, or
+     * would round, goes to a sibling such as `price__double` or `price__string`, if there is one. */
+    bool evolves;
     bool is_case_sensitive;
     bool converts_dots; /* the member a.b fills the field a_b */
     bool is_debezium;   /* bytes may be base64, and times must pass debezium_check_time() */
@@ -90,6 +94,7 @@ struct columns {
     const struct column *
         *all; /* depth first, parents before children; all[0] is the row's struct */
     size_t total;
+    bool evolves;
     const struct column *rest; /* COLUMN_REST; NULL: there is none */
     bool is_case_sensitive, converts_dots, is_debezium, encodes_bytes;
     struct arena arena;
@@ -112,3 +117,13 @@ const struct column *column_find(const struct column *parent, struct bytes name)
 
 /* "decimal(10,2)"; of a nested type only "array", "map" or "struct". Returns `out`. */
 const char *column_type_text(const struct column *column, char out[COLUMN_TYPE_BYTES]);
+
+/* Appends a name as columns_parse() reads it. With `quote` 0 it is quoted only if it must be. NO_MEMORY. */
+NODISCARD enum status column_write_name(struct bytes name, char quote, struct buf *out);
+
+/* siblings.c */
+
+/* "__double"; NULL: no sibling has this type. */
+const char *column_sibling_suffix(enum column_type type);
+/* Sets `wider` in all columns. */
+void columns_link_siblings(struct columns *columns);

@@ -320,6 +320,18 @@ static bool is_placeholder(struct bytes value)
            (begins_object(value) && value_at(value, PLACEHOLDER).size > 0);
 }
 
+/* Events mostly repeat the last one. */
+static bool collect_schema(struct buf *schemas, struct bytes fields)
+{
+    enum { SCHEMAS_BYTES_MAX = 4 * 1024 * 1024 };
+    bool is_known =
+        schemas->size >= fields.size &&
+        (memcmp(schemas->data + schemas->size - fields.size, fields.data, fields.size) == 0 ||
+         memmem(schemas->data, schemas->size, fields.data, fields.size) != NULL);
+    return is_known || schemas->size > SCHEMAS_BYTES_MAX ||
+           buf_append(schemas, fields.data, fields.size) == STATUS_OK;
+}
+
 static enum status write_change(const struct envelope *event, struct debezium_options options,
                                 struct json *out, struct error *error)
 {
@@ -335,6 +347,8 @@ static enum status write_change(const struct envelope *event, struct debezium_op
     }
     fields = value_at(schema_of_field(fields, &cursor, bytes_of_string(side)), "fields");
     cursor = scan_of(fields, NULL);
+    out->failed |= options.schemas != NULL && fields.size > 0 && fields.data[0] == '[' &&
+                   !collect_schema(options.schemas, fields);
     json_object_begin(out, NULL);
     for (size_t count = 0; next_pair(&row, &raw, &value); count++) {
         if (count == COLUMNS_MAX || scan_decode(&row, &raw, &name) != STATUS_OK) {

@@ -12,6 +12,8 @@ struct debezium_options {
     /* Other columns are left out, and cause no error. NULL: all are wanted. */
     bool (*wants_column)(const void *context, struct bytes name);
     const void *context;
+    /* Collects the different schemas of the rows, for debezium_take_columns(). May be NULL. */
+    struct buf *schemas;
 };
 
 /* Appends the change: the event's `after`, or for a deletion its `before` with CHANGE_DELETED. If the
@@ -35,3 +37,11 @@ const char *debezium_check_time(struct bytes number);
 bool debezium_is_event(struct bytes record);
 /* Such an event's `after`, or for a deletion its `before`, as it is in the record; otherwise empty. */
 struct bytes debezium_row(struct bytes record);
+
+/* debezium_types.c */
+
+/* Cuts the first schema off, and appends its columns as columns_parse() reads them, with the types that
+ * take the values of debezium_read(). Structs and maps are left to their values. NO_MEMORY. */
+NODISCARD enum status debezium_take_columns(struct bytes *schemas, struct buf *out);
+/* The SQL type of a column that those call a string, such as "uuid". NULL: it is text, or unknown. */
+const char *debezium_sql_type(struct bytes schemas, struct bytes column);

@@ -74,10 +74,10 @@ void infer_leave_out(struct infer *infer, const char *name)
 
 /* ---- values ---- */
 
-static void see_number(struct inferred *shape, struct bytes text)
+void inferred_add_number(struct inferred *shape, struct bytes text)
 {
     struct numeral n;
-    if (!numeral_read(text, &n) || n.exponent != 0) {
+    if (!numeral_read(text, &n) || numeral_has_exponent(text)) {
         shape->seen |= SEEN_FLOATING;
         return;
     }
@@ -123,14 +123,11 @@ static void see_string(struct inferred *shape, struct bytes text)
     shape->seen |= is_date ? SEEN_DATE : SEEN_TIMESTAMP;
 }
 
-/* 007 is a code, whose zeros must stay, and +49301234 a telephone number. */
 void inferred_add_field(struct inferred *values, struct bytes text)
 {
     struct bytes number = scalar_trimmed(text);
-    bool is_code = text.size > 1 && text.data[0] == '0' && isdigit(text.data[1]) != 0;
-    is_code |= text.size > 7 && text.data[0] == '+' && !memchr(text.data, '.', text.size);
-    if (!is_code && numeral_read(number, &(struct numeral){0})) {
-        see_number(values, number);
+    if (!numeral_is_code(text) && numeral_read(number, &(struct numeral){0})) {
+        inferred_add_number(values, number);
     } else if (text.size > 0) {
         see_string(values, text);
     }
@@ -162,7 +159,8 @@ static bool can_name_column(struct bytes name)
 }
 
 /* NULL: the member cannot be a field. */
-static struct inferred *field_of(struct infer *infer, struct inferred *parent, struct bytes name)
+static struct inferred *field_of(struct infer *infer, struct inferred *parent, unsigned depth,
+                                 struct bytes name)
 {
     struct inferred **link = &parent->fields;
     while (*link != NULL &&
@@ -170,7 +168,7 @@ static struct inferred *field_of(struct infer *infer, struct inferred *parent, s
         link = &(*link)->next;
     }
     if (*link == NULL && can_name_column(name) &&
-        (parent == &infer->root || infer->is_for_paths || parent->field_count < FIELDS_MAX)) {
+        (depth == 0 || infer->is_for_paths || parent->field_count < FIELDS_MAX)) {
         *link = new_shape(infer);
         if (*link != NULL) {
             (*link)->name = arena_copy(infer->arena, name);
@@ -192,8 +190,9 @@ static void see_members(struct infer *infer, struct inferred *shape, struct json
     struct scan_string raw;
     while (scan_name(json, &raw)) {
         struct bytes name;
-        struct inferred *field =
-            scan_decode(json, &raw, &name) == STATUS_OK ? field_of(infer, shape, name) : NULL;
+        struct inferred *field = scan_decode(json, &raw, &name) == STATUS_OK
+                                     ? field_of(infer, shape, depth, name)
+                                     : NULL;
         shape->is_map |= field == NULL;
         infer->counts.left_out += field == NULL && shape == &infer->root;
         see_value(infer, field, json, depth + 1);
@@ -231,7 +230,7 @@ static void see_value(struct infer *infer, struct inferred *shape, struct json_r
         } else if (first == '{' || first == '[') {
             shape->seen |= SEEN_STRING;
         } else {
-            see_number(shape, text);
+            inferred_add_number(shape, text);
         }
     }
 }
@@ -259,11 +258,26 @@ enum status infer_add(struct infer *infer, struct bytes record)
     return arena.failed || infer->arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
+void infer_add_member(struct infer *infer, struct inferred *parent, unsigned depth,
+                      struct bytes name, struct bytes value)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct json_reader json = scan_of(value, &arena);
+    see_value(infer, depth < COLUMN_DEPTH_MAX ? field_of(infer, parent, depth, name) : NULL, &json,
+              depth + 1);
+    infer->arena->failed |= arena.failed;
+}
+
+bool infer_has_failed(const struct infer *infer)
+{
+    return infer->arena->failed;
+}
+
 /* ---- the text ---- */
 
 struct writer {
     struct buf *out;
-    bool failed;
+    bool prefers_double, failed;
 };
 
 static void put(struct writer *w, const char *text)
@@ -273,23 +287,15 @@ static void put(struct writer *w, const char *text)
 
 static void put_name(struct writer *w, struct bytes name)
 {
-    bool is_plain = true;
-    for (size_t i = 0; i < name.size; i++) {
-        is_plain =
-            is_plain && name.data[i] < 0x80 && (isalnum(name.data[i]) != 0 || name.data[i] == '_');
-    }
-    put(w, is_plain ? "" : "`");
-    for (size_t i = 0; i < name.size; i++) {
-        const char one[] = {(char)name.data[i], '\0'};
-        put(w, name.data[i] == '`' ? "``" : one);
-    }
-    put(w, is_plain ? "" : "`");
+    w->failed = w->failed || column_write_name(name, '\0', w->out) != STATUS_OK;
 }
 
 static void put_number_type(struct writer *w, const struct inferred *shape)
 {
     char text[COLUMN_TYPE_BYTES];
-    if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint) {
+    if (w->prefers_double && shape->seen == SEEN_INTEGER && !shape->is_beyond_double) {
+        put(w, "double");
+    } else if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint) {
         put(w, "bigint");
     } else if (!shape->is_beyond_double) {
         put(w, "double");
@@ -329,6 +335,13 @@ static void put_type(struct writer *w, const struct inferred *shape)
                : seen == SEEN_TIMESTAMP ? "timestamp"
                                         : "string");
     }
+}
+
+enum status inferred_write_type(const struct inferred *values, bool prefers_double, struct buf *out)
+{
+    struct writer w = {.out = out, .prefers_double = prefers_double};
+    put_type(&w, values);
+    return w.failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
 enum status infer_write(const struct infer *infer, struct buf *out)

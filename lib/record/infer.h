@@ -50,6 +50,11 @@ struct infer *infer_paths(struct arena *arena);
 
 /* A record with any number of objects. NO_MEMORY. */
 NODISCARD enum status infer_add(struct infer *infer, struct bytes record);
+/* One member of an object that is nested `depth` deep, to a `parent` of the caller's. `value` is JSON.
+ * infer_has_failed() then says whether memory has run out. */
+void infer_add_member(struct infer *infer, struct inferred *parent, unsigned depth,
+                      struct bytes name, struct bytes value);
+bool infer_has_failed(const struct infer *infer);
 /* Forgets the top-level member of this name, in any case. */
 void infer_leave_out(struct infer *infer, const char *name);
 struct infer_counts infer_counts(const struct infer *infer);
@@ -57,9 +62,13 @@ const struct inferred *infer_root(const struct infer *infer);
 
 /* A field of CSV. */
 void inferred_add_field(struct inferred *values, struct bytes text);
+void inferred_add_number(struct inferred *shape, struct bytes text);
 /* What takes them all: SEEN_NUMBER, or one other kind. For values of several kinds, and those that were always null or empty, it is SEEN_STRING. */
 enum seen inferred_kind(const struct inferred *values);
 
 /* Appends the columns, in the order in which their members were met; nothing if there were none.
  * NO_MEMORY. */
 NODISCARD enum status infer_write(const struct infer *infer, struct buf *out);
+/* Appends one type. With `prefers_double`, that is also the type of small integers. NO_MEMORY. */
+NODISCARD enum status inferred_write_type(const struct inferred *values, bool prefers_double,
+                                          struct buf *out);

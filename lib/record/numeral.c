@@ -1,5 +1,7 @@
 #include "lib/record/numeral.h"
 
+#include <string.h>
+
 #include "base/check.h"
 
 enum { DIGITS_MAX = 38, EXPONENT_MAX = 1000000000 };
@@ -153,4 +155,37 @@ const char *numeral_write(int128 value, unsigned scale, char out[NUMERAL_TEXT_BY
     }
     memcpy(out, text + at, sizeof(text) - at);
     return out;
+}
+
+bool numeral_has_exponent(struct bytes text)
+{
+    return memchr(text.data, 'e', text.size) != NULL || memchr(text.data, 'E', text.size) != NULL;
+}
+
+bool numeral_exceeds_double(struct bytes text)
+{
+    enum { EXACT_DIGITS = 15, PRINTED_DIGITS = 17 };
+    struct numeral n;
+    int128 value = 0;
+    if (text.size <= EXACT_DIGITS || numeral_has_exponent(text) || !numeral_read(text, &n)) {
+        return false;
+    }
+    size_t digits = 0, zeros = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] > '0' && text.data[i] <= '9') {
+            digits += zeros + 1;
+            zeros = 0;
+        }
+        zeros += text.data[i] == '0' && digits > 0;
+    }
+    if (digits > PRINTED_DIGITS || digits <= EXACT_DIGITS || n.fraction.size > 0) {
+        return digits > PRINTED_DIGITS;
+    }
+    return numeral_scale(&n, 0, &value, &(bool){false}) && (int128)(double)value != value;
+}
+
+bool numeral_is_code(struct bytes text)
+{
+    return (text.size > 1 && text.data[0] == '0' && text.data[1] >= '0' && text.data[1] <= '9') ||
+           (text.size > 7 && text.data[0] == '+' && memchr(text.data, '.', text.size) == NULL);
 }

@@ -23,6 +23,13 @@ struct numeral {
 /* A JSON number, or one of the forms +1, 007, .5 and 5. False: the text is something else. */
 bool numeral_read(struct bytes text, struct numeral *out);
 
+/* Such a number was printed from a binary one, also NumPy's 1.000000000000000056e-01. */
+bool numeral_has_exponent(struct bytes text);
+/* 007 is a code, whose zeros must stay, and +49301234 a telephone number. */
+bool numeral_is_code(struct bytes text);
+/* Whether it is a number with digits that a double would lose. */
+bool numeral_exceeds_double(struct bytes text);
+
 /* The number times 10^scale, cut towards zero; *out_is_exact: only zeros were cut off. False: the
  * result would have more than 38 digits. */
 bool numeral_scale(const struct numeral *numeral, int scale, int128 *out, bool *out_is_exact);

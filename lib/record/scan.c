@@ -179,3 +179,10 @@ size_t scan_broken_size(struct bytes text)
     }
     return text.size;
 }
+
+bool scan_is_empty(struct bytes value)
+{
+    struct json_reader json = scan_of(value, NULL);
+    return json_take(&json, '[') ? json_take(&json, ']')
+                                 : json_take(&json, '{') && json_take(&json, '}');
+}

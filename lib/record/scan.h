@@ -36,6 +36,9 @@ NODISCARD enum status scan_decode(struct json_reader *json, const struct scan_st
 /* scan_string() and scan_decode() in one. */
 NODISCARD enum status scan_text(struct json_reader *json, struct bytes *out);
 
+/* Whether the value is a list or an object with nothing in it. */
+bool scan_is_empty(struct bytes value);
+
 /* The text without the blanks and byte order marks at its beginning. */
 struct bytes scan_trimmed(struct bytes text);
 

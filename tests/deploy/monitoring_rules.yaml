@@ -311,6 +311,7 @@ tests:
       - {series: 'weir_flow_unhealthy{flow="app/b",kind="app",reason="unattended"}', values: '1x10'}
       - {series: 'weir_flow_unhealthy{flow="queue/c",kind="queue",reason="dropping"}', values: '1 stale'}
       - {series: 'weir_flow_unhealthy{flow="delivery/d",kind="delivery",reason="rejecting"}', values: '1x10'}
+      - {series: 'weir_flow_unhealthy{flow="delivery/e",kind="delivery",reason="wrong_table"}', values: '1x10'}
     alert_rule_test:
       - {eval_time: 1m, alertname: WeirFlowStopped, exp_alerts: []}
       - {eval_time: 20m, alertname: WeirFlowLosesData, exp_alerts: []}
@@ -329,6 +330,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, flow: queue/c, reason: dropping}
             exp_annotations: {summary: queue/c is dropping data, description: Run weirctl health.}
+      - eval_time: 6m
+        alertname: WeirTableIsWrong
+        exp_alerts:
+          - exp_labels: {severity: warning, flow: delivery/e}
+            exp_annotations: {summary: The table of delivery/e lacks values or changes, description: Run weirctl health.}
       - eval_time: 6m
         alertname: WeirFlowRejects
         exp_alerts:

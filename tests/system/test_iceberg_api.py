@@ -138,6 +138,15 @@ def test_changes_by_key_outlast_an_outage_of_the_function(admin, lakehouse, subs
     assert (lakehouse.rows("db.outage"), errors(lakehouse, "outage"), failures) == ([row], {}, [])
 
 
+@pytest.mark.parametrize("evolves", [False, True])
+def test_firehose_adds_columns_only_when_asked(admin, lakehouse, evolves):
+    name = f"evolves{evolves:d}"
+    lakehouse.create(f"db.{name}", {"id": "long"})
+    create(admin.firehose, name, destination(name) | {"SchemaEvolutionConfiguration": {"Enabled": evolves}})
+    put(admin.firehose, name, {"id": 1, "name": "a"})
+    expect_rows(lakehouse, f"db.{name}", [{"id": 1, "name": "a"} if evolves else {"id": 1}])
+
+
 def test_a_deletion_without_keys_is_an_error(admin, lakehouse):
     lakehouse.create("db.keyless", COLUMNS)
     create(admin.firehose, "keyless", destination("keyless") | processing("{operation: .op}"))
@@ -168,7 +177,6 @@ def test_records_for_a_missing_table_are_backed_up_and_redriven(admin, lakehouse
     ("without commas", tables("t", UniqueKeys=["a,b"])),
     ("different column names", tables("t", UniqueKeys=["a", "a"])),
     ("exclude each other", tables("t", UniqueKeys=["a"]) | {"AppendOnly": True}),
-    ("SchemaEvolutionConfiguration", {"SchemaEvolutionConfiguration": {"Enabled": True}}),
     ("WarehouseLocation", {"CatalogConfiguration": {"WarehouseLocation": "s3://lake"}}),
     ("CatalogARN", {"CatalogConfiguration": {"CatalogARN": "arn:aws:s3:::catalog"}}),
     ("target create other --iceberg", {"CatalogConfiguration": {"CatalogARN": GLUE + "/s3tablescatalog/other"}}),

@@ -14,7 +14,6 @@
 #include "base/quantity.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/match.h"
-#include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/usable.h"
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
@@ -351,6 +350,21 @@ static bool keys_determine_partitions(const struct spec *spec)
     return true;
 }
 
+/* Only an update of the columns alters a table that exists, and only the one that it names. */
+static void choose_evolution(const struct program *program, bool is_new, enum target_type type,
+                             struct spec *spec)
+{
+    const char *columns = program->delivery.columns;
+    bool is_table = type == TARGET_ICEBERG || type == TARGET_POSTGRES;
+    spec->infers_columns =
+        (columns != NULL ? strcmp(columns, "auto") == 0 : spec->infers_columns) &&
+        (is_table || target_has_objects(type));
+    spec->alters_table =
+        is_table && (columns != NULL ? !is_new && columns[0] != '\0'
+                                     : spec->alters_table && program->delivery.table == NULL &&
+                                           program->delivery.target == NULL);
+}
+
 static int check_names(struct program *program, bool is_new, struct spec *spec)
 {
     static struct target target, function;
@@ -368,6 +382,7 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
         spec->format = FORMAT_SNAPPY;
     }
     struct error why;
+    choose_evolution(program, is_new, target.type, spec);
     if (code == EXIT_CODE_OK && spec_check_target(spec, target.type, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
@@ -405,8 +420,8 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     return EXIT_CODE_OK;
 }
 
-static int define(struct program *program, const char *name, struct spec *spec,
-                  enum weir_define what, uint32_t version)
+int delivery_define(struct program *program, const char *name, struct spec *spec,
+                    enum weir_define what, uint32_t version)
 {
     struct error why = {0};
     int code = delivery_take_invoke(program, what == WEIR_DEFINE_CREATE, spec);
@@ -430,6 +445,10 @@ static int define(struct program *program, const char *name, struct spec *spec,
                       "weirctl: YYYY in a prefix is the year of the week, which differs from "
                       "that of the day around New Year; yyyy is the calendar year\n");
     }
+    if (what == WEIR_DEFINE_CREATE && spec->table[0] != '\0' && spec->input == INPUT_RAW &&
+        spec->function[0] == '\0' && !spec->infers_columns && !spec->invokes) {
+        delivery_hint_at_input_format(program, spec);
+    }
     struct json body = {.compact = true};
     spec_write(spec, &body);
     const struct weir_define_options options = {
@@ -447,56 +466,7 @@ int run_delivery_create(struct program *program, const char *const *words)
 {
     struct spec spec;
     spec_init(&spec);
-    return define(program, words[0], &spec, WEIR_DEFINE_CREATE, 0);
-}
-
-static bool is_waiting(const struct weir_definitions *list)
-{
-    bool waits = false;
-    for (size_t i = 0; i < list->report_count; i++) {
-        struct report report;
-        waits = waits || (report_parse(bytes_of(list->reports[i].body, list->reports[i].body_size),
-                                       &report) == STATUS_OK &&
-                          report.trouble[0] != '\0');
-    }
-    return waits;
-}
-
-int run_delivery_update(struct program *program, const char *const *words)
-{
-    struct weir_definitions *list = NULL;
-    struct weir_error error;
-    struct error why = {0};
-    struct spec spec;
-    const struct weir_define_options get = {.what = WEIR_DEFINE_GET,
-                                            .definition = {.kind = SPEC_KIND, .name = words[0]},
-                                            .want_reports = true};
-    if (weir_define(program->client, &get, program->timeout_ms, &list, &error) != WEIR_OK) {
-        return program_error(program, &error);
-    }
-    const struct weir_definition *row = &list->definitions[0];
-    bool waits = is_waiting(list);
-    uint32_t version = row->version;
-    enum status status = spec_parse(bytes_of(row->body, row->body_size), &spec, &why);
-    weir_definitions_free(list);
-    if (status == STATUS_OK && (spec.has_api || spec.has_mapping)) {
-        return program_fail(program, WEIR_INVALID,
-                            "%s was created by the %s API: change it with %s", words[0],
-                            spec.has_api ? "Firehose" : "Lambda",
-                            spec.has_api ? "UpdateDestination" : "UpdateEventSourceMapping");
-    }
-    int code = status == STATUS_OK
-                   ? define(program, words[0], &spec, WEIR_DEFINE_UPDATE, version)
-                   : program_fail(program, (enum weir_status)status, "%s", why.text);
-    if (code == EXIT_CODE_OK && waits) {
-        (void)fprintf(
-            stderr,
-            "weirctl: the records that wait follow the new version, unless the old target "
-            "may have some of them. Then `weirctl delivery list` says so, and they wait "
-            "for it or for `weirctl delivery release %s`.\n",
-            words[0]);
-    }
-    return code;
+    return delivery_define(program, words[0], &spec, WEIR_DEFINE_CREATE, 0);
 }
 
 static int switch_delivery(struct program *program, const char *name, bool paused)

@@ -12,7 +12,7 @@
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
 #include "lib/record/debezium.h"
-#include "lib/record/infer.h"
+#include "lib/record/evolve.h"
 #include "lib/record/moment.h"
 #include "lib/record/scan.h"
 
@@ -174,6 +174,7 @@ struct sample {
     uint64_t wanted, records;
     uint64_t bytes, bytes_max; /* of rows; the last record may exceed it; 0: no limit */
     struct infer *infer;
+    struct buf schemas; /* of Debezium's events */
     struct infer_counts counts;
     bool failed; /* out of memory */
     bool has_gzip, has_arrays, has_debezium;
@@ -207,8 +208,10 @@ static void sample_record(struct sample *sample, struct bytes record)
          is_array = json_take(&json, '[') && json_take(&json, '{');
     enum input_format format =
         sample->format == INPUT_RAW && (is_gzip || is_array) ? INPUT_JSON : sample->format;
-    const struct input_options input = {
-        .format = format, .delimiter = sample->delimiter, .finds_types = true};
+    const struct input_options input = {.format = format,
+                                        .delimiter = sample->delimiter,
+                                        .finds_types = true,
+                                        .debezium.schemas = &sample->schemas};
     sample->failed |= record_objects(record, input, &sink) != STATUS_OK;
     sample->has_gzip |= is_gzip;
     sample->has_arrays |= is_array;
@@ -277,6 +280,28 @@ static enum weir_status sample_stream(const struct program *program, struct samp
     return status;
 }
 
+static void hint_at_debezium(const struct sample *sample)
+{
+    if (sample->has_debezium) {
+        (void)fputs(
+            "weirctl: these are Debezium's events: --input-format debezium-json gives their rows\n",
+            stderr);
+    }
+}
+
+void delivery_hint_at_input_format(const struct program *program, const struct spec *spec)
+{
+    struct sample sample = {.stream = spec->source,
+                            .from = {.confirm_tip = true, .deaggregate = true, .uncounted = true},
+                            .wanted = 1,
+                            .infer = infer_new()};
+    if (sample.infer != NULL &&
+        sample_stream(program, &sample, &(struct weir_error){0}) == WEIR_OK) {
+        hint_at_debezium(&sample);
+    }
+    infer_free(sample.infer);
+}
+
 /* Appends the columns to `text`, and prints warnings. */
 static enum status infer_from_stream(const struct program *program, struct sample *sample,
                                      struct buf *text, struct error *error)
@@ -293,14 +318,16 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     struct infer_counts counts = infer_counts(sample->infer);
     counts.rejected += sample->unreadable;
     sample->counts = counts;
-    if (sample->has_keys) {
-        infer_leave_out(sample->infer, CHANGE_DELETED);
-    } else if (sample->format == INPUT_DEBEZIUM && counts.objects > 0) {
-        sample->failed |=
-            infer_add(sample->infer, bytes_of_string("{\"" CHANGE_DELETED "\":true}")) != STATUS_OK;
-    }
-    sample->failed |= infer_write(sample->infer, text) != STATUS_OK;
+    AUTO(evolution_release) struct evolution e = {.columns = &(struct columns){0}};
+    const struct evolve_sample taken = {.values = sample->infer,
+                                        .schemas = buf_bytes(&sample->schemas),
+                                        .has_keys = sample->has_keys,
+                                        .has_deletions = sample->format == INPUT_DEBEZIUM};
+    sample->failed |=
+        evolution_take_sample(&e, &taken) != STATUS_OK ||
+        (e.changes > 0 && buf_append(text, e.text.data, e.text.size - 1) != STATUS_OK);
     infer_free(sample->infer);
+    buf_release(&sample->schemas);
     if (status != WEIR_OK) {
         return error_set(error, (enum status)status, "%s", why.text);
     }
@@ -314,11 +341,7 @@ static enum status infer_from_stream(const struct program *program, struct sampl
                 ? "there are no records to infer columns from"
                 : "none of the records that were read is a JSON object with fields: check --input-format, or put the file with weir put --rows");
     }
-    if (sample->has_debezium) {
-        (void)fputs(
-            "weirctl: these are Debezium's events: --input-format debezium-json gives their rows\n",
-            stderr);
-    }
+    hint_at_debezium(sample);
     if (counts.rejected > 0) {
         (void)fprintf(stderr, "weirctl: records that are not JSON objects were left out: %llu\n",
                       (unsigned long long)counts.rejected);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/split.h"
 #include "lib/delivery/spec/report.h"
+#include "lib/record/evolve.h"
 
 /* ---- test ---- */
 
@@ -87,6 +88,45 @@ int run_delivery_test(struct program *program, const char *const *words)
         (enum status)weir_define(program->client, &end, program->timeout_ms, NULL, &error),
         "the next test removes it");
     return code;
+}
+
+bool delivery_try_columns(struct program *program, const char *name, struct error *why)
+{
+    struct weir_define_options trial = {.definition = {.kind = SPEC_TEST_KIND, .name = name}};
+    const struct weir_define_options end = {.what = WEIR_DEFINE_DELETE,
+                                            .definition = trial.definition};
+    status_ignore((enum status)weir_define(program->client, &end, program->timeout_ms, NULL, NULL),
+                  "there may be one of a test that died");
+    (void)error_set(why, STATUS_UNAVAILABLE,
+                    "no worker has tried the columns; run weirctl delivery test %s", name);
+    trial.what = WEIR_DEFINE_CREATE;
+    bool waits = weir_define(program->client, &trial, program->timeout_ms, NULL, NULL) == WEIR_OK;
+    trial.what = WEIR_DEFINE_GET;
+    trial.want_reports = true;
+    for (uint32_t past = 0; waits && past < HEARD_MS; past += POLL_MS) {
+        struct weir_definitions *list = NULL;
+        clock_sleep_ms(POLL_MS);
+        waits = weir_define(program->client, &trial, program->timeout_ms, &list, NULL) == WEIR_OK;
+        if (waits && list->report_count > 0) {
+            (void)error_set(why, STATUS_INVALID, "%.*s", (int)list->reports[0].body_size,
+                            (const char *)list->reports[0].body);
+            waits = false;
+        }
+        weir_definitions_free(list);
+    }
+    status_ignore((enum status)weir_define(program->client, &end, program->timeout_ms, NULL, NULL),
+                  "the next test removes it");
+    if (strstr(why->text, EVOLVE_CONFLICT) != NULL) {
+        return false;
+    }
+    if (strcmp(why->text, "ok") != 0) {
+        (void)fprintf(stderr, "weirctl: %s\n", why->text);
+    } else if (!program->quiet) {
+        (void)fputs(
+            "weirctl: the columns apply from the next records on; the table keeps its other columns\n",
+            stderr);
+    }
+    return true;
 }
 
 /* ---- release ---- */

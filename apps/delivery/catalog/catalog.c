@@ -46,11 +46,14 @@ void catalog_copy_members(const struct node *object, const char *const *except, 
     }
 }
 
-void catalog_write_new_properties(struct json *json)
+void catalog_write_new_properties(const struct iceberg_creation *creation, struct json *json)
 {
     char kept[16];
     (void)snprintf(kept, sizeof(kept), "%d", CATALOG_VERSIONS_KEPT);
     json_string(json, CATALOG_EXPIRE_PROPERTY, "true");
+    if (creation->evolves) {
+        json_string(json, CATALOG_EVOLVE_PROPERTY, "true");
+    }
     json_string(json, "write.metadata.delete-after-commit.enabled", "true");
     json_string(json, "write.metadata.previous-versions-max", kept);
 }

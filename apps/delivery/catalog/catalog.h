@@ -8,6 +8,8 @@
 
 /* A table property. If it is "true", as in the tables that Weir creates, Weir expires snapshots. */
 #define CATALOG_EXPIRE_PROPERTY "weir.expire-snapshots"
+/* Ditto, in those that it creates from inferred columns: Weir adds and widens columns. */
+#define CATALOG_EVOLVE_PROPERTY "weir.evolve-schema"
 
 enum { CATALOG_VERSIONS_KEPT = 20 }; /* earlier metadata files of a table that Weir creates */
 
@@ -41,6 +43,8 @@ struct table_change {
     const int64_t *expired; /* IDs of snapshots */
     size_t expired_count;
     bool adds_unpartitioned_spec;
+    const struct iceberg_schema
+        *schema; /* becomes the current one, if that of `base` still is; or NULL */
 };
 
 /* Replaces *table, which may then lack the snapshots that no branch or tag names. NOT_FOUND: there is

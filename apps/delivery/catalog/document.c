@@ -24,7 +24,7 @@ void document_write_first(const struct iceberg_creation *creation, const char *u
     json_number(json, "default-sort-order-id", 0);
     json_raw(json, "sort-orders", bytes_of_string("[{\"order-id\":0,\"fields\":[]}]"));
     json_object_begin(json, "properties");
-    catalog_write_new_properties(json);
+    catalog_write_new_properties(creation, json);
     json_object_end(json);
     json_signed(json, "current-snapshot-id", ICEBERG_NONE);
     json_raw(json, "snapshots", bytes_of_string("[]"));
@@ -81,6 +81,21 @@ static void write_properties(const struct iceberg_metadata *base, const struct t
     json_object_end(json);
 }
 
+static void write_schemas(const struct iceberg_metadata *base, const struct table_change *change,
+                          struct json *json)
+{
+    const struct iceberg_schema *added = change->schema;
+    json_signed(json, "last-column-id",
+                added != NULL ? added->last_column_id
+                              : iceberg_integer(base->root, "last-column-id", 0));
+    json_signed(json, "current-schema-id", added != NULL ? added->id : base->schema_id);
+    continue_array(base, "schemas", 0, change, json);
+    if (added != NULL) {
+        json_raw(json, NULL, buf_bytes(&added->json.out));
+    }
+    json_array_end(json);
+}
+
 static void write_snapshots(const struct iceberg_metadata *base, const struct table_change *change,
                             struct json *json)
 {
@@ -132,6 +147,9 @@ void document_write_next(const struct iceberg_metadata *base, const char *base_u
                          const struct table_change *change, int64_t now_ms, struct json *json)
 {
     static const char *const replaced[] = {"last-updated-ms",
+                                           "schemas",
+                                           "current-schema-id",
+                                           "last-column-id",
                                            "properties",
                                            "last-sequence-number",
                                            "current-snapshot-id",
@@ -147,6 +165,7 @@ void document_write_next(const struct iceberg_metadata *base, const char *base_u
     catalog_copy_members(base->root, replaced, json);
     json_signed(json, "last-updated-ms",
                 now_ms > base->last_updated_ms ? now_ms : base->last_updated_ms + 1);
+    write_schemas(base, change, json);
     write_properties(base, change, json);
     write_snapshots(base, change, json);
     write_snapshot_log(base, change, json);

@@ -23,7 +23,7 @@ NODISCARD enum status directory_commit(const struct catalog *catalog,
                                        struct iceberg_metadata *out, struct error *error);
 
 /* These write members into an open object. */
-void catalog_write_new_properties(struct json *json);
+void catalog_write_new_properties(const struct iceberg_creation *creation, struct json *json);
 void catalog_write_snapshot(const struct iceberg_metadata *base, const struct table_change *change,
                             struct json *json);
 void catalog_write_main_branch(const struct iceberg_metadata *base, int64_t snapshot_id,

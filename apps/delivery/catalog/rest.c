@@ -85,7 +85,7 @@ enum status rest_create(const struct catalog *catalog, const struct iceberg_crea
     json_bool(&body, "stage-create", false);
     json_object_begin(&body, "properties");
     json_string(&body, "format-version", "2");
-    catalog_write_new_properties(&body);
+    catalog_write_new_properties(creation, &body);
     json_object_end(&body);
     json_object_end(&body);
     enum status status = post_unless_exists(catalog, path.text, &body, error);
@@ -122,6 +122,29 @@ static void begin_update(struct json *json, const char *action)
     json_string(json, "action", action);
 }
 
+static void write_schema_requirements(const struct iceberg_metadata *base, struct json *json)
+{
+    json_object_begin(json, NULL);
+    json_string(json, "type", "assert-current-schema-id");
+    json_signed(json, "current-schema-id", base->schema_id);
+    json_object_end(json);
+    json_object_begin(json, NULL);
+    json_string(json, "type", "assert-last-assigned-field-id");
+    json_signed(json, "last-assigned-field-id", iceberg_integer(base->root, "last-column-id", 0));
+    json_object_end(json);
+}
+
+static void write_schema_updates(const struct iceberg_schema *schema, struct json *json)
+{
+    begin_update(json, "add-schema");
+    json_raw(json, "schema", buf_bytes(&schema->json.out));
+    json_signed(json, "last-column-id", schema->last_column_id);
+    json_object_end(json);
+    begin_update(json, "set-current-schema");
+    json_signed(json, "schema-id", -1); /* the one that was added last */
+    json_object_end(json);
+}
+
 static void write_property_updates(const struct table_change *change, struct json *json)
 {
     bool has_removals = false;
@@ -153,6 +176,9 @@ static void write_property_updates(const struct table_change *change, struct jso
 static void write_updates(const struct iceberg_metadata *base, const struct table_change *change,
                           struct json *json)
 {
+    if (change->schema != NULL) {
+        write_schema_updates(change->schema, json);
+    }
     if (change->adds_unpartitioned_spec) {
         begin_update(json, "add-spec");
         json_object_begin(json, "spec");
@@ -193,6 +219,9 @@ enum status rest_commit(const struct catalog *catalog, const struct iceberg_meta
     json_object_begin(&body, NULL);
     json_array_begin(&body, "requirements");
     write_requirements(base, &body);
+    if (change->schema != NULL) {
+        write_schema_requirements(base, &body);
+    }
     json_array_end(&body);
     json_array_begin(&body, "updates");
     write_updates(base, change, &body);

@@ -14,30 +14,34 @@ enum {
     PARTITION_NAME_BYTES = COLUMN_DEPTH_MAX * COLUMN_NAME_BYTES + 32
 };
 
-/* ---- the schema: a column's number is its field ID ---- */
+/* ---- the schema: a new column's field ID is its number plus a shift ---- */
 
 /* NOLINTBEGIN(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
 
-static void write_type(struct json *json, const char *key, const struct column *column);
+static void write_type(struct json *json, const char *key, const struct column *column,
+                       int64_t shift);
 
-static void write_field(struct json *json, const struct column *column, bool is_required)
+static void write_field(struct json *json, const struct column *column, bool is_required,
+                        int64_t shift)
 {
     json_object_begin(json, NULL);
-    json_number(json, "id", column->number);
+    json_signed(json, "id", column->number + shift);
     json_string(json, "name", column->name);
     json_bool(json, "required", is_required);
-    write_type(json, "type", column);
+    write_type(json, "type", column, shift);
     json_object_end(json);
 }
 
-static void write_type(struct json *json, const char *key, const struct column *column)
+static void write_type(struct json *json, const char *key, const struct column *column,
+                       int64_t shift)
 {
     static const char *const renamed[COLUMN_TYPES] = {
         [COLUMN_TINYINT] = "int",   [COLUMN_SMALLINT] = "int",          [COLUMN_BIGINT] = "long",
         [COLUMN_STRING] = "string", [COLUMN_TIMESTAMP] = "timestamptz", [COLUMN_ARRAY] = "list"};
     char room[COLUMN_TYPE_BYTES];
-    const char *name =
-        renamed[column->type] != NULL ? renamed[column->type] : column_type_text(column, room);
+    const char *name = column->variant == COLUMN_LOCAL ? "timestamp"
+                       : renamed[column->type] != NULL ? renamed[column->type]
+                                                       : column_type_text(column, room);
     if (!column_is_nested(column)) {
         json_string(json, key, name);
         return;
@@ -45,23 +49,99 @@ static void write_type(struct json *json, const char *key, const struct column *
     json_object_begin(json, key);
     json_string(json, "type", name);
     if (column->type == COLUMN_ARRAY) {
-        json_number(json, "element-id", column->children[0].number);
-        write_type(json, "element", &column->children[0]);
+        json_signed(json, "element-id", column->children[0].number + shift);
+        write_type(json, "element", &column->children[0], shift);
         json_bool(json, "element-required", false);
     } else if (column->type == COLUMN_MAP) {
-        json_number(json, "key-id", column->children[0].number);
-        write_type(json, "key", &column->children[0]);
-        json_number(json, "value-id", column->children[1].number);
-        write_type(json, "value", &column->children[1]);
+        json_signed(json, "key-id", column->children[0].number + shift);
+        write_type(json, "key", &column->children[0], shift);
+        json_signed(json, "value-id", column->children[1].number + shift);
+        write_type(json, "value", &column->children[1], shift);
         json_bool(json, "value-required", false);
     } else {
         json_array_begin(json, "fields");
         for (size_t i = 0; i < column->child_count; i++) {
-            write_field(json, &column->children[i], false);
+            write_field(json, &column->children[i], false, shift);
         }
         json_array_end(json);
     }
     json_object_end(json);
+}
+
+static bool has_name(const struct node *member, const char *name)
+{
+    return bytes_equal(member->name, bytes_of_string(name));
+}
+
+static void write_evolved(const struct node *node, const struct column *before,
+                          const struct column *column, struct iceberg_schema *out);
+
+static void write_evolved_fields(const struct node *fields, const struct column *before,
+                                 const struct column *column, struct iceberg_schema *out)
+{
+    size_t at = 0;
+    json_array_begin(&out->json, NULL);
+    NODE_FOR_EACH(field, fields)
+    {
+        json_object_begin(&out->json, NULL);
+        NODE_FOR_EACH(member, field)
+        {
+            json_key(&out->json, member->name);
+            if (has_name(member, "type")) {
+                write_evolved(member, &before->children[at], &column->children[at], out);
+            } else {
+                json_raw(&out->json, NULL, member->source);
+            }
+        }
+        json_object_end(&out->json);
+        at++;
+    }
+    for (; at < column->child_count; at++) {
+        const struct column *added = &column->children[at], *last = added;
+        while (column_is_nested(last)) {
+            last = &last->children[last->child_count - 1];
+        }
+        int64_t shift = out->last_column_id + 1 - added->number;
+        write_field(&out->json, added, false, shift);
+        out->last_column_id = last->number + shift;
+    }
+    json_array_end(&out->json);
+}
+
+/* `node` is the type of `before`. */
+static void write_evolved(const struct node *node, const struct column *before,
+                          const struct column *column, struct iceberg_schema *out)
+{
+    if (node->kind != NODE_OBJECT && before->type == column->type &&
+        before->precision == column->precision) {
+        json_raw(&out->json, NULL, node->source);
+        return;
+    }
+    if (node->kind != NODE_OBJECT) {
+        write_type(&out->json, NULL, column, 0);
+        return;
+    }
+    json_object_begin(&out->json, NULL);
+    if (column->number == 0) {
+        json_signed(&out->json, "schema-id", out->id);
+    }
+    NODE_FOR_EACH(member, node)
+    {
+        size_t part = column->child_count - 1;
+        if (has_name(member, "schema-id")) {
+            continue;
+        }
+        json_key(&out->json, member->name);
+        if (has_name(member, "fields") && column->type == COLUMN_STRUCT) {
+            write_evolved_fields(member, before, column, out);
+        } else if ((has_name(member, "element") || has_name(member, "value")) &&
+                   column->type != COLUMN_STRUCT) {
+            write_evolved(member, &before->children[part], &column->children[part], out);
+        } else {
+            json_raw(&out->json, NULL, member->source);
+        }
+    }
+    json_object_end(&out->json);
 }
 
 /* NOLINTEND(misc-no-recursion) */
@@ -81,11 +161,39 @@ static void write_new_schema(const struct columns *columns, const struct schema_
     for (size_t i = 0; i < columns->count; i++) {
         bool is_key = schema_is_key(keys, i);
         if (is_key || &columns->column[i] != omitted) {
-            write_field(json, &columns->column[i], is_key);
+            write_field(json, &columns->column[i], is_key, 0);
         }
     }
     json_array_end(json);
     json_object_end(json);
+}
+
+enum status iceberg_columns(const struct iceberg_metadata *table,
+                            const struct column_options *options, struct columns *out,
+                            struct error *error)
+{
+    enum status status = schema_read(table->schema, (struct schema_choice){0}, options, out, error);
+    return status == STATUS_NO_MEMORY ? error_set(error, status, "out of memory") : status;
+}
+
+void iceberg_schema_next(const struct iceberg_metadata *table, const struct columns *before,
+                         const struct columns *columns, struct iceberg_schema *out)
+{
+    *out = (struct iceberg_schema){
+        .json.compact = true, .last_column_id = iceberg_integer(table->root, "last-column-id", 0)};
+    NODE_FOR_EACH(schema, node_get(table->root, "schemas"))
+    {
+        int64_t id = iceberg_integer(schema, "schema-id", 0);
+        out->id = id >= out->id && id < INT32_MAX ? id + 1 : out->id;
+    }
+    for (size_t i = 1; i < before->total; i++) {
+        int64_t id = before->all[i]->field_id;
+        out->last_column_id = id > out->last_column_id ? id : out->last_column_id;
+    }
+    out->json.failed = out->last_column_id > INT32_MAX - COLUMNS_MAX;
+    if (!out->json.failed) {
+        write_evolved(table->schema, before->all[0], columns->all[0], out);
+    }
 }
 
 /* ---- the partition spec ---- */

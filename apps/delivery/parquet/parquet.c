@@ -60,7 +60,8 @@ struct parquet *parquet_new(const struct columns *columns, struct parquet_option
         bool repeats = is_repeated(column->parent);
         p->stored[i] = *column;
         if (column->type == COLUMN_TIMESTAMP && column->precision == 0) {
-            p->stored[i].precision = options.has_milliseconds ? 3 : 6;
+            p->stored[i].precision =
+                options.has_milliseconds && column->variant == COLUMN_PLAIN ? 3 : 6;
         }
         p->data[i].column = &p->stored[i];
         p->data[i].most.repetition = (uint8_t)(above.repetition + repeats);

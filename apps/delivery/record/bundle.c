@@ -191,6 +191,7 @@ struct bundle bundle_heir(struct bundle *b)
 void bundle_release(struct bundle *b)
 {
     buf_release(&b->inherited);
+    buf_release(&b->schemas);
     for (size_t i = 0; i < b->count; i++) {
         free((void *)(uintptr_t)b->groups[i].id.data);
         free(b->groups[i].items);

@@ -38,6 +38,7 @@ struct group {
     uint64_t first_ms;
     bool has_function_failures; /* errors that another call of the function may not repeat */
     struct buf partition_keys;  /* for a function: each record's, behind its size as u32 */
+    struct bytes schemas;       /* the bundle's, once that is complete */
     bool has_digest;
     uint8_t digest[SHA256_BYTES]; /* of `id` and its records, for the name of its object */
 };
@@ -50,6 +51,7 @@ struct bundle {
     uint64_t bytes;          /* of memory that it takes; never falls */
     uint64_t data_bytes;     /* of the records in all groups */
     struct buf inherited;    /* for the first group that gets a record */
+    struct buf schemas;      /* that the records have stated: debezium_options.schemas */
     uint64_t filtered;       /* records that a filter or the function has left out */
     struct item last;        /* of the data or errors that were added */
     bool has_last;

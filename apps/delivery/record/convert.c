@@ -4,6 +4,7 @@
 
 #include "apps/delivery/orc/orc.h"
 #include "apps/delivery/parquet/parquet.h"
+#include "apps/delivery/record/evolving.h"
 #include "apps/delivery/record/failure.h"
 #include "base/cleanup.h"
 
@@ -111,9 +112,9 @@ static enum status add_record(struct row_reader *reader, struct bytes record, ui
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-enum status convert_counting(const struct spec *spec, const struct columns *columns,
-                             const struct group *group, struct buf *out, struct buf *failed,
-                             struct unmatched *unmatched)
+static enum status convert_group(const struct spec *spec, const struct columns *columns,
+                                 const struct group *group, struct buf *out, struct buf *failed,
+                                 struct unmatched *unmatched)
 {
     AUTO(file_release) struct file to = {0};
     AUTO(row_reader_release)
@@ -126,6 +127,43 @@ enum status convert_counting(const struct spec *spec, const struct columns *colu
         status = add_record(&reader, record, item->arrival_ms, &to, failed);
     }
     return status == STATUS_OK ? file_finish(&to) : status;
+}
+
+/* A file depends only on its definition and its records, so a repeated window gives the same one. Most
+ * need no other columns, and are read only once. */
+static enum status convert_evolving(const struct spec *spec, const struct columns *columns,
+                                    const struct group *group, struct buf *out, struct buf *failed,
+                                    struct unmatched *unmatched)
+{
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
+    AUTO(evolution_release)
+    struct evolution e = {.rules = evolving_rules(spec, EVOLVE_FILES, keys), .columns = columns};
+    struct unmatched strays = {0};
+    size_t size = out->size, failed_size = failed->size;
+    enum status status = evolution_follow(&e, group->schemas);
+    status =
+        status == STATUS_OK ? convert_group(spec, e.columns, group, out, failed, &strays) : status;
+    unsigned changes = e.changes;
+    if (status == STATUS_OK && (strays.count > 0 || failed->size > failed_size)) {
+        status = evolving_see_group(&e, group);
+    }
+    if (status == STATUS_OK && e.changes > changes) {
+        out->size = size;
+        failed->size = failed_size;
+        return convert_group(spec, e.columns, group, out, failed, unmatched);
+    }
+    if (unmatched != NULL) {
+        unmatched_merge(unmatched, &strays);
+    }
+    return status;
+}
+
+enum status convert_counting(const struct spec *spec, const struct columns *columns,
+                             const struct group *group, struct buf *out, struct buf *failed,
+                             struct unmatched *unmatched)
+{
+    return (columns->evolves ? convert_evolving : convert_group)(spec, columns, group, out, failed,
+                                                                 unmatched);
 }
 
 enum status convert(const struct spec *spec, const struct columns *columns,

@@ -265,9 +265,12 @@ static enum status read_input_format(struct arrival a, struct bytes data)
     enum input_format format = a.spec->input;
     bool has_columns =
         (format == INPUT_CSV || format == INPUT_CSV_HEADER) && a.spec->columns[0] != '\0';
-    const struct input_options input = {.format = format,
-                                        .delimiter = (uint8_t)a.spec->input_delimiter[0],
-                                        .columns = has_columns ? a.columns : NULL};
+    const struct input_options input = {
+        .format = format,
+        .delimiter = (uint8_t)a.spec->input_delimiter[0],
+        .columns = has_columns ? a.columns : NULL,
+        /* A function may change the types. */
+        .debezium.schemas = a.spec->function[0] == '\0' ? &a.bundle->schemas : NULL};
     return record_objects(data, input, &sink);
 }
 

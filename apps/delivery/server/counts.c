@@ -74,6 +74,7 @@ void transfer_count_group(struct transfer *t, const struct group *group, struct 
     if (rejected > 0) {
         bool is_read = failure_read(errors, &arena, &first);
         transfer_count_undelivered(t, OUTCOME_REJECTED, rejected, is_read ? first.text : "");
+        transfer_note_rejected(t, group, is_read ? &first : NULL);
         first.code = is_read ? first.code : "";
     }
     (void)pthread_mutex_lock(&t->lock);
@@ -125,6 +126,10 @@ bool transfer_store_counts(struct transfer *t, const struct window_span *span)
     increment.given_up = min_u64(t->counts.given_up, records);
     increment.rejected = min_u64(t->counts.rejected, records - increment.given_up);
     increment.delivered = records - increment.given_up - increment.rejected;
+    struct flow_flaws flaws;
+    Weir__TableFlaws message;
+    transfer_write_flaws(t, increment.rejected, &flaws);
+    increment.flaws = flow_flaws_message(&flaws, &message);
     uint64_t ticket = worker_count(t->worker->process, &increment);
     while (!worker_count_wait(t->worker->process, ticket, COUNT_WAIT_MS)) {
         if (atomic_load(t->stop)) {

@@ -5,6 +5,7 @@
 
 #include "apps/delivery/server/committer.h"
 #include "apps/delivery/server/sample.h"
+#include "apps/delivery/server/schema.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
@@ -110,6 +111,7 @@ static enum status make_writer(const struct open_table *table, struct iceberg_wr
         .unique_keys = spec->unique_keys,
         .columns = {.members = spec->members,
                     .time_formats = spec->time_formats,
+                    .evolves = schema_evolves(spec, &table->metadata),
                     .is_case_sensitive = spec->case_sensitive,
                     .converts_dots = spec->convert_dots,
                     .encodes_bytes = spec->has_api,
@@ -170,6 +172,7 @@ static enum status create_table(const struct sending *s, struct open_table *tabl
     status = status == STATUS_OK ? iceberg_creation_make(columns, spec->unique_keys,
                                                          spec->partition_by, &creation, error)
                                  : status;
+    creation.evolves = schema_is_inferred(spec);
     status = status == STATUS_OK ? catalog_create(&table->catalog, &creation, error) : status;
     struct error why = {0}; /* catalogs tell the loser of a race in different ways */
     enum status loaded =
@@ -267,6 +270,23 @@ static enum status stage_files(const struct sending *s, struct open_table *table
     return status == STATUS_TOO_LARGE ? STATUS_INVALID : status; /* no single record is at fault */
 }
 
+/* Most groups need no other columns, and are read only once. */
+static enum status stage_evolving(const struct sending *s, struct open_table *table,
+                                  struct progress *p, struct error *error)
+{
+    enum status status =
+        schema_update(s->plan, &table->catalog, p->group, SCHEMA_STATED, &table->metadata, error);
+    status = status == STATUS_OK ? stage_files(s, table, p, error) : status;
+    if (status == STATUS_OK &&
+        (p->staged->files.unmatched.count > 0 || p->staged->files.rejected > 0)) {
+        status = schema_update(s->plan, &table->catalog, p->group, SCHEMA_VALUES, &table->metadata,
+                               error);
+        status = status == STATUS_OK ? stage_files(s, table, p, error) : status;
+    }
+    p->receipt.remedy = schema_remedy(&s->plan->spec, &table->metadata);
+    return status;
+}
+
 static enum status fill_receipt(struct progress *p, struct error *error)
 {
     const struct iceberg_files *files = &p->staged->files;
@@ -308,7 +328,7 @@ enum status iceberg_stage(const struct sending *s, const struct place *place, st
         p->receipt.rejected_earlier = mark.rejected;
         receipt_settle(&p->receipt, 0, p->group->records, RECORD_DELIVERED);
     } else {
-        status = stage_files(s, &table, p, error);
+        status = stage_evolving(s, &table, p, error);
         status = status == STATUS_OK ? fill_receipt(p, error) : status;
     }
     if (status == STATUS_OK && !p->receipt.is_open &&
@@ -378,17 +398,24 @@ static enum status try_storage(const struct open_table *table, bool may_write, s
                                : status;
 }
 
-static enum status try_creation(const struct open_table *table, bool may_write, struct error *error)
+static enum status try_creation(struct worker *worker, const struct open_table *table,
+                                bool may_write, struct error *error)
 {
     AUTO(iceberg_creation_release) struct iceberg_creation creation = {0};
     const struct spec *spec = &table->plan->spec;
     const struct storage *storage = &table->catalog.storage;
     const struct object object = {
         .bucket = "", .key = bytes_of_string(".weir-test"), .kms_key = spec->kms_key};
-    enum status status = spec->columns[0] == '\0'
+    AUTO(columns_release) struct columns sampled = {0};
+    bool infers = spec->columns[0] == '\0';
+    const struct columns *columns = infers ? &sampled : &table->plan->columns;
+    if (infers && may_write && (spec->unique_keys[0] != '\0' || spec->partition_by[0] != '\0')) {
+        sample_for_trial(worker, table->plan, &sampled);
+    }
+    enum status status = columns->count == 0
                              ? STATUS_OK
-                             : iceberg_creation_make(&table->plan->columns, spec->unique_keys,
-                                                     spec->partition_by, &creation, error);
+                             : iceberg_creation_make(columns, spec->unique_keys, spec->partition_by,
+                                                     &creation, error);
     return status == STATUS_OK && may_write && table->catalog.target->url[0] == '\0'
                ? objects_try(storage->objects, storage->store, &object, error)
                : status;
@@ -402,12 +429,15 @@ enum status iceberg_try(struct worker *worker, struct sink *sink, const struct p
     status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND && !plan->spec.no_create
-                   ? try_creation(&table, may_write, error)
+                   ? try_creation(worker, &table, may_write, error)
                    : status;
     }
     struct iceberg_writer *writer = NULL;
     status = make_writer(&table, &writer, error);
     iceberg_writer_free(writer);
+    if (may_write && (status == STATUS_OK || status == STATUS_NOT_FOUND)) {
+        status = schema_check(plan, &table.metadata, error);
+    }
     return status == STATUS_OK || status == STATUS_NOT_FOUND ? try_storage(&table, may_write, error)
                                                              : status;
 }

@@ -198,7 +198,10 @@ bool transfer_reenter(struct transfer *t, const struct reentry *from)
     AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
     struct entering e = {
         .transfer = t, .from = from, .spec = spec, .keeps_errors = would_reorder_changes(t, from)};
-    if (spec == NULL) {
+    const struct buf *schemas = &from->bundle->schemas;
+    if (spec == NULL ||
+        (schemas->size > 0 && t->plan->spec.function[0] == '\0' &&
+         buf_append(&t->bundle->schemas, schemas->data, schemas->size) != STATUS_OK)) {
         (void)snprintf(t->trouble, sizeof(t->trouble), "out of memory");
         return false;
     }

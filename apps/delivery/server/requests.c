@@ -479,6 +479,7 @@ static void count_sent(const struct sending *s, const struct progress *p)
         transfer_count_undelivered(t, OUTCOME_REJECTED,
                                    p->receipt.rejected_earlier - function_errors(s),
                                    "the table has rejected rows; the backup has the reasons");
+        transfer_note_rejected(t, p->group, NULL);
         transfer_count_group(t, p->group, (struct bytes){0});
     } else {
         transfer_count_group(t, p->group, buf_bytes(&p->receipt.failed));
@@ -508,6 +509,7 @@ enum sent send_records(const struct sending *s, size_t number)
         if (status == STATUS_OK) {
             count_sent(s, p);
             transfer_count_unmatched(t, &p->receipt.unmatched);
+            transfer_note_dropped(s, p->group, &p->receipt.unmatched, p->receipt.remedy);
             if (t->lane != NULL) {
                 atomic_fetch_add(&t->lane->delivery->rounded, p->receipt.rounded);
             }

@@ -11,3 +11,5 @@ bool sample_skips(const struct spec *spec, struct bytes record);
  * CANCELLED, NO_MEMORY. */
 NODISCARD enum status sample_columns(const struct sending *s, const struct group *group,
                                      struct columns *out, struct error *error);
+/* The same from a glance at the stream alone. *out also stays empty if that fails. */
+void sample_for_trial(struct worker *worker, const struct plan *plan, struct columns *out);

@@ -307,6 +307,8 @@ static enum sent send_object(const struct sending *s, const struct group *group,
     enum sent sent = write_object(s, group, role, &made);
     if (sent == SENT && group_is_in(group, WINDOW_DATA)) {
         transfer_count_group(s->transfer, group, buf_bytes(&made.failed));
+        transfer_note_dropped(s, group, &made.unmatched,
+                              s->plan->spec.infers_columns ? REMEDY_DECLARE : REMEDY_NONE);
     }
     return sent;
 }
@@ -480,6 +482,9 @@ bool transfer_send(struct transfer *t)
         /* The next life of this worker, or another one, begins at the checkpoint again. */
         CHECK(t->is_sent != NULL && t->progress != NULL);
         digest_groups(t);
+        for (size_t i = 0; i < t->group_count; i++) {
+            t->bundle->groups[i].schemas = buf_bytes(&t->bundle->schemas);
+        }
     }
     while (send_part(t)) {
         if (t->part == WINDOW_ERRORS) {

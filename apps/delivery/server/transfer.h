@@ -9,10 +9,11 @@
  *     backed_up.c a table's group that an earlier worker has given up
  *     give_up.c   the limits of an event source mapping
  *     redshift.c  its files, and the search for rows that it rejects
- *     iceberg.c   its files and its commit, with committer.c
+ *     iceberg.c   its files and its commit, with committer.c and schema.h
  *     reenter.c   records of one version are processed under another
  *     correct.c   a window that waits moves to a corrected definition
  *     counts.c    what became of the records
+ *     flaws.c     what a table lacks
  *
  * A transfer belongs to one thread; transfer_send() has helpers while it runs. */
 #pragma once
@@ -20,6 +21,7 @@
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/server/worker.h"
 #include "base/sha256.h"
+#include "lib/flow/flaws.h"
 
 #define NO_BACKUP_TEXT "records cannot be processed, and no --backup is configured"
 
@@ -75,6 +77,12 @@ struct transfer {
         uint64_t records, rejected, given_up, unconverted;
         char reason[FLOW_REASON_BYTES];
     } counts;
+    struct { /* ditto */
+        struct unmatched dropped;
+        enum remedy remedy;
+        char change[FLOW_REASON_BYTES]; /* of a keyed table, that was rejected; "": none */
+        uint64_t since_ms;              /* Unix */
+    } flaws;
 };
 
 /* One thread's view of it. */
@@ -163,6 +171,17 @@ void transfer_count_undelivered(struct transfer *transfer, enum flow_outcome out
                                 uint64_t count, const char *reason);
 /* After the whole window, and before its checkpoint. Blocks. False: stopped. */
 bool transfer_store_counts(struct transfer *transfer, const struct window_span *span);
+
+/* ---- flaws.c; any thread of the transfer ---- */
+
+/* Of a group that is sent. */
+void transfer_note_dropped(const struct sending *s, const struct group *group,
+                           const struct unmatched *unmatched, enum remedy remedy);
+/* It has rejected records. `first` is NULL if an earlier worker did that. */
+void transfer_note_rejected(struct transfer *t, const struct group *group,
+                            const struct failure *first);
+/* After the whole window, which has so many `rejected` records. */
+void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_flaws *out);
 
 /* ---- requests.c ---- */
 

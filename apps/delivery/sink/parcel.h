@@ -51,6 +51,18 @@ struct parcel {
     bool is_repeated; /* an earlier lease or redrive may have sent it */
 };
 
+/* How members that have no column can get one. */
+enum remedy {
+    REMEDY_NONE,     /* somebody has chosen to leave them out */
+    REMEDY_DECLARE,  /* the table evolves, and could not take them */
+    REMEDY_INFER,    /* it does not evolve */
+    REMEDY_PROPERTY, /* the same, and no command can foresee the records */
+    REMEDY_ENABLE,   /* the same, in the Firehose API */
+    REMEDY_APPLY,    /* only for those that are declared: the table lacks them */
+    REMEDY_ALTER,    /* the table is somebody else's */
+    REMEDY_ALTER_AND_DECLARE,
+};
+
 /* What came of it. A zeroed struct is empty. */
 struct receipt {
     size_t tried;      /* records that the request had */
@@ -65,6 +77,7 @@ struct receipt {
     bool may_lack_rows;        /* else: that attempt may not have stored its function's errors */
     enum invocation_result invocation; /* of a function */
     struct unmatched unmatched;        /* members of the rows that have no column */
+    enum remedy remedy;
 };
 void receipt_release(struct receipt *receipt);
 /* `count` records from `first` on, as far as they are pending, get this state. */

@@ -7,6 +7,7 @@
 #include "apps/delivery/sink/commits.h"
 #include "apps/delivery/sink/connection.h"
 #include "apps/delivery/sink/copy.h"
+#include "apps/delivery/sink/follow.h"
 #include "apps/delivery/sink/mark.h"
 #include "apps/delivery/sink/table.h"
 #include "apps/delivery/sink/upsert.h"
@@ -78,6 +79,8 @@ struct load {
     struct sql *sql;
     const struct target *target;
     const struct parcel *parcel;
+    struct parcel followed; /* that, if the table states its columns */
+    struct columns of_table;
     struct receipt *receipt;
     struct buf table, columns, statement; /* each with a zero behind it */
     struct rows rows;
@@ -93,6 +96,7 @@ static void load_release(struct load *load)
     buf_release(&load->table);
     buf_release(&load->columns);
     buf_release(&load->statement);
+    columns_release(&load->of_table);
     rows_release(&load->rows);
     upsert_release(&load->upsert);
     free(load->orphans);
@@ -119,13 +123,24 @@ static bool is_keyed(const struct load *load)
 
 static enum status load_open(struct load *load, struct error *error)
 {
+    enum remedy remedy = REMEDY_NONE;
+    enum status status =
+        table_follow(load->sql, load->target, load->parcel, &load->of_table,
+                     load->receipt != NULL ? &load->receipt->remedy : &remedy, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (load->of_table.count > 0) {
+        load->followed = *load->parcel;
+        load->followed.columns = &load->of_table;
+        load->parcel = &load->followed;
+    }
     if (write_statement(load) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    enum status status = is_keyed(load)
-                             ? upsert_open(load->sql, load->target, load->parcel,
-                                           (const char *)load->table.data, &load->upsert, error)
-                             : STATUS_OK;
+    status = is_keyed(load) ? upsert_open(load->sql, load->target, load->parcel,
+                                          (const char *)load->table.data, &load->upsert, error)
+                            : STATUS_OK;
     load->rows.is_key = load->upsert.is_key;
     return status;
 }
@@ -300,8 +315,9 @@ static enum status insert(struct sql *sql, const struct target *target, const st
     AUTO(load_release)
     struct load load = {.sql = sql, .target = target, .parcel = parcel, .receipt = receipt};
     enum status status = load_open(&load, error);
-    status = status == STATUS_OK ? table_make_rows(sql, target, parcel, &load.rows, receipt, error)
-                                 : status;
+    status = status == STATUS_OK
+                 ? table_make_rows(sql, target, load.parcel, &load.rows, receipt, error)
+                 : status;
     if (status != STATUS_OK) {
         return status;
     }
@@ -397,7 +413,7 @@ enum status sql_try(struct sql *sql, const struct target *target, const struct s
     } else if (status == STATUS_OK) {
         status = load_open(&load, error);
         status = status == STATUS_OK ? check_table(&load, true, error) : status;
-        status = status == STATUS_OK ? table_check_types(sql, target, &parcel, error) : status;
+        status = status == STATUS_OK ? table_check_types(sql, target, load.parcel, error) : status;
     }
     sql_disconnect(sql);
     return status;

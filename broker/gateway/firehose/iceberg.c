@@ -85,13 +85,10 @@ enum status config_iceberg(const struct value *config, struct spec *out, struct 
             error, STATUS_INVALID,
             "DestinationTableConfigurationList must have exactly one table: create a Firehose stream for each.");
     }
-    if (value_bool(value_get(config, "SchemaEvolutionConfiguration"), "Enabled", false)) {
-        return error_set(
-            error, STATUS_INVALID,
-            "SchemaEvolutionConfiguration is not supported: add columns to the table in its catalog.");
-    }
     out->format = FORMAT_SNAPPY;
     out->routes = true;
+    out->infers_columns = out->alters_table =
+        value_bool(value_get(config, "SchemaEvolutionConfiguration"), "Enabled", false);
     out->no_create = !value_bool(value_get(config, "TableCreationConfiguration"), "Enabled", false);
     enum status status = take_catalog(config, out, error);
     VALUE_FOR_EACH(table, tables)

@@ -6,8 +6,10 @@
 #include "controller/state/command/internal.h"
 #include "controller/state/command/topics.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/flow/flaws.h"
 #include "lib/flow/flow.h"
 #include "lib/flow/totals.h"
+#include "proto/schema/command_version.h"
 
 static void put_flow_totals(struct db *db, const Weir__FlowCounts *totals)
 {
@@ -71,6 +73,14 @@ static void add_increment(struct db *db, const Weir__FlowIncrement *in, struct a
     }
     Weir__FlowCounts *totals = db_flow_counts(db, in->owner, in->subscription, arena);
     if (totals != NULL) {
+        struct flow_flaws flaws = {0};
+        Weir__TableFlaws message;
+        /* A controller of 1.1 passes on a field that it does not know, and does not apply it. */
+        if (in->flaws != NULL && command_has_reached(db, COMMAND_VERSION_7)) {
+            flow_flaws_add(&flaws, totals->flaws);
+            flow_flaws_add(&flaws, in->flaws);
+            totals->flaws = flow_flaws_message(&flaws, &message);
+        }
         flow_totals_add(totals, in, db_meta(db)->time_ms);
         put_flow_totals(db, totals);
     }
@@ -112,7 +122,7 @@ static void acknowledge_flow(struct db *db, const Weir__CmdFlows__Acknowledged *
         loss->dropped = 0;
         db_flow_loss_put(db, in->id, loss);
     }
-    if (totals != NULL && totals->rejected_at_ms != 0) {
+    if (totals != NULL && (totals->rejected_at_ms != 0 || totals->flaws != NULL)) {
         flow_totals_acknowledge(totals);
         put_flow_totals(db, totals);
     }

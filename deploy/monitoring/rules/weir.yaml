@@ -254,6 +254,13 @@ groups:
         annotations:
           summary: '{{ $labels.flow }} rejects much of its input'
           description: 'Run weirctl health.'
+      - alert: WeirTableIsWrong
+        expr: 'max by (flow) (weir_flow_unhealthy{reason="wrong_table"})'
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The table of {{ $labels.flow }} lacks values or changes'
+          description: 'Run weirctl health.'
       - alert: WeirFlowLosesData
         expr: 'max by (flow, reason) (max_over_time(weir_flow_unhealthy{reason=~"dropping|expiring"}[15m]))'
         for: 0s

@@ -56,6 +56,8 @@ static const struct field fields[] = {
     CHOICE("compression", format, format_words),
     TEXT(extension),
     TEXT(columns),
+    FLAG(infers_columns),
+    FLAG(alters_table),
     CHOICE("columns_as", file, file_words),
     TEXT(members),
     TEXT(time_formats),
@@ -149,13 +151,19 @@ static enum status check_prefixes(const struct spec *spec, struct error *error)
     return status == STATUS_OK ? prefix_check(spec->error_prefix, &errors, error) : status;
 }
 
+struct column_options spec_column_options(const struct spec *spec)
+{
+    return (struct column_options){.members = spec->members,
+                                   .time_formats = spec->time_formats,
+                                   .evolves = spec->infers_columns,
+                                   .is_case_sensitive = spec->case_sensitive,
+                                   .converts_dots = spec->convert_dots,
+                                   .is_debezium = spec->input == INPUT_DEBEZIUM};
+}
+
 enum status spec_columns(const struct spec *spec, struct columns *out, struct error *error)
 {
-    const struct column_options options = {.members = spec->members,
-                                           .time_formats = spec->time_formats,
-                                           .is_case_sensitive = spec->case_sensitive,
-                                           .converts_dots = spec->convert_dots,
-                                           .is_debezium = spec->input == INPUT_DEBEZIUM};
+    const struct column_options options = spec_column_options(spec);
     return columns_parse_with(spec->columns, &options, out, error);
 }
 
@@ -342,7 +350,8 @@ static enum status read_keys(struct json_reader *json, void *out)
 /* Other definitions go without the member "microseconds", which older programs reject. */
 static bool may_have_parquet_times(const struct spec *spec)
 {
-    return spec->file == SPEC_PARQUET && strcasestr(spec->columns, "timestamp") != NULL;
+    return spec->file == SPEC_PARQUET &&
+           (spec->infers_columns || strcasestr(spec->columns, "timestamp") != NULL);
 }
 
 void spec_write(const struct spec *spec, struct json *json)

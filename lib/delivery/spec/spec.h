@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "lib/delivery/name/prefix.h"
 #include "lib/delivery/spec/compression.h"
+#include "lib/record/columns.h"
 #include "lib/record/file/objects.h"
 
 #define SPEC_KIND      "delivery"
@@ -92,10 +93,13 @@ struct spec {
     char delimiter[SPEC_DELIMITER_BYTES]; /* text without a zero in it */
     char splitter[SPEC_DELIMITER_BYTES];  /* of SPEC_SPLIT_DELIMITER */
     char columns[SPEC_COLUMNS_BYTES];     /* records become rows of such files: parquet/columns.h */
-    enum spec_file file;                  /* or of others */
-    uint64_t stripe_bytes, group_rows;    /* of ORC files; 0: the default */
-    uint64_t dictionary_permille;         /* ditto: how many texts may differ for a dictionary */
-    bool no_dictionary, orc_0_11;         /* ditto */
+    /* Nobody has chosen the columns, so they follow the records: lib/record/evolve.h. */
+    bool infers_columns;
+    bool alters_table; /* an update has set the columns, and so wants them in the existing table */
+    enum spec_file file;               /* or of others */
+    uint64_t stripe_bytes, group_rows; /* of ORC files; 0: the default */
+    uint64_t dictionary_permille;      /* ditto: how many texts may differ for a dictionary */
+    bool no_dictionary, orc_0_11;      /* ditto */
     /* Its Parquet files have `timestamp` in milliseconds, as those of releases up to 557dabd.
      * spec_parse() says so of a definition without the member "microseconds"; an update keeps it. */
     bool keeps_milliseconds, has_microseconds;
@@ -193,8 +197,9 @@ NODISCARD enum status spec_parse_keys(const char *text, struct spec *out, struct
  * count. spec_check() rejects empty, repeated and too many names. */
 size_t spec_unique_keys(const struct spec *spec, struct bytes out[SPEC_UNIQUE_KEYS_MAX]);
 
+/* How its records are read into columns. It borrows from the definition. */
+struct column_options spec_column_options(const struct spec *spec);
 /* The definition's columns, which it has. As columns_parse(). */
-struct columns;
 NODISCARD enum status spec_columns(const struct spec *spec, struct columns *out,
                                    struct error *error);
 

@@ -227,9 +227,10 @@ enum status spec_check_target(const struct spec *spec, enum target_type type, st
     if (type == TARGET_ICEBERG) {
         return check_iceberg(spec, error);
     }
-    if (spec->partition_by[0] != '\0' || spec->no_create) {
-        return error_set(error, STATUS_INVALID,
-                         "--partition-by and --no-create apply only to Iceberg tables");
+    if (spec->partition_by[0] != '\0' || (spec->no_create && type != TARGET_POSTGRES)) {
+        return error_set(
+            error, STATUS_INVALID,
+            "--partition-by and --no-create apply only to Iceberg tables, the latter also to PostgreSQL");
     }
     if (spec->unique_keys[0] != '\0' && type != TARGET_POSTGRES) {
         return error_set(error, STATUS_INVALID,

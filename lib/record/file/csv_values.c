@@ -200,6 +200,7 @@ void value_observe(struct file_reader *reader, struct csv_column *column, struct
     }
     column->spellings = found;
     column->values++;
+    column->plus_signs += scalar_trimmed(field).data[0] == '+';
     column->has_clock |= found >= SPELLING_TIME && shows_clock(scalar_trimmed(field));
     for (size_t i = 0; i < field.size; i++) {
         uint8_t c = field.data[i];
@@ -216,6 +217,11 @@ static enum spelling decide_number(const struct file_reader *reader,
     uint8_t delimiter = reader->options.delimiter;
     if (reader->options.note == NULL) {
         return column->has_comma ? SPELLING_TEXT : column->spellings & SPELLING_POINT;
+    }
+    if (column->plus_signs == column->values && !column->has_point && !column->has_comma) {
+        file_note(reader, "column \"%.*s\" is text, because all its values begin with +",
+                  TEXT_ARGUMENTS(column->name));
+        return SPELLING_TEXT;
     }
     if (column->spellings == SPELLING_POINT || (!column->has_point && !column->has_comma)) {
         return SPELLING_POINT;

@@ -26,8 +26,9 @@ struct csv_column {
     unsigned spellings;   /* that fit all its values; after values_decide() at most one */
     uint64_t values;      /* that fitted */
     bool has_point, has_comma, has_exponent, has_clock;
-    uint64_t odd_line; /* has the only text among the first values; 0: none, or several */
-    bool has_misfit;   /* it has been noted */
+    uint64_t plus_signs; /* values that begin with one */
+    uint64_t odd_line;   /* has the only text among the first values; 0: none, or several */
+    bool has_misfit;     /* it has been noted */
 };
 
 /* A row of CSV. Its fields are in the reader. */

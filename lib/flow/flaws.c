@@ -1,0 +1,34 @@
+#include "lib/flow/flaws.h"
+
+void flow_flaws_add(struct flow_flaws *to, const Weir__TableFlaws *from)
+{
+    if (from == NULL) {
+        return;
+    }
+    if (from->dropped_values > 0) {
+        flow_reason_copy(to->dropped_fields, from->dropped_fields);
+        flow_reason_copy(to->remedy, from->remedy);
+    }
+    if (from->rejected_changes > 0 && to->rejected_changes == 0) {
+        flow_reason_copy(to->rejected_change, from->rejected_change);
+    }
+    if (to->since_unix_ms == 0 || from->since_unix_ms < to->since_unix_ms) {
+        to->since_unix_ms = from->since_unix_ms;
+    }
+    to->dropped_values += from->dropped_values;
+    to->rejected_changes += from->rejected_changes;
+    to->has_keys = from->has_keys;
+}
+
+Weir__TableFlaws *flow_flaws_message(struct flow_flaws *flaws, Weir__TableFlaws *room)
+{
+    weir__table_flaws__init(room);
+    room->dropped_values = flaws->dropped_values;
+    room->dropped_fields = flaws->dropped_fields;
+    room->remedy = flaws->remedy;
+    room->rejected_changes = flaws->rejected_changes;
+    room->rejected_change = flaws->rejected_change;
+    room->since_unix_ms = flaws->since_unix_ms;
+    room->has_keys = flaws->has_keys;
+    return (flaws->dropped_values | flaws->rejected_changes) != 0 ? room : NULL;
+}
