@@ -18,5 +18,5 @@ endif()
 
 if(WEIR_CONSOLE)
     add_subdirectory(web)
-    weir_program(weir-console SOURCES server/front.c server/main.c LINK console_api console_web process PkgConfig::UV)
+    weir_program(weir-console SOURCES server/front.c server/main.c server/manual.c LINK console_api console_web process PkgConfig::UV)
 endif()

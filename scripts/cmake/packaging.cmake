@@ -99,6 +99,9 @@ endif()
 install(FILES deploy/monitoring/rules/weir.yaml RENAME alerts.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
 install(FILES deploy/monitoring/grafana/dashboards/weir.json RENAME dashboard.json DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir)
 install(FILES README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir COMPONENT weir)
+# The manual as a site, which the console serves. It needs mkdocs-material, so only scripts/packages and the tests ask for it.
+add_custom_target(site COMMAND ${CMAKE_SOURCE_DIR}/scripts/manual ${CMAKE_BINARY_DIR}/share/weir/manual COMMENT "the manual's site")
+install(DIRECTORY ${CMAKE_BINARY_DIR}/share/weir/manual DESTINATION ${CMAKE_INSTALL_DATADIR}/weir COMPONENT weir OPTIONAL)
 install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/weir COMPONENT weir PATTERN man EXCLUDE)
 
 set(CPACK_GENERATOR DEB)

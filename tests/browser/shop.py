@@ -36,7 +36,8 @@ weir queue create emails --dead-letter emails-failed --receives 5
 weir queue create invoices
 weirctl key create --name on-call --policy WeirOperator"""
 
-LISTS = ("streams", "queues", "topics", "consumers", "deliveries", "sql", "sql/apps", "cluster", "access", "access/keys", "access/denials", "events")
+LISTS = ("map", "streams", "queues", "topics", "consumers", "deliveries", "sql", "sql/apps", "cluster", "access", "access/keys",
+         "access/denials", "events")
 # Addresses by name.
 EMPTY_PAGES = {"overview": "/"} | {path.replace("/", "-"): f"/{path}" for path in LISTS}
 PAGES = EMPTY_PAGES | {f"stream-{tab}": f"/streams/orders/{tab}" for tab in ("traffic", "shards", "consumers", "access", "settings")} | {

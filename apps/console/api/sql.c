@@ -25,6 +25,21 @@ void handle_sql_check(struct call *call)
     command_run(call, "weir sql - --check --json <{sql}");
 }
 
+/* `list` has names between commas. */
+static void write_streams(struct json *json, const char *member, struct bytes list)
+{
+    json_array_begin(json, member);
+    for (size_t begin = 0, end = 0; begin < list.size; begin = ++end) {
+        while (end < list.size && list.data[end] != ',') {
+            end++;
+        }
+        if (end > begin) {
+            json_text(json, NULL, bytes_of(list.data + begin, end - begin));
+        }
+    }
+    json_array_end(json);
+}
+
 void handle_sql_text(struct call *call)
 {
     const struct weir_define_options options = {
@@ -41,6 +56,8 @@ void handle_sql_text(struct call *call)
         definition_read(bytes_of(list->definitions[0].body, list->definitions[0].body_size),
                         &call->arena, &body) == STATUS_OK) {
         json_text(&call->json, "sql", body.sql);
+        write_streams(&call->json, "reads", body.reads);
+        write_streams(&call->json, "writes", body.writes);
     } else {
         call_fail(call, FAULT_FAILED, "the application was written by a newer release");
     }

@@ -16,7 +16,7 @@ static uint32_t list_headers(const struct response_head *head, struct http_heade
         {"Set-Cookie", head->cookie},
         {"Cache-Control", head->cache != NULL ? head->cache : "no-store"},
         {"Vary", "Accept-Encoding"},
-        {"Content-Security-Policy", policy},
+        {"Content-Security-Policy", head->policy != NULL ? head->policy : policy},
         {"X-Content-Type-Options", "nosniff"},
         {"Referrer-Policy", "no-referrer"},
         {"Cross-Origin-Resource-Policy", "same-origin"},

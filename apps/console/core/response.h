@@ -10,7 +10,8 @@
 struct response_head {
     uint16_t status;
     const char *type, *cookie, *disposition;
-    const char *cache; /* NULL: no-store */
+    const char *cache;  /* NULL: no-store */
+    const char *policy; /* Content-Security-Policy; NULL: that of the console's page */
     bool is_gzip;
 };
 

@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "apps/console/api/api.h"
+#include "apps/console/server/manual.h"
 #include "apps/console/web/assets.h"
 #include "base/address.h"
 #include "lib/gzip/gzip.h"
@@ -280,6 +281,8 @@ static void on_request(struct http_request *request, void *data)
         respond_text(request, 421, text);
     } else if (starts_with(request->path, "/api/")) {
         serve_api(front, request);
+    } else if (starts_with(request->path, MANUAL_PREFIX)) {
+        manual_serve(request, console->directory);
     } else {
         serve_asset(request);
     }

@@ -9,7 +9,7 @@ import { Link } from "@/ui/Link";
 const section = (icon: IconName, label: string, to = `/${icon}`) => ({ icon, label, to });
 
 const GROUPS = {
-  "": [section("overview", "Overview", "/")],
+  "": [section("overview", "Overview", "/"), section("map", "Map")],
   Data: [section("streams", "Streams"), section("queues", "Queues"), section("topics", "Topics")],
   Processing: [section("consumers", "Consumers"), section("deliveries", "Deliveries"), section("sql", "SQL")],
   Operations: [section("cluster", "Cluster"), section("access", "Access"), section("events", "Events")],
@@ -44,7 +44,13 @@ export function Menu({ current, open, onChoose }: { current: Session; open: bool
             ))}
         </div>
       ))}
-      <small className="menu-foot">
+      <div className="menu-group menu-foot">
+        <a href="/manual/" target="_blank" rel="noreferrer">
+          <Icon name="manual" />
+          Manual
+        </a>
+      </div>
+      <small>
         {current.region} · {current.version}
         {current.read_only && " · read-only"}
       </small>

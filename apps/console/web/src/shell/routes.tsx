@@ -6,6 +6,7 @@ import { ConsumersPage } from "@/pages/consumers/ConsumersPage";
 import { DeliveriesPage } from "@/pages/deliveries/DeliveriesPage";
 import { DeliveryPage } from "@/pages/deliveries/DeliveryPage";
 import { EventsPage } from "@/pages/events/EventsPage";
+import { MapPage } from "@/pages/map/MapPage";
 import { OverviewPage } from "@/pages/overview/OverviewPage";
 import { QueuePage } from "@/pages/queues/QueuePage";
 import { QueuesPage } from "@/pages/queues/QueuesPage";
@@ -22,6 +23,8 @@ export function CurrentPage() {
   switch (section) {
     case "":
       return <OverviewPage />;
+    case "map":
+      return <MapPage />;
     case "streams":
       return name ? <StreamPage key={name} name={name} tab={tab} /> : <StreamsPage />;
     case "queues":
