@@ -109,6 +109,7 @@ TYPED = [
     # tests/integration/library.py runs the page's C program, which puts these records.
     Typed("docs/using/client.md", "weir get", before="weir stream create orders; printf '%s\\n' opened paid shipped | weir put orders --key order-17"),
     Typed("docs/using/client.md", "weir consume-exec", "order-17: shipped", ends=False),
+    Typed("docs/using/client-encryption.md", "from pathlib", run=PYTHON),
     Typed("docs/using/columns.md", "mkdir"),
     Typed("docs/using/columns.md", "(cd", settles=True),
     Typed("docs/using/delivery-processing.md", "mkdir"),
