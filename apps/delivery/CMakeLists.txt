@@ -26,7 +26,7 @@ weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/r
     catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c LINK delivery_iceberg objects PkgConfig::CURL)
 weir_library(delivery_sink SOURCES sink/sink.c sink/parcel.c
     sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/commits.c sink/connection.c sink/sql.c sink/rows.c sink/table.c sink/follow.c sink/changes.c sink/upsert.c
-    sink/copy.c sink/mark.c sink/pg_type.c sink/time_array.c sink/invoke.c
+    sink/copy.c sink/pool.c sink/mark.c sink/pg_type.c sink/time_array.c sink/invoke.c
     LINK delivery_catalog objects function delivery_event delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
 weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/reports.c
     server/counts.c server/delivery.c server/lane.c server/object.c server/send.c server/pass.c

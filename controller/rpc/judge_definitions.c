@@ -297,6 +297,7 @@ static bool allows_store(const struct asking *a, const struct target *catalog,
     const struct access_resource store = {.kind = ARN_TARGET, .name = catalog->store};
     bool is_same = strcmp(catalog->url, before->url) == 0 &&
                    strcmp(catalog->store, before->store) == 0 &&
+                   strcmp(catalog->location, before->location) == 0 &&
                    strcmp(catalog->warehouse, before->warehouse) == 0;
     if (is_same || catalog->store[0] == '\0') {
         return allows_using(a, catalog->store);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "lib/objects/proxy.h"
 #include "lib/objects/trust.h"
 
 void connector_release(struct connector *connector)
@@ -18,7 +19,7 @@ static curl_socket_t open_socket(void *context, curlsocktype purpose, struct cur
     const char *named = connector->named[0] != '\0' ? connector->named : NULL;
     bool allowed = connector->in_clear ? guard_lists(connector->guard, &address->addr)
                                        : guard_allows(connector->guard, named, &address->addr);
-    if (!allowed) {
+    if (!allowed && !connector->is_proxied) {
         connector->refused = true;
         return CURL_SOCKET_BAD;
     }
@@ -64,10 +65,10 @@ enum status connector_prepare(struct connector *connector, const struct target *
     }
     connector->refused = false;
     connector->in_clear = !target->is_given && strncmp(target->url, "https://", 8) != 0;
+    connector->is_proxied = !connector->in_clear && proxy_serves(target->url);
     curl_easy_reset(connector->curl);
     (void)curl_easy_setopt(connector->curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(connector->curl, CURLOPT_FOLLOWLOCATION, 0L);
-    (void)curl_easy_setopt(connector->curl, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(connector->curl, CURLOPT_PROTOCOLS_STR, "http,https");
     (void)curl_easy_setopt(connector->curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     (void)curl_easy_setopt(connector->curl, CURLOPT_OPENSOCKETDATA, connector);
@@ -77,7 +78,8 @@ enum status connector_prepare(struct connector *connector, const struct target *
     (void)curl_easy_setopt(connector->curl, CURLOPT_PREREQFUNCTION, on_request);
     (void)curl_easy_setopt(connector->curl, CURLOPT_PREREQDATA, connector);
     const struct trust trust = {.pem = target->authority, .file = connector->ca_file};
-    return trust_apply(connector->curl, trust) == STATUS_OK
+    return trust_apply(connector->curl, trust) == STATUS_OK &&
+                   proxy_apply(connector->curl, connector->is_proxied) == STATUS_OK
                ? STATUS_OK
                : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }
@@ -87,6 +89,10 @@ enum status connector_explain(const struct connector *connector, const struct ta
 {
     if (status != STATUS_OK && status != STATUS_NO_MEMORY) {
         url_scrub(target->url, error->text);
+    }
+    if (status == STATUS_UNAVAILABLE && connector->is_proxied) {
+        const struct error cause = *error;
+        (void)error_set(error, status, "through the proxy: %s", cause.text);
     }
     return status != STATUS_OK && connector->refused
                ? error_set(error, STATUS_DENIED, GUARD_REFUSES, url_shown(target->url).text)

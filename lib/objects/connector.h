@@ -1,5 +1,5 @@
-/* One thread's libcurl handle for requests to targets. It connects only where the guard allows,
- * follows no redirect, uses no proxy, and keeps its connections open. */
+/* One thread's libcurl handle for requests to targets. It connects only where the guard allows
+ * or to the operator's proxy, follows no redirect, and keeps its connections open. */
 #pragma once
 
 #include <stdatomic.h>
@@ -19,7 +19,8 @@ struct connector {
     CURL *curl;              /* made by connector_prepare() */
     char named[CONNECTOR_HOST_BYTES];
     bool in_clear; /* without encryption, where no administrator has said so: only to listed ones */
-    bool refused;  /* the guard did, in this request */
+    bool is_proxied;   /* this request's socket leads to the proxy */
+    bool refused;      /* the guard did, in this request */
     unsigned requests; /* that have reached a target; the owner may reset it */
 };
 

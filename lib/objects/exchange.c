@@ -73,34 +73,43 @@ static void write_host(const char *url, const char *host, char out[HOST_BYTES])
 /* Why this thread last had no credentials, for exchange_not_made(). */
 static _Thread_local struct error no_credentials;
 
+/* NULL: it has none. */
+static const char *content_type_of(const struct exchange *x)
+{
+    static const char name[] = "Content-Type: ";
+    for (const struct curl_slist *line = x->headers; line != NULL; line = line->next) {
+        if (strncmp(line->data, name, strlen(name)) == 0) {
+            return line->data + strlen(name);
+        }
+    }
+    return NULL;
+}
+
 enum status exchange_sign(struct exchange *x, const struct target *target,
                           const struct exchange_place *place)
 {
     char host[HOST_BYTES];
-    struct sigv4_sign_header headers[7] = {{"host", host}};
-    size_t count = 1;
+    struct sigv4_sign_header headers[SIGV4_SIGN_HEADERS_MAX] = {
+        {"host", host}, {"content-type", content_type_of(x)}};
+    const size_t first_new = headers[1].value != NULL ? 2 : 1;
+    size_t count = first_new;
     AUTO(credentials_wipe) struct store_credentials keys;
     if (credentials_get(target, &keys, &no_credentials) != STATUS_OK) {
         return STATUS_UNAVAILABLE;
     }
     memcpy(x->signed_by, keys.access_key, sizeof(x->signed_by));
     write_host(x->url, place->host, host);
-    if (place->kms_key != NULL && place->kms_key[0] != '\0') {
-        headers[count++] = (struct sigv4_sign_header){"x-amz-server-side-encryption", "aws:kms"};
-        headers[count++] = (struct sigv4_sign_header){"x-amz-server-side-encryption-aws-kms-key-id",
-                                                      place->kms_key};
-    }
-    if (place->storage_class != NULL && place->storage_class[0] != '\0') {
-        headers[count++] = (struct sigv4_sign_header){"x-amz-storage-class", place->storage_class};
-    }
-    if (place->range != NULL) {
-        headers[count++] = (struct sigv4_sign_header){"x-amz-meta-weir", place->range};
-    }
-    if (place->md5 != NULL) {
-        headers[count++] = (struct sigv4_sign_header){"content-md5", place->md5};
-    }
-    if (keys.session_token[0] != '\0') {
-        headers[count++] = (struct sigv4_sign_header){"x-amz-security-token", keys.session_token};
+    const struct sigv4_sign_header optional[] = {
+        {"x-amz-server-side-encryption", place->sse},
+        {"x-amz-server-side-encryption-aws-kms-key-id", place->kms_key},
+        {"x-amz-storage-class", place->storage_class},
+        {"x-amz-meta-weir", place->range},
+        {"content-md5", place->md5},
+        {"x-amz-security-token", keys.session_token}};
+    for (size_t i = 0; i < sizeof(optional) / sizeof(*optional); i++) {
+        if (optional[i].value != NULL && optional[i].value[0] != '\0') {
+            headers[count++] = optional[i];
+        }
     }
     struct sigv4_signing signing = {.method = x->method,
                                     .path = place->path,
@@ -125,7 +134,7 @@ enum status exchange_sign(struct exchange *x, const struct target *target,
     for (size_t i = 0; i < 4 && status == STATUS_OK; i++) {
         status = exchange_header(x, own[i][0], own[i][1]);
     }
-    for (size_t i = 1; i < count && status == STATUS_OK; i++) {
+    for (size_t i = first_new; i < count && status == STATUS_OK; i++) {
         status = exchange_header(x, headers[i].name, headers[i].value);
     }
     return status;

@@ -31,11 +31,12 @@ NODISCARD enum status exchange_login(struct exchange *x, const struct target *ta
 struct exchange_place {
     const char *service, *host, *path, *query; /* as they are sent */
     const char *range;                         /* the header x-amz-meta-weir; NULL: none */
-    const char *kms_key;                       /* for SSE-KMS; NULL or "": none */
+    const char *sse, *kms_key;                 /* of server-side encryption; NULL or "": none */
     const char *storage_class;                 /* NULL or "": none */
     const char *md5; /* Content-MD5, which is signed in the body's place; NULL: none */
 };
-/* INVALID, NO_MEMORY; UNAVAILABLE: the worker has no credentials for it. */
+/* Also signs the Content-Type, which must have been added by now. INVALID, NO_MEMORY; UNAVAILABLE: the
+ * worker has no credentials for it. */
 NODISCARD enum status exchange_sign(struct exchange *x, const struct target *target,
                                     const struct exchange_place *place);
 

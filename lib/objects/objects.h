@@ -11,9 +11,10 @@
 struct object {
     const char *bucket;
     struct bytes key, body;
-    const char *encoding;      /* NULL: none */
-    const char *range;         /* whose records these are, for people; NULL: not told */
-    const char *kms_key;       /* the store is to encrypt it with this (SSE-KMS); NULL or "": no */
+    const char *encoding; /* NULL: none */
+    const char *range;    /* whose records these are, for people; NULL: not told */
+    const char *
+        kms_key; /* the store is to encrypt it with this (SSE-KMS); NULL or "": as the target says */
     const char *storage_class; /* NULL or "": the store's default */
     bool must_be_new; /* only in a directory: objects_put() replaces none, and says EXISTS */
     /* Only in a directory: objects_delete() also removes the empty directories that the key names

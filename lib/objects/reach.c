@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/url.h"
+#include "lib/objects/proxy.h"
 
 static enum status connect_only(struct connector *connector, const struct target *target,
                                 struct error *error)
@@ -38,5 +39,9 @@ enum status reach_url(const struct guard *guard, const atomic_bool *stop, const 
     (void)snprintf(target.url, sizeof(target.url), "%s", url);
     enum status status = connector_prepare(&connector, &target, error);
     connector.in_clear = false;
+    connector.is_proxied = proxy_serves(url);
+    if (status == STATUS_OK && proxy_apply(connector.curl, connector.is_proxied) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     return status == STATUS_OK ? connect_only(&connector, &target, error) : status;
 }

@@ -119,20 +119,22 @@ static enum status write_headers(struct request *r)
     base64_encode(bytes_of(r->md5 != NULL ? r->md5 : digest, MD5_BYTES), (uint8_t *)md5);
     r->x.method = r->method;
     r->x.body = body;
-    const struct exchange_place place = {.service = "s3",
-                                         .host = r->host,
-                                         .path = (const char *)r->path.data,
-                                         .query = r->query,
-                                         .range = r->object.range,
-                                         .kms_key = r->object.kms_key,
-                                         .storage_class = r->object.storage_class,
-                                         .md5 = body.size > 0 ? md5 : NULL};
-    enum status status = exchange_sign(&r->x, r->target, &place);
+    struct exchange_place place = {.service = "s3",
+                                   .host = r->host,
+                                   .path = (const char *)r->path.data,
+                                   .query = r->query,
+                                   .range = r->object.range,
+                                   .storage_class = r->object.storage_class,
+                                   .md5 = body.size > 0 ? md5 : NULL};
+    bool has_body = strcmp(r->method, "PUT") == 0 || strcmp(r->method, "POST") == 0;
+    if (has_body && strstr(r->query, "uploadId=") == NULL) { /* a part must not repeat it */
+        target_choose_sse(r->target, r->object.kms_key, &place.sse, &place.kms_key);
+    }
+    enum status status =
+        has_body ? exchange_header(&r->x, "Content-Type", "application/octet-stream") : STATUS_OK;
+    status = status == STATUS_OK ? exchange_sign(&r->x, r->target, &place) : status;
     if (status == STATUS_OK && r->range[0] != '\0') {
         status = exchange_header(&r->x, "Range", r->range);
-    }
-    if (status == STATUS_OK && strcmp(r->method, "GET") != 0) {
-        status = exchange_header(&r->x, "Content-Type", "application/octet-stream");
     }
     return status == STATUS_OK && r->object.encoding != NULL
                ? exchange_header(&r->x, "Content-Encoding", r->object.encoding)
@@ -197,9 +199,12 @@ static enum status read_response(CURL *curl, struct request *r, struct error *er
             "%s redirects requests for the bucket %s (%ld %s%s%s): correct the target's address or region",
             url, r->object.bucket, code, why, region[0] != '\0' ? ", region " : "", region);
     }
-    enum status status = code == 401 || code == 403                 ? STATUS_DENIED
-                         : is_success || code == 429 || code >= 500 ? STATUS_UNAVAILABLE
-                                                                    : s3_status_of_bad_request(why);
+    if (code == 401 || code == 403) {
+        return error_set(error, STATUS_DENIED, "%s returned %ld %s for %s: %s", url, code, why,
+                         s3_name_request(r->method, r->query, &r->object).text, text);
+    }
+    enum status status = is_success || code == 429 || code >= 500 ? STATUS_UNAVAILABLE
+                                                                  : s3_status_of_bad_request(why);
     return error_set(error, status, "%s returned %ld %s %s", url, code, why, text);
 }
 

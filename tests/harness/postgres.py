@@ -55,7 +55,7 @@ class Home:
 
 
 class Postgres(Home):
-    def __init__(self, host="127.0.0.1"):
+    def __init__(self, host="127.0.0.1", settings=()):
         versions = glob.glob("/usr/lib/postgresql/*/bin/initdb")
         expect(versions, not_installed("postgresql"))
         programs = os.path.dirname(max(versions))
@@ -67,7 +67,7 @@ class Postgres(Home):
                        capture_output=True, cwd=self.home)
         pathlib.Path(data, "pg_hba.conf").write_text("host all all samenet trust\n")
         self.start([os.path.join(programs, "postgres"), "-D", data, "-p", str(self.port), "-c", f"listen_addresses={host}", "-k",
-                    self.home, "-c", "fsync=off"], {})
+                    self.home, "-c", "fsync=off", *(f"--{setting}" for setting in settings)], {})
         wait_until(lambda: self.run("SELECT 1", check=False).returncode == 0, 30, "PostgreSQL does not come up")
 
     def run(self, statement, check=True):

@@ -25,6 +25,8 @@ LIBRARIES = {
     "spark": ("spark.xml",),
     "files": ("files.xml",),
     "iceberg": ("iceberg.xml",),
+    "nessie": ("nessie.xml",),
+    "debezium": ("debezium.xml",),
 }
 THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it

@@ -161,6 +161,8 @@ OTHERS = {
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
     ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
+    ("docs/reference/delivery-targets.md", "proxy ="): "a worker's configuration: tests/system/test_proxy.py",
+    ("docs/reference/target-permissions.md", "delivery-1:"): "is output: tests/system/test_store_policies.py",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
     ("docs/using/delivery.md", "AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",

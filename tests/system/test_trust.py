@@ -1,30 +1,9 @@
 """Which CAs verify a target: its own and no other, or else the system's, wherever that keeps them."""
-import ssl
-import subprocess
-
 import pytest
-from harness import Subscriber, unique, wait_for
+from harness import unique, wait_for
+from harness.tls import TlsServer, new_certificate
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
-
-
-class TlsServer(Subscriber):
-    def __init__(self, certificate):
-        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.context.load_cert_chain(certificate, certificate.with_suffix(".key"))
-        super().__init__(lambda _: (200, {}))
-
-    def get_request(self):
-        connection, address = super().get_request()
-        return self.context.wrap_socket(connection, server_side=True), address
-
-
-def new_certificate(folder):
-    path = folder / "ca.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", path.with_suffix(".key"), "-out", path,
-                    "-subj", f"/CN={folder.name}", "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
-    subprocess.run(["openssl", "rehash", folder], check=True)
-    return path
 
 
 @pytest.fixture(scope="module", params=["SSL_CERT_FILE", "SSL_CERT_DIR"])

@@ -20,6 +20,7 @@
 #include "base/sha256.h"
 #include "lib/archive/location.h"
 #include "lib/objects/credentials.h"
+#include "lib/objects/proxy.h"
 
 enum {
     KEY_BYTES = 1024,
@@ -31,7 +32,7 @@ enum {
 #define TIME_FORMAT "%Y-%m-%d %H:%M:%S UTC"
 
 struct options {
-    char *credentials_file, *target;
+    char *credentials_file, *target, *proxy, *proxy_hosts;
     char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *state, *out;
     bool path_style, list, dry_run, json;
 };
@@ -49,6 +50,8 @@ static const struct config_key keys[] = {
     KEY("credentials-file", CONFIG_STRING, credentials_file, "",
         "a worker's, in place of AWS keys"),
     KEY("target", CONFIG_STRING, target, "", "the section of that file"),
+    KEY("proxy", CONFIG_STRING, proxy, "", PROXY_HELP),
+    KEY("proxy-hosts", CONFIG_STRING, proxy_hosts, "", PROXY_HOSTS_HELP),
     KEY("folder", CONFIG_STRING, folder, "", "the directory of a folder target, in place of --s3"),
     KEY("bucket", CONFIG_STRING, bucket, "", "as in weirctl archive set"),
     KEY("prefix", CONFIG_STRING, prefix, "", "as in weirctl archive set"),
@@ -523,6 +526,8 @@ int fetch_state_main(int argc, char **argv)
         return EXIT_SUCCESS;
     }
     status = status == STATUS_OK ? check_options(&options, &s.error) : status;
+    status =
+        status == STATUS_OK ? proxy_check(options.proxy, options.proxy_hosts, &s.error) : status;
     /* The address is the operator's own, so it may be on this machine. */
     status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, &s.error) : status;
     if (status == STATUS_OK) {
@@ -536,6 +541,7 @@ int fetch_state_main(int argc, char **argv)
         status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");
     }
     if (status == STATUS_OK) {
+        proxy_configure(options.proxy, options.proxy_hosts);
         objects_wait_if_throttled(s.objects, true);
         status = search_all(&s);
     }

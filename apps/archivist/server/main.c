@@ -6,6 +6,7 @@
 
 #include "apps/archivist/server/worker.h"
 #include "lib/objects/credentials.h"
+#include "lib/objects/proxy.h"
 #include "lib/process/memory.h"
 
 enum {
@@ -18,7 +19,7 @@ enum {
 struct archivist_config {
     struct worker_config common;
     uint64_t memory;
-    char *credentials_file, *allow;
+    char *credentials_file, *allow, *proxy, *proxy_hosts;
 };
 
 #define KEY(name, type, field, fallback, help)                               \
@@ -33,6 +34,8 @@ static const struct config_key keys[] = {
         "where the credentials of targets with --worker-credentials come from"),
     KEY("allow", CONFIG_STRING, allow, "",
         "loopback, local or link-local addresses and networks that the store's host name may resolve to (others need no entry): 127.0.0.0/8,::1"),
+    KEY("proxy", CONFIG_STRING, proxy, "", PROXY_HELP),
+    KEY("proxy-hosts", CONFIG_STRING, proxy_hosts, "", PROXY_HOSTS_HELP),
 };
 
 static enum status check(const void *config, struct error *error)
@@ -45,7 +48,8 @@ static enum status check(const void *config, struct error *error)
     if (strlen(c->common.name) >= NODE_NAME_BYTES) {
         return error_set(error, STATUS_INVALID, "name has at most %d bytes", NODE_NAME_BYTES - 1);
     }
-    return guard_parse(c->allow, &guard, error);
+    enum status status = proxy_check(c->proxy, c->proxy_hosts, error);
+    return status == STATUS_OK ? guard_parse(c->allow, &guard, error) : status;
 }
 
 static void write_metrics(void *context, struct metrics *m)
@@ -101,6 +105,7 @@ static enum status start(void *context, struct worker_process *process, const vo
     if (worker->cache == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != 0) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    proxy_configure(config->proxy, config->proxy_hosts);
     credentials_configure(config->credentials_file, &process->is_stopping);
     enum status status = guard_parse(config->allow, &worker->guard, error);
     if (status != STATUS_OK) {

@@ -131,26 +131,32 @@ static enum status take_endpoint(const struct program *program, enum target_type
 }
 
 /* For every type, so that target_check() rejects them where they do not apply. */
-static enum status take_catalog_options(const struct program *program, struct target *out,
-                                        struct error *error)
+static enum status take_options(const struct program *program, struct target *out,
+                                struct error *error)
 {
-    const struct values values = {.program = program};
+    struct values values = {.program = program};
     const struct {
         const char *option;
         char *out;
         size_t size;
     } texts[] = {
+        {"--sse-kms-key-id", out->sse_kms_key, sizeof(out->sse_kms_key)},
+        {"--location", out->location, sizeof(out->location)},
         {"--store", out->store, sizeof(out->store)},
         {"--warehouse", out->warehouse, sizeof(out->warehouse)},
         {"--oauth-url", out->oauth_url, sizeof(out->oauth_url)},
         {"--oauth-scope", out->oauth_scope, sizeof(out->oauth_scope)},
         {"--signing-name", out->signing_name, sizeof(out->signing_name)},
     };
-    const char *auth = values_text(&values, "--auth");
-    enum status status =
-        auth == NULL || target_auth_parse(auth, &out->auth)
-            ? STATUS_OK
-            : error_set(error, STATUS_INVALID, "--auth must be none, bearer, oauth2 or sigv4");
+    const char *auth = values_text(&values, "--auth"), *sse = values_text(&values, "--sse");
+    values_require(&values, auth == NULL || target_auth_parse(auth, &out->auth),
+                   "--auth must be none, bearer, oauth2 or sigv4");
+    values_require(&values, sse == NULL || target_sse_parse(sse, &out->sse),
+                   "--sse must be none, AES256, aws:kms or aws:kms:dsse");
+    out->max_connections =
+        values_number(&values, "--max-connections", 1, TARGET_CONNECTIONS_MAX, 0);
+    *error = values.error;
+    enum status status = error->status;
     for (size_t i = 0; i < sizeof(texts) / sizeof(*texts) && status == STATUS_OK; i++) {
         status = take_text(values_text(&values, texts[i].option), texts[i].option, texts[i].out,
                            texts[i].size, error);
@@ -226,7 +232,7 @@ static enum status take_target(const struct program *program, struct target *out
     enum target_type type = all[which].type;
     out->worker_credentials =
         values_text(&(struct values){.program = program}, "--worker-credentials") != NULL;
-    if (take_catalog_options(program, out, error) != STATUS_OK) {
+    if (take_options(program, out, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
     enum status status =
@@ -275,17 +281,17 @@ static size_t list_secrets(const struct target *target, enum weir_define what,
     return count;
 }
 
-/* So that a script which rotates a store's keys does not lift its --share-with. A caller who may not
+/* So that a script which rotates a store's keys does not lift its --share-with or --sse. A caller who may not
  * describe the target goes on, since the controllers judge a change of the list. */
-static int keep_sharing(struct program *program, const char *name, struct target *target)
+static int keep_protections(struct program *program, const char *name, struct target *target)
 {
     static struct target stored;
     const struct weir_define_options options = {.what = WEIR_DEFINE_GET,
                                                 .definition = {.kind = TARGET_KIND, .name = name}};
     struct weir_definitions *found = NULL;
     struct weir_error error;
-    if (target->type != TARGET_S3 ||
-        values_text(&(struct values){.program = program}, "--share-with") != NULL) {
+    const struct values values = {.program = program};
+    if (target->type != TARGET_S3) {
         return EXIT_CODE_OK;
     }
     if (weir_define(program->client, &options, program->timeout_ms, &found, &error) != WEIR_OK) {
@@ -294,7 +300,13 @@ static int keep_sharing(struct program *program, const char *name, struct target
     const struct weir_definition *row = &found->definitions[0];
     status_ignore(target_parse(bytes_of(row->body, row->body_size), &stored, &(struct error){0}),
                   "written by a newer weirctl: the known settings come first");
-    memcpy(target->share_with, stored.share_with, sizeof(stored.share_with));
+    if (values_text(&values, "--share-with") == NULL) {
+        memcpy(target->share_with, stored.share_with, sizeof(stored.share_with));
+    }
+    if (values_text(&values, "--sse") == NULL) {
+        target->sse = stored.sse;
+        memcpy(target->sse_kms_key, stored.sse_kms_key, sizeof(stored.sse_kms_key));
+    }
     weir_definitions_free(found);
     return EXIT_CODE_OK;
 }
@@ -330,7 +342,7 @@ static int define(struct program *program, const char *name, enum weir_define wh
     if (take_target(program, &target, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
-    int kept = what == WEIR_DEFINE_UPDATE ? keep_sharing(program, name, &target) : EXIT_CODE_OK;
+    int kept = what == WEIR_DEFINE_UPDATE ? keep_protections(program, name, &target) : EXIT_CODE_OK;
     if (kept == EXIT_CODE_OK && target.store[0] != '\0') {
         kept = check_catalog(program, &target, what);
     }

@@ -26,7 +26,9 @@ static int print_results(const struct program *program, const struct weir_defini
     for (size_t i = 0; i < list->report_count; i++) {
         const struct weir_report *report = &list->reports[i];
         struct bytes text = bytes_of(report->body, report->body_size);
-        are_good &= bytes_are(text, "ok");
+        size_t start = strlen(SPEC_TEST_CAVEAT);
+        are_good &= bytes_are(text, "ok") ||
+                    (text.size > start && bytes_are(bytes_of(text.data, start), SPEC_TEST_CAVEAT));
         json_object_begin(&json, NULL);
         json_string(&json, "worker", report->worker);
         json_text(&json, "result", text);

@@ -25,7 +25,8 @@ void catalog_session_release(struct catalog_session *session);
 /* All is borrowed. */
 struct catalog {
     const struct target *target;
-    const char *table; /* NAMESPACE.TABLE, which has passed spec_check_target() */
+    const char *table;    /* NAMESPACE.TABLE, which has passed spec_check_target() */
+    const char *location; /* the delivery's own for a new table; NULL or "": the target's */
     struct storage storage;
     struct catalog_session *session;
 };
@@ -55,6 +56,11 @@ NODISCARD enum status catalog_load(const struct catalog *catalog, struct iceberg
 /* Also creates its namespace. OK, too, if somebody else has created the table. */
 NODISCARD enum status catalog_create(const struct catalog *catalog,
                                      const struct iceberg_creation *creation, struct error *error);
+
+/* The location that catalog_create() would ask for, in the arena; "" if the catalog chooses it. INVALID:
+ * the catalog is known to need one, and there is none. */
+NODISCARD enum status catalog_plan_location(const struct catalog *catalog, struct arena *arena,
+                                            const char **out, struct error *error);
 
 /* Applies the change if the table has the UUID and the head of `base`. *out, which is empty before,
  * gets the new metadata with all snapshots.

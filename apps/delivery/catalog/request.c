@@ -93,6 +93,12 @@ static enum status explain_refusal(const struct catalog *catalog, const struct e
     bool has_message =
         message.size > 0 && buf_append(&shown.answer, message.data, message.size) == STATUS_OK;
     enum status status = exchange_refused(has_message ? &shown : x, catalog->target, error);
+    if (x->code == 403) {
+        const struct error cause = *error;
+        const char *path = x->url + strlen(api_url(&arena, catalog->target, "", ""));
+        (void)error_set(error, status, "%s /v1%.*s was denied: %s", x->method,
+                        (int)strcspn(path, "?"), path, cause.text);
+    }
     return x->code == 409 ? STATUS_STALE : status == STATUS_TOO_LARGE ? STATUS_INVALID : status;
 }
 
@@ -166,7 +172,10 @@ static enum status add_headers(const struct catalog *catalog, struct exchange *x
 {
     AUTO(arena_release) struct arena arena = {0};
     const struct target *target = catalog->target;
-    enum status status = STATUS_OK;
+    enum status status = exchange_header(x, "Content-Type", "application/json");
+    if (status != STATUS_OK) {
+        return exchange_not_made(status, target, error);
+    }
     if (target->auth == TARGET_AUTH_BEARER) {
         status = exchange_header(
             x, "Authorization", or_empty(arena_format(&arena, "Bearer %s", target->session_token)));
@@ -181,7 +190,6 @@ static enum status add_headers(const struct catalog *catalog, struct exchange *x
     } else if (target->auth == TARGET_AUTH_SIGV4) {
         status = sign_request(target, x, &arena);
     }
-    status = status == STATUS_OK ? exchange_header(x, "Content-Type", "application/json") : status;
     status = arena.failed ? STATUS_NO_MEMORY : status;
     return status == STATUS_OK ? status : exchange_not_made(status, target, error);
 }

@@ -45,15 +45,82 @@ enum status rest_load(const struct catalog *catalog, struct iceberg_metadata *ou
     return status == STATUS_OK ? iceberg_metadata_parse(buf_bytes(&x.answer), out, error) : status;
 }
 
-/* ---- creating ---- */
+/* ---- the location of a new table ---- */
 
-static enum status post_unless_exists(const struct catalog *catalog, const char *path,
-                                      const struct json *body, struct error *error)
+#define LOCATION_ADVICE "give the catalog's target --location s3://BUCKET/PREFIX"
+
+static enum status join_location(struct arena *arena, struct bytes base, const char *name,
+                                 const char **out, struct error *error)
+{
+    base.size -= base.data[base.size - 1] == '/';
+    char *text = (char *)(uintptr_t)arena_format(arena, "%.*s/%s", (int)base.size,
+                                                 (const char *)base.data, name)
+                     .data;
+    if (text == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (char *dot = text + base.size; (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '/';
+    }
+    *out = text;
+    return STATUS_OK;
+}
+
+/* LOCATION/NAMESPACE/TABLE; "" if no location is set. */
+static enum status configured_location(const struct catalog *catalog, struct arena *arena,
+                                       const char **out, struct error *error)
+{
+    bool has_own = catalog->location != NULL && catalog->location[0] != '\0';
+    struct bytes base = bytes_of_string(has_own ? catalog->location : catalog->target->location);
+    *out = "";
+    if (has_own && target_check_location(catalog->target, catalog->location, error) != STATUS_OK) {
+        return STATUS_INVALID;
+    }
+    return base.size == 0 ? STATUS_OK : join_location(arena, base, catalog->table, out, error);
+}
+
+/* Below that of its namespace; "" if that has none, or does not exist. */
+static enum status inherited_location(const struct catalog *catalog, struct arena *arena,
+                                      const char **out, struct error *error)
 {
     AUTO(exchange_release) struct exchange x = {0};
-    enum status status = catalog_request(catalog, path, body, &x, error);
-    return x.code == 409 ? STATUS_OK : status;
+    struct rest_path path = table_path(catalog, NULL);
+    *strrchr(path.text, '/') = '\0';
+    const struct node *root = NULL;
+    enum status status = catalog_request(catalog, path.text, NULL, &x, error);
+    *out = "";
+    if (status != STATUS_OK) {
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    }
+    struct bytes base =
+        node_parse(arena, buf_bytes(&x.answer), JSON_DEPTH_MAX, &root, error) == STATUS_OK
+            ? iceberg_text(node_get(root, "properties"), "location")
+            : (struct bytes){0};
+    return base.size == 0 ? STATUS_OK
+                          : join_location(arena, base, name_in_namespace(catalog), out, error);
 }
+
+enum status catalog_plan_location(const struct catalog *catalog, struct arena *arena,
+                                  const char **out, struct error *error)
+{
+    const struct target *target = catalog->target;
+    /* A warehouse such as ACCOUNT:s3tablescatalog/BUCKET places its tables itself. */
+    bool is_glue =
+        strcmp(target->signing_name, "glue") == 0 && strchr(target->warehouse, ':') == NULL;
+    enum status status = configured_location(catalog, arena, out, error);
+    if (status != STATUS_OK || (*out)[0] != '\0' || !is_glue) {
+        return status;
+    }
+    status = inherited_location(catalog, arena, out, error);
+    return status == STATUS_OK && (*out)[0] == '\0'
+               ? error_set(error, STATUS_INVALID,
+                           "Glue needs a location for the new table %.100s: " LOCATION_ADVICE
+                           ", or its database a location",
+                           catalog->table)
+               : status;
+}
+
+/* ---- creating ---- */
 
 /* Level by level. Only the last one counts: the client may have no rights in those above it. */
 static enum status create_namespace(const struct catalog *catalog, struct error *error)
@@ -61,6 +128,7 @@ static enum status create_namespace(const struct catalog *catalog, struct error 
     enum status status = STATUS_OK;
     for (const char *end = strchr(catalog->table, '.'); end != NULL; end = strchr(end + 1, '.')) {
         AUTO(json_release) struct json body = {.compact = true};
+        AUTO(exchange_release) struct exchange x = {0};
         json_object_begin(&body, NULL);
         json_array_begin(&body, "namespace");
         for (const char *level = catalog->table; level < end; level += strcspn(level, ".") + 1) {
@@ -68,18 +136,25 @@ static enum status create_namespace(const struct catalog *catalog, struct error 
         }
         json_array_end(&body);
         json_object_end(&body);
-        status = post_unless_exists(catalog, "namespaces", &body, error);
+        status = catalog_request(catalog, "namespaces", &body, &x, error);
+        status = x.code == 409 ? STATUS_OK : status;
     }
     return status;
 }
 
-enum status rest_create(const struct catalog *catalog, const struct iceberg_creation *creation,
-                        struct error *error)
+/* STALE: a conflict, although the table does not exist. */
+static enum status post_table(const struct catalog *catalog,
+                              const struct iceberg_creation *creation, const char *location,
+                              struct error *error)
 {
     AUTO(json_release) struct json body = {.compact = true};
-    const struct rest_path path = table_path(catalog, NULL);
+    AUTO(exchange_release) struct exchange x = {0};
+    AUTO(iceberg_metadata_release) struct iceberg_metadata existing = {0};
     json_object_begin(&body, NULL);
     json_string(&body, "name", name_in_namespace(catalog));
+    if (location[0] != '\0') {
+        json_string(&body, "location", location);
+    }
     json_raw(&body, "schema", buf_bytes(&creation->schema.out));
     json_raw(&body, "partition-spec", buf_bytes(&creation->spec.out));
     json_bool(&body, "stage-create", false);
@@ -88,13 +163,52 @@ enum status rest_create(const struct catalog *catalog, const struct iceberg_crea
     catalog_write_new_properties(creation, &body);
     json_object_end(&body);
     json_object_end(&body);
-    enum status status = post_unless_exists(catalog, path.text, &body, error);
-    if (status == STATUS_NOT_FOUND) {
+    enum status status = catalog_request(catalog, table_path(catalog, NULL).text, &body, &x, error);
+    return x.code == 409 && rest_load(catalog, &existing, &(struct error){0}) == STATUS_OK
+               ? STATUS_OK
+               : status;
+}
+
+/* Nessie reports several missing levels of a namespace as a conflict. */
+static enum status create_at(const struct catalog *catalog, const struct iceberg_creation *creation,
+                             const char *location, struct error *error)
+{
+    char bucket[SPEC_BUCKET_BYTES];
+    enum status status = location[0] == '\0' ? STATUS_OK
+                                             : storage_locate(catalog->storage.store, location,
+                                                              bucket, &(struct object){0}, error);
+    if (status != STATUS_OK) {
+        return status; /* before there is a table that cannot be written */
+    }
+    status = post_table(catalog, creation, location, error);
+    if (status == STATUS_NOT_FOUND || status == STATUS_STALE) {
         status = create_namespace(catalog, error);
-        status =
-            status == STATUS_OK ? post_unless_exists(catalog, path.text, &body, error) : status;
+        status = status == STATUS_OK ? post_table(catalog, creation, location, error) : status;
     }
     return status;
+}
+
+enum status rest_create(const struct catalog *catalog, const struct iceberg_creation *creation,
+                        struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const char *location = "";
+    enum status status = catalog_plan_location(catalog, &arena, &location, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    status = create_at(catalog, creation, location, error);
+    if (status != STATUS_INVALID || location[0] != '\0' ||
+        strcasestr(error->text, "location") == NULL) {
+        return status;
+    }
+    /* Another catalog that places no table itself, or Glue behind a gateway. */
+    const struct error refusal = *error;
+    status = inherited_location(catalog, &arena, &location, error);
+    if (status == STATUS_OK && location[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "%.190s; " LOCATION_ADVICE, refusal.text);
+    }
+    return status == STATUS_OK ? create_at(catalog, creation, location, error) : status;
 }
 
 /* ---- committing ---- */

@@ -92,6 +92,7 @@ static enum status find_catalog(struct worker *worker, struct sink *sink, const 
     }
     table->catalog = (struct catalog){.target = &place->target,
                                       .table = spec->table,
+                                      .location = spec->location,
                                       .storage = {.objects = sink_objects(sink),
                                                   .store = &table->store->target,
                                                   .kms_key = spec->kms_key,
@@ -374,28 +375,44 @@ enum status iceberg_commit(const struct sending *s, const struct place *place, s
 
 /* ---- trials ---- */
 
-static enum status try_storage(const struct open_table *table, bool may_write, struct error *error)
+/* Writes and deletes a file in this directory. */
+static enum status try_directory(const struct storage *storage, const char *directory,
+                                 struct error *error)
 {
     AUTO(arena_release) struct arena arena = {0};
+    struct bytes uri =
+        arena_format(&arena, "%s/weir-test-%016" PRIx64 ".parquet", directory, random_u64());
+    char bucket[SPEC_BUCKET_BYTES];
+    struct object object = {0};
+    enum status status = uri.data == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                                          : storage_locate(storage->store, (const char *)uri.data,
+                                                           bucket, &object, error);
+    object.kms_key = storage->kms_key;
+    return status == STATUS_OK ? objects_try(storage->objects, storage->store, &object, error)
+                               : status;
+}
+
+static enum status try_new_location(const struct catalog *catalog, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const char *location = "";
+    enum status status = catalog_plan_location(catalog, &arena, &location, error);
+    return status == STATUS_OK && location[0] != '\0'
+               ? try_directory(&catalog->storage, location, error)
+               : status;
+}
+
+static enum status try_storage(const struct open_table *table, bool may_write, struct error *error)
+{
     AUTO(buf_release) struct buf body = {0};
     struct storage storage = table->catalog.storage;
     const struct iceberg_snapshot *head = table->metadata.current;
     enum status status =
         head == NULL ? STATUS_OK
                      : storage_io(&storage).get(&storage, head->manifest_list, &body, error);
-    if (status != STATUS_OK || !may_write) {
-        return status;
-    }
-    struct bytes uri = arena_format(&arena, "%s/weir-test-%016" PRIx64 ".parquet",
-                                    table->metadata.data_path, random_u64());
-    char bucket[SPEC_BUCKET_BYTES];
-    struct object object = {0};
-    status = uri.data == NULL
-                 ? error_set(error, STATUS_NO_MEMORY, "out of memory")
-                 : storage_locate(storage.store, (const char *)uri.data, bucket, &object, error);
-    object.kms_key = storage.kms_key;
-    return status == STATUS_OK ? objects_try(storage.objects, storage.store, &object, error)
-                               : status;
+    return status == STATUS_OK && may_write
+               ? try_directory(&storage, table->metadata.data_path, error)
+               : status;
 }
 
 static enum status try_creation(struct worker *worker, const struct open_table *table,
@@ -416,9 +433,12 @@ static enum status try_creation(struct worker *worker, const struct open_table *
                              ? STATUS_OK
                              : iceberg_creation_make(columns, spec->unique_keys, spec->partition_by,
                                                      &creation, error);
-    return status == STATUS_OK && may_write && table->catalog.target->url[0] == '\0'
+    if (status != STATUS_OK || !may_write) {
+        return status;
+    }
+    return table->catalog.target->url[0] == '\0'
                ? objects_try(storage->objects, storage->store, &object, error)
-               : status;
+               : try_new_location(&table->catalog, error);
 }
 
 enum status iceberg_try(struct worker *worker, struct sink *sink, const struct plan *plan,

@@ -6,16 +6,18 @@
 
 #include "apps/delivery/server/results.h"
 #include "apps/delivery/server/worker.h"
+#include "apps/delivery/sink/pool.h"
 #include "apps/topics/server/topics.h"
 #include "lib/objects/credentials.h"
 #include "lib/objects/objects.h"
+#include "lib/objects/proxy.h"
 
 enum { MEMORY_MIN = 16 * 1024 * 1024 };
 
 struct delivery_config {
     struct worker_config common;
     uint64_t memory;
-    char *credentials_file, *allow, *topic_ca_file;
+    char *credentials_file, *allow, *proxy, *proxy_hosts, *topic_ca_file;
     uint32_t topic_connections;
 };
 
@@ -31,6 +33,8 @@ static const struct config_key keys[] = {
         "where the credentials of targets with --worker-credentials come from"),
     KEY("allow", CONFIG_STRING, allow, "",
         "loopback, local or link-local addresses and networks that deliveries may connect to (others need no entry): 127.0.0.0/8,::1"),
+    KEY("proxy", CONFIG_STRING, proxy, "", PROXY_HELP),
+    KEY("proxy-hosts", CONFIG_STRING, proxy_hosts, "", PROXY_HOSTS_HELP),
     KEY("topic-connections", CONFIG_U32, topic_connections, "4096",
         "connections to the HTTP subscribers of topics"),
     KEY("topic-ca-file", CONFIG_STRING, topic_ca_file, "",
@@ -50,7 +54,8 @@ static enum status check(const void *config, struct error *error)
     if (c->topic_ca_file[0] != '\0' && access(c->topic_ca_file, R_OK) != 0) {
         return error_set(error, STATUS_INVALID, "cannot read topic-ca-file %s", c->topic_ca_file);
     }
-    return guard_parse(c->allow, &guard, error);
+    enum status status = proxy_check(c->proxy, c->proxy_hosts, error);
+    return status == STATUS_OK ? guard_parse(c->allow, &guard, error) : status;
 }
 
 struct program {
@@ -104,6 +109,7 @@ static enum status start(void *context, struct worker_process *process, const vo
                                           .find_target = find_target,
                                           .context = worker};
     objects_protect_archive(process->cluster);
+    proxy_configure(config->proxy, config->proxy_hosts);
     credentials_configure(config->credentials_file, &process->is_stopping);
     enum status status = guard_parse(config->allow, &worker->guard, error);
     status = status == STATUS_OK ? topics_start(&topics, &p->topics, error) : status;
@@ -111,6 +117,8 @@ static enum status start(void *context, struct worker_process *process, const vo
     status = status == STATUS_OK
                  ? worker_repeat(process, RESULTS_SWEEP_MS, results_sweep, worker, error)
                  : status;
+    status = status == STATUS_OK ? worker_repeat(process, POOL_SWEEP_MS, pools_sweep, NULL, error)
+                                 : status;
     return status == STATUS_OK
                ? worker_repeat(process, WORKER_POLL_MS, deliveries_reconcile, worker, error)
                : status;
@@ -122,6 +130,7 @@ static void stop(void *context)
     deliveries_stop(&p->worker);
     topics_join(p->topics);
     targets_release(&p->worker);
+    pools_close();
 }
 
 static const struct worker_type type = {

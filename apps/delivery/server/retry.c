@@ -68,6 +68,9 @@ void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink,
     uint64_t ms = asked > ASKED_MAX_MS ? ASKED_MAX_MS : asked > 0 ? asked : scatter(retry->ms);
     for (uint64_t past = 0; past < ms && !atomic_load(&lane->stop) && places == changes(lane);
          past += STEP_MS) {
+        if (sink != NULL) {
+            sink_yield(sink); /* a transaction may be open while its errors wait for the backup */
+        }
         clock_sleep_ms(STEP_MS);
     }
     uint64_t most = max_u64((clock_steady_ms() - retry->since_ms) / PARTS, DOUBLED_MAX_MS);

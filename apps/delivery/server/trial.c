@@ -25,6 +25,7 @@ struct trying {
     struct sink *sink;
     const struct plan *plan;
     enum trial_depth depth;
+    struct error *caveat; /* a denial that does not stop the delivery */
 };
 
 static enum status try_connection(const struct trying *t, const struct place *place,
@@ -50,6 +51,38 @@ static enum status try_read(const struct trying *t, const struct place *place,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
+static void note_denial(const struct trying *t, enum status status, bool is_grave,
+                        const struct error *why)
+{
+    if (status == STATUS_DENIED && (is_grave || t->caveat->status == STATUS_OK)) {
+        (void)error_set(t->caveat, status, SPEC_TEST_CAVEAT "%s: %s",
+                        is_grave ? "no redrive is possible" : "the test's object stays", why->text);
+    }
+}
+
+/* A delivery only has to write. A redrive also lists and reads its errors. */
+static enum status try_policy(const struct trying *t, const struct target *store,
+                              const struct object *object, bool is_redriven, struct error *error)
+{
+    AUTO(buf_release) struct buf got = {0};
+    struct objects *objects = sink_objects(t->sink);
+    enum status status = objects_put(objects, store, object, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (is_redriven) {
+        char key[NAME_BYTES_MAX + 1];
+        (void)snprintf(key, sizeof(key), "%.*s", (int)object->key.size,
+                       (const char *)object->key.data);
+        status = objects_list(objects, store, object->bucket, key, &got, error);
+        status = status == STATUS_OK ? objects_get(objects, store, object, &got, error) : status;
+        note_denial(t, status, true, error);
+    }
+    status = objects_delete(objects, store, object, error);
+    note_denial(t, status, false, error);
+    return status == STATUS_DENIED ? STATUS_OK : status;
+}
+
 /* Writes and removes a small object under the prefix, with a name that readers of tables skip. */
 static enum status try_prefix(const struct trying *t, const struct place *place, bool is_backup,
                               enum spec_prefix which, struct error *error)
@@ -69,9 +102,12 @@ static enum status try_prefix(const struct trying *t, const struct place *place,
                                   .kms_key = is_backup ? spec->backup_kms_key : spec->kms_key,
                                   .key = buf_bytes(&name),
                                   .body = bytes_of(body, sizeof(body) - 1)};
-    return t->depth == TRIAL_READ && place->target.type != TARGET_FOLDER
+    if (place->target.type != TARGET_S3) {
+        return objects_try(sink_objects(t->sink), &place->target, &object, error);
+    }
+    return t->depth == TRIAL_READ
                ? try_read(t, place, &object, error)
-               : objects_try(sink_objects(t->sink), &place->target, &object, error);
+               : try_policy(t, &place->target, &object, which == SPEC_PREFIX_ERRORS, error);
 }
 
 static enum status try_backup(const struct trying *t, enum target_type main, struct error *error)
@@ -135,14 +171,15 @@ static enum status try_plan(const struct trying *t, struct error *error)
 }
 
 static enum status try_delivery(struct worker *worker, const char *name, enum trial_depth depth,
-                                struct error *error)
+                                struct error *caveat, struct error *error)
 {
     uint32_t run = 0;
     struct plan *plan = plan_fetch(worker, name, 0, &run, error);
     const struct trying t = {.worker = worker,
                              .sink = sink_new(&worker->guard, &worker->process->is_stopping),
                              .plan = plan,
-                             .depth = depth};
+                             .depth = depth,
+                             .caveat = caveat};
     enum status status = plan == NULL     ? STATUS_INVALID
                          : t.sink == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
                                           : try_plan(&t, error);
@@ -153,12 +190,14 @@ static enum status try_delivery(struct worker *worker, const char *name, enum tr
 
 bool trial_respond(void *worker, const struct weir_definition *request, struct buf *response)
 {
-    struct error error = {0};
+    struct error caveat = {0}, error = {0};
     if (!targets_refresh(worker)) {
         return false;
     }
-    const char *text =
-        try_delivery(worker, request->name, TRIAL_WRITE, &error) == STATUS_OK ? "ok" : error.text;
+    enum status status = try_delivery(worker, request->name, TRIAL_WRITE, &caveat, &error);
+    const char *text = status != STATUS_OK          ? error.text
+                       : caveat.status != STATUS_OK ? caveat.text
+                                                    : "ok";
     return buf_append(response, text, strlen(text)) == STATUS_OK;
 }
 
@@ -181,7 +220,8 @@ void trial_note_response(const struct delivery *delivery, const struct sink *sin
 
 enum status trial_probe(struct worker *worker, const char *resource, struct error *error)
 {
+    struct error unused = {0};
     return strncmp(resource, READ_PROBE, strlen(READ_PROBE)) == 0
-               ? try_delivery(worker, resource + strlen(READ_PROBE), TRIAL_READ, error)
-               : try_delivery(worker, resource, TRIAL_CONNECT, error);
+               ? try_delivery(worker, resource + strlen(READ_PROBE), TRIAL_READ, &unused, error)
+               : try_delivery(worker, resource, TRIAL_CONNECT, &unused, error);
 }

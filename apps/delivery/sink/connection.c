@@ -22,10 +22,29 @@ struct sql *sql_new(const struct guard *guard, const atomic_bool *stop)
     return sql;
 }
 
+static void return_connection(struct sql *sql, bool may_reuse)
+{
+    if (sql->loan.pool != NULL) {
+        pool_return(&sql->loan, sql->conn, may_reuse);
+    }
+    sql->conn = NULL;
+}
+
+void sql_release(struct sql *sql)
+{
+    return_connection(sql, true);
+}
+
+void sql_yield(struct sql *sql)
+{
+    if (pool_is_wanted(&sql->loan)) {
+        sql_disconnect(sql);
+    }
+}
+
 void sql_disconnect(struct sql *sql)
 {
-    PQfinish(sql->conn);
-    sql->conn = NULL;
+    return_connection(sql, false);
     sql->has_marks = false;
     sql->uncopied_ranges = 0;
 }
@@ -43,7 +62,8 @@ void sql_free(struct sql *sql)
 /* What a URL says. Hosts and ports are lists with commas, as libpq has them. */
 struct url {
     char hosts[TARGET_PATH_BYTES], ports[TARGET_PATH_BYTES], database[HOST_BYTES];
-    char ssl[WORD_BYTES], session[WORD_BYTES];
+    char ssl[WORD_BYTES], session[WORD_BYTES], binding[WORD_BYTES];
+    char options[TARGET_PATH_BYTES];
 };
 
 static enum status read_url(const struct target *target, struct url *out, struct error *error)
@@ -56,6 +76,8 @@ static enum status read_url(const struct target *target, struct url *out, struct
                  {"port", out->ports, sizeof(out->ports)},
                  {"dbname", out->database, sizeof(out->database)},
                  {"sslmode", out->ssl, sizeof(out->ssl)},
+                 {"channel_binding", out->binding, sizeof(out->binding)},
+                 {"options", out->options, sizeof(out->options)},
                  {"target_session_attrs", out->session, sizeof(out->session)}};
     PQconninfoOption *options = PQconninfoParse(target->url, NULL);
     bool good = options != NULL;
@@ -75,7 +97,7 @@ static enum status read_url(const struct target *target, struct url *out, struct
                ? STATUS_OK
                : error_set(
                      error, STATUS_INVALID,
-                     "%s is not a URL of the form postgresql://HOST:PORT/DATABASE, with only sslmode and target_session_attrs as parameters",
+                     "%s is not a URL of the form postgresql://HOST:PORT/DATABASE, with only sslmode, channel_binding, options and target_session_attrs as parameters",
                      target->url);
 }
 
@@ -176,6 +198,8 @@ static PGconn *open_connection(const struct target *target, const struct url *ur
                                     {"port", addresses->ports},
                                     {"dbname", url->database},
                                     {"target_session_attrs", url->session},
+                                    {"channel_binding", url->binding},
+                                    {"options", url->options},
                                     {"user", target->access_key},
                                     {"password", target->secret},
                                     {"passfile", no_file},
@@ -199,7 +223,7 @@ static PGconn *open_connection(const struct target *target, const struct url *ur
     return PQconnectdbParams(names, values, 0);
 }
 
-static void identity_of(const struct target *target, uint8_t out[SQL_IDENTITY_BYTES])
+static void identity_of(const struct target *target, uint8_t out[POOL_IDENTITY_BYTES])
 {
     const char *const parts[] = {target->url, target->access_key, target->secret,
                                  target->authority};
@@ -207,23 +231,15 @@ static void identity_of(const struct target *target, uint8_t out[SQL_IDENTITY_BY
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         sha256_add(&hash, bytes_of(parts[i], strlen(parts[i]) + 1));
     }
+    const uint64_t numbers[] = {target->type, target->is_given, target_max_connections(target)};
+    sha256_add(&hash, bytes_of(numbers, sizeof(numbers)));
     sha256_end(&hash, out);
 }
 
-enum status sql_connect(struct sql *sql, const struct target *target, struct error *error)
+static enum status connect_anew(struct sql *sql, const struct target *target, struct error *error)
 {
-    uint8_t identity[SQL_IDENTITY_BYTES];
-    identity_of(target, identity);
-    bool is_same = memcmp(identity, sql->identity, sizeof(identity)) == 0;
-    if (is_same && PQstatus(sql->conn) == CONNECTION_OK) {
-        return STATUS_OK;
-    }
     struct url url = {0};
     struct addresses addresses = {0};
-    sql_disconnect(sql);
-    sql->code[0] = '\0';
-    sql->lacks_set_constraints = sql->lacks_set_constraints && is_same;
-    memcpy(sql->identity, identity, sizeof(identity));
     enum status status = read_url(target, &url, error);
     status = status == STATUS_OK ? resolve_all(sql, target, &url, &addresses, error) : status;
     if (status != STATUS_OK) {
@@ -234,6 +250,39 @@ enum status sql_connect(struct sql *sql, const struct target *target, struct err
         const char *text = sql->conn == NULL ? "out of memory" : PQerrorMessage(sql->conn);
         status = error_set(error, STATUS_UNAVAILABLE, "%s: %.*s", target->url,
                            (int)strcspn(text, "\n"), text);
+    }
+    return status;
+}
+
+enum status sql_connect(struct sql *sql, const struct target *target, uint64_t delivery,
+                        uint32_t stall_ms, struct error *error)
+{
+    uint8_t identity[POOL_IDENTITY_BYTES];
+    identity_of(target, identity);
+    bool is_same = memcmp(identity, sql->identity, sizeof(identity)) == 0;
+    if (!is_same || sql->conn != NULL) {
+        sql_disconnect(sql);
+    }
+    sql->code[0] = '\0';
+    sql->lacks_set_constraints = sql->lacks_set_constraints && is_same;
+    memcpy(sql->identity, identity, sizeof(identity));
+    const struct pool_request request = {.identity = identity,
+                                         .limit = target_max_connections(target),
+                                         .delivery = delivery,
+                                         .stall_ms = stall_ms,
+                                         .stop = sql->stop};
+    enum status status = pool_borrow(&sql->loan, &request, &sql->conn);
+    if (status == STATUS_TIMEOUT) {
+        return error_set(
+            error, STATUS_UNAVAILABLE,
+            "%s: none of the worker's %u connections has become free in %u s: end what blocks them, or raise the target's --max-connections",
+            target->url, request.limit, stall_ms / 1000);
+    }
+    if (status != STATUS_OK) {
+        return error_set(error, status, "%s: %s", target->url, status_text(status));
+    }
+    status = sql->conn == NULL ? connect_anew(sql, target, error) : STATUS_OK;
+    if (status != STATUS_OK) {
         sql_disconnect(sql);
     }
     return status;

@@ -4,9 +4,10 @@
 
 #include <libpq-fe.h>
 
+#include "apps/delivery/sink/pool.h"
 #include "apps/delivery/sink/sql.h"
 
-enum { SQL_CODE_BYTES = 6, SQL_IDENTITY_BYTES = 32, MARK_BYTES = 160 };
+enum { SQL_CODE_BYTES = 6, MARK_BYTES = 160 };
 
 /* A row of weir_delivery, as a lease has written it. */
 struct sql_mark {
@@ -21,10 +22,11 @@ struct sql_mark {
 struct sql {
     const struct guard *guard;
     const atomic_bool *stop;
-    PGconn *conn;                         /* NULL: not connected */
-    uint8_t identity[SQL_IDENTITY_BYTES]; /* a digest of the URL, credentials and CA of `conn` */
-    bool has_marks;                       /* the table of marks is there */
-    bool lacks_set_constraints;           /* the server does not know that statement */
+    PGconn *conn;                          /* only during a transaction; else NULL */
+    struct pool_loan loan;                 /* of `conn` */
+    uint8_t identity[POOL_IDENTITY_BYTES]; /* a digest of the last target */
+    bool has_marks;                        /* the table of marks is there */
+    bool lacks_set_constraints;            /* the server does not know that statement */
     const char *log_query;    /* reads the log of load errors that Redshift has named; or NULL */
     uint64_t uncopied_ranges; /* large ones of a keyed delivery, since a COPY last succeeded */
     struct sql_mark written, committed; /* by the open transaction, and by the last commit */
@@ -34,10 +36,12 @@ struct sql {
     bool is_in_value;          /* it was raised while the server read the value of a column */
 };
 
-/* Keeps the connection that it has when the target is the same. Tries all addresses of all hosts in
- * the URL that the guard allows. INVALID, DENIED, UNAVAILABLE with a message. */
-NODISCARD enum status sql_connect(struct sql *sql, const struct target *target,
-                                  struct error *error);
+/* Borrows a connection of the target's pool, until sql_release() or sql_disconnect(). For a new one it
+ * tries all addresses of all hosts in the URL that the guard allows. `delivery` and `stall_ms` are as in
+ * struct pool_request. INVALID, DENIED, UNAVAILABLE, CANCELLED, NO_MEMORY with a message. */
+NODISCARD enum status sql_connect(struct sql *sql, const struct target *target, uint64_t delivery,
+                                  uint32_t stall_ms, struct error *error);
+void sql_release(struct sql *sql);    /* after COMMIT or ROLLBACK */
 void sql_disconnect(struct sql *sql); /* rolls back what is open */
 
 /* Runs one or several statements. *out is the last one's result, for the caller to PQclear(), also

@@ -133,11 +133,12 @@ enum status copy_files(struct sql *sql, const struct target *target, const struc
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     PGresult *result = NULL;
-    (void)PQsetNoticeReceiver(sql->conn, on_notice, sql);
+    PQnoticeReceiver usual = PQsetNoticeReceiver(sql->conn, on_notice, sql);
     sql->log_query = parcel->is_trial ? sql->log_query : NULL; /* a trial follows a failure */
     enum status status = sql_run(sql, target, "SET LOCAL statement_timeout TO 0", error);
     status = status == STATUS_OK ? sql_query(sql, target, (const char *)text.data, &result, error)
                                  : status;
+    (void)PQsetNoticeReceiver(sql->conn, usual, NULL); /* the connection outlives `sql` */
     /* The code is XX000 both for a bad row and for a missing file. */
     if (status != STATUS_OK &&
         (note_log(sql, result) || sql->is_in_value || strncmp(sql->code, "23", 2) == 0)) {

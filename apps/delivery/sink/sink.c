@@ -115,6 +115,13 @@ void sink_rollback(struct sink *sink)
     }
 }
 
+void sink_yield(const struct sink *sink)
+{
+    if (sink->sql != NULL) {
+        sql_yield(sink->sql);
+    }
+}
+
 bool sink_check_commit(struct sink *sink, const struct target *target)
 {
     return sink->sql == NULL || sql_check_commit(sink->sql, target);

@@ -1,5 +1,5 @@
 /* Writes records to the targets that are no object stores. One sink for each thread: it keeps its
- * connections open. Blocks. */
+ * HTTP connections open. Blocks. */
 #pragma once
 
 #include <stdatomic.h>
@@ -36,6 +36,9 @@ NODISCARD enum status sink_commit(struct sink *sink, const struct target *target
                                   bool *out_is_rolled_back, struct error *error);
 /* Instead of that: none of its rows is stored. */
 void sink_rollback(struct sink *sink);
+/* While the caller waits for something else: rolls back if others need the connection. sink_commit()
+ * then fails. */
+void sink_yield(const struct sink *sink);
 /* Checks that PostgreSQL still has the last commit, as sink_send() does. False: it did not respond. */
 bool sink_check_commit(struct sink *sink, const struct target *target);
 /* Whether a check has found committed rows missing since the last call. */

@@ -19,7 +19,8 @@ enum {
     UPSERT_BYTES = 4 * 1024 * 1024, /* of the rows of a statement, which the server has in memory */
     BACKLOG_BYTES = UPSERT_BYTES / 4,
     REDSHIFT_LOAD_WAIT_MS = 10 * 60 * 1000, /* for the loads of all other shards */
-    REDSHIFT_TRY_WAIT_MS = 30 * 1000,
+    POSTGRES_LOAD_WAIT_MS = 2 * 60 * 1000,  /* for a connection, while none is returned */
+    TRY_WAIT_MS = 30 * 1000,
 };
 
 /* ---- the transaction ---- */
@@ -69,6 +70,7 @@ enum status sql_commit(struct sql *sql, const struct target *target, bool *out_i
     if (status != STATUS_OK) {
         sql_disconnect(sql);
     }
+    sql_release(sql);
     return status;
 }
 
@@ -350,13 +352,13 @@ static enum status check_redshift_table(struct sql *sql, const struct target *ta
 
 /* ---- both ---- */
 
-static enum status open_transaction(struct sql *sql, const struct target *target,
-                                    int redshift_wait_ms, struct error *error)
+static enum status open_transaction(struct sql *sql, const struct target *target, uint64_t delivery,
+                                    uint32_t wait_ms, struct error *error)
 {
-    enum status status = sql_connect(sql, target, error);
+    enum status status = sql_connect(sql, target, delivery, wait_ms, error);
     if (status == STATUS_OK && target->type == TARGET_REDSHIFT) { /* it has no lock_timeout */
         char text[64];
-        (void)snprintf(text, sizeof(text), "SET statement_timeout TO %d", redshift_wait_ms);
+        (void)snprintf(text, sizeof(text), "SET statement_timeout TO %u", wait_ms);
         status = sql_run(sql, target, text, error);
     }
     status = status == STATUS_OK ? mark_create_table(sql, target, error) : status;
@@ -368,8 +370,9 @@ bool sql_check_commit(struct sql *sql, const struct target *target)
 {
     struct error ignored;
     if (sql->committed.id[0] == '\0' || target->type != TARGET_POSTGRES ||
-        (open_transaction(sql, target, 0, &ignored) == STATUS_OK &&
+        (open_transaction(sql, target, 0, TRY_WAIT_MS, &ignored) == STATUS_OK &&
          sql_run(sql, target, "ROLLBACK", &ignored) == STATUS_OK)) {
+        sql_release(sql);
         return true;
     }
     sql_disconnect(sql);
@@ -379,7 +382,9 @@ bool sql_check_commit(struct sql *sql, const struct target *target)
 enum status sql_send(struct sql *sql, const struct target *target, const struct parcel *parcel,
                      struct receipt *receipt, struct error *error)
 {
-    enum status status = open_transaction(sql, target, REDSHIFT_LOAD_WAIT_MS, error);
+    uint32_t wait_ms =
+        target->type == TARGET_REDSHIFT ? REDSHIFT_LOAD_WAIT_MS : POSTGRES_LOAD_WAIT_MS;
+    enum status status = open_transaction(sql, target, parcel->origin.delivery, wait_ms, error);
     if (status == STATUS_OK && !parcel->is_trial) {
         status = mark_set(sql, target, parcel, receipt, error);
     }
@@ -396,6 +401,8 @@ enum status sql_send(struct sql *sql, const struct target *target, const struct 
     } else if ((status != STATUS_OK && status != STATUS_VALIDATION) ||
                sql_run(sql, target, "ROLLBACK", &ignored) != STATUS_OK) {
         sql_disconnect(sql); /* which rolls back, whatever it was */
+    } else {
+        sql_release(sql);
     }
     return status;
 }
@@ -405,7 +412,7 @@ enum status sql_try(struct sql *sql, const struct target *target, const struct s
 {
     const struct parcel parcel = {.spec = spec, .columns = columns};
     AUTO(load_release) struct load load = {.sql = sql, .target = target, .parcel = &parcel};
-    enum status status = open_transaction(sql, target, REDSHIFT_TRY_WAIT_MS, error);
+    enum status status = open_transaction(sql, target, 0, TRY_WAIT_MS, error);
     status =
         status == STATUS_OK ? mark_set(sql, target, &parcel, &(struct receipt){0}, error) : status;
     if (status == STATUS_OK && target->type == TARGET_REDSHIFT) {

@@ -7,7 +7,7 @@
 #include "apps/delivery/sink/parcel.h"
 #include "apps/delivery/sink/sink.h"
 
-struct sql; /* a connection, kept from window to window */
+struct sql; /* what a thread keeps from window to window; it borrows connections from pool.h */
 
 /* As sink_new(). */
 struct sql *sql_new(const struct guard *guard, const atomic_bool *stop);
@@ -24,6 +24,7 @@ NODISCARD enum status sql_store_rejected(struct sql *sql, const struct target *t
 NODISCARD enum status sql_commit(struct sql *sql, const struct target *target,
                                  bool *out_is_rolled_back, struct error *error);
 void sql_rollback(struct sql *sql);
+void sql_yield(struct sql *sql); /* as sink_yield() */
 /* As sink_check_commit() and sink_take_loss(). */
 bool sql_check_commit(struct sql *sql, const struct target *target);
 bool sql_take_loss(struct sql *sql);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/topics/push/internal.h"
+#include "lib/objects/proxy.h"
 #include "lib/objects/trust.h"
 
 enum {
@@ -15,7 +16,8 @@ enum {
 static bool may_connect(struct push_attempt *attempt, const struct sockaddr *address)
 {
     const struct push_endpoint *endpoint = attempt->request->endpoint;
-    bool allowed = guard_allows(&endpoint->push->guard,
+    bool allowed = attempt->is_proxied ||
+                   guard_allows(&endpoint->push->guard,
                                 push_is_function(endpoint) ? endpoint->host->name : NULL, address);
     attempt->was_denied |= !allowed;
     attempt->was_allowed |= allowed;
@@ -150,7 +152,8 @@ static bool set_request_options(const struct push *push, struct push_attempt *at
                                                .event = attempt->request->body};
     const struct trust trust = {
         .pem = options->ca_pem, .file = push->ca_file, .opens_many_connections = true};
-    return curl_easy_setopt(curl, CURLOPT_PROXY, "") == CURLE_OK &&
+    attempt->is_proxied = proxy_serves(options->url);
+    return proxy_apply(curl, attempt->is_proxied) == STATUS_OK &&
            trust_apply(curl, trust) == STATUS_OK &&
            (push_is_function(endpoint)
                 ? invocation_begin(&attempt->invocation, curl, &request) == STATUS_OK &&
@@ -251,7 +254,8 @@ void push_attempt_conclude(struct push_attempt *attempt, CURLcode code)
         result.reason =
             "weir-delivery may not connect to the endpoint's address: add it to `allow`";
     } else if (result.http_status == 0) {
-        (void)snprintf(text, sizeof(text), "no response: %s", curl_easy_strerror(code));
+        (void)snprintf(text, sizeof(text), "no response%s: %s",
+                       attempt->is_proxied ? " through the proxy" : "", curl_easy_strerror(code));
     } else if (result.http_status >= 300) {
         (void)snprintf(text, sizeof(text), "the endpoint returned status %u%s", result.http_status,
                        result.http_status < 400 ? "; redirects are not followed" : "");

@@ -63,6 +63,7 @@ struct push_attempt {
     struct push_request *request;
     enum push_health health;
     size_t response_bytes;
+    bool is_proxied;
     bool was_denied, was_allowed; /* an address of its host, by the guard */
 };
 

@@ -16,10 +16,9 @@ static enum status take_catalog(const struct value *config, struct spec *out, st
             error, STATUS_INVALID,
             "CatalogConfiguration needs a CatalogARN such as arn:aws:glue:REGION:ACCOUNT:catalog.");
     }
-    if (value_bytes(catalog, "WarehouseLocation").size > 0) {
-        return error_set(
-            error, STATUS_INVALID,
-            "WarehouseLocation is not supported: omit it, and the catalog chooses the location of a new table.");
+    if (config_text(value_bytes(catalog, "WarehouseLocation"), "WarehouseLocation", out->location,
+                    sizeof(out->location), error) != STATUS_OK) {
+        return STATUS_INVALID;
     }
     return config_text(name.size > 0 ? name : bytes_of_string("catalog"), "CatalogARN", out->target,
                        sizeof(out->target), error);

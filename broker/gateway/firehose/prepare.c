@@ -79,6 +79,9 @@ static bool check_target(struct call *call, enum step step, struct bytes body)
             status = error_set(&error, STATUS_INVALID, "The target %.128s is %s Iceberg catalog.",
                                call->spec.target, is_catalog ? "an" : "not an");
         }
+        if (status == STATUS_OK && is_catalog && call->spec.location[0] != '\0') {
+            status = target_check_location(target, call->spec.location, &error);
+        }
         if (status == STATUS_OK && call->kind == DESTINATION_REDSHIFT) {
             status = target_check_staging(target, &error);
         }

@@ -87,6 +87,7 @@ static const struct field fields[] = {
     TEXT(copy_options),
     TEXT(unique_keys),
     TEXT(partition_by),
+    TEXT(location),
     FLAG(no_create),
     FLAG(routes),
     TEXT(backup),

@@ -9,8 +9,9 @@
 #include "lib/record/columns.h"
 #include "lib/record/file/objects.h"
 
-#define SPEC_KIND      "delivery"
-#define SPEC_TEST_KIND "delivery-test" /* of its name: workers try its target, and report */
+#define SPEC_KIND        "delivery"
+#define SPEC_TEST_KIND   "delivery-test" /* of its name: workers try its target, and report */
+#define SPEC_TEST_CAVEAT "ok, but " /* begins such a report if the delivery works all the same */
 #define SPEC_SCHEMA_KIND \
     "schema" /* {"columns": "ts timestamp, ..."}, for conversions by their name */
 #define SPEC_REDRIVE_KIND "delivery-redrive" /* of its name: its errors are put again */
@@ -135,7 +136,8 @@ struct spec {
     /* Of Iceberg, where `table` is NAMESPACE.TABLE. A missing table is created with `columns`, which
      * are inferred if there are none, and partitioned by "day(ts),bucket(16,id),region". */
     char partition_by[SPEC_PATH_BYTES];
-    bool no_create; /* a missing table is an error */
+    char location[SPEC_PATH_BYTES]; /* of Firehose: below it, instead of the target's location */
+    bool no_create;                 /* a missing table is an error */
     bool
         routes; /* of Firehose: `keys` name the table and operation of a record, and no partition */
 

@@ -12,6 +12,7 @@
 static const char *const type_words[] = {"folder",   "s3",       "http",     "search",  "splunk",
                                          "postgres", "redshift", "function", "iceberg", NULL};
 static const char *const auth_words[] = {"none", "bearer", "oauth2", "sigv4", NULL};
+static const char *const sse_words[] = {"none", "AES256", "aws:kms", "aws:kms:dsse", NULL};
 
 const char *const target_token_parts[TARGET_TOKEN_PARTS] = {
     "session-token",   "session-token-b", "session-token-c", "session-token-d",
@@ -36,8 +37,12 @@ static const struct field fields[] = {
     TEXT(buckets),
     TEXT(functions),
     TEXT(share_with),
+    {"sse", FIELD_CHOICE, offsetof(struct target, sse), 0, sse_words},
+    TEXT(sse_kms_key),
+    {"max_connections", FIELD_NUMBER, offsetof(struct target, max_connections), 0, NULL},
     TEXT(store),
     TEXT(warehouse),
+    TEXT(location),
     {"auth", FIELD_CHOICE, offsetof(struct target, auth), 0, auth_words},
     TEXT(oauth_url),
     TEXT(oauth_scope),
@@ -54,6 +59,51 @@ bool target_auth_parse(const char *word, enum target_auth *out)
         }
     }
     return false;
+}
+
+bool target_sse_parse(const char *word, enum target_sse *out)
+{
+    for (int i = 0; sse_words[i] != NULL; i++) {
+        if (strcmp(word, sse_words[i]) == 0) {
+            *out = (enum target_sse)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+void target_choose_sse(const struct target *target, const char *own_key, const char **out_sse,
+                       const char **out_key)
+{
+    bool has_own_key = own_key != NULL && own_key[0] != '\0';
+    enum target_sse sse =
+        has_own_key && target->sse < TARGET_SSE_KMS ? TARGET_SSE_KMS : target->sse;
+    *out_sse = sse == TARGET_SSE_NONE ? "" : sse_words[sse];
+    *out_key = has_own_key ? own_key : target->sse_kms_key;
+}
+
+static bool is_location(const char *text)
+{
+    const char *path = strncmp(text, "s3://", 5) == 0     ? text + 4
+                       : strncmp(text, "file://", 7) == 0 ? text + 7
+                                                          : text;
+    return path[0] == '/' && path[1] != '\0' && strstr(path, "//") == NULL &&
+           strstr(path, "/.") == NULL && strpbrk(path, "?#%\\\r\n") == NULL;
+}
+
+enum status target_check_location(const struct target *catalog, const char *location,
+                                  struct error *error)
+{
+    size_t length = strlen(catalog->location);
+    length -= length > 0 && catalog->location[length - 1] == '/';
+    bool is_below = length > 0 && strncmp(location, catalog->location, length) == 0 &&
+                    (location[length] == '\0' || location[length] == '/');
+    return is_below && is_location(location)
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_INVALID,
+                     "WarehouseLocation must be at or below the --location of the catalog's target (%.120s)",
+                     length > 0 ? catalog->location : "it has none");
 }
 
 static enum status check_url(const char *url, bool may_have_path, struct error *error)
@@ -107,8 +157,9 @@ static const char *catalog_problem(const struct target *t)
         return "--auth sigv4 and --signing-name, such as glue or s3tables, need each other";
     }
     if (t->type != TARGET_ICEBERG || t->url[0] == '\0') {
-        return t->store[0] != '\0' || t->warehouse[0] != '\0' || t->auth != TARGET_AUTH_NONE
-                   ? "--store, --warehouse and --auth are for an Iceberg REST catalog"
+        return t->store[0] != '\0' || t->warehouse[0] != '\0' || t->location[0] != '\0' ||
+                       t->auth != TARGET_AUTH_NONE
+                   ? "--store, --warehouse, --location and --auth are for an Iceberg REST catalog"
                    : NULL;
     }
     if (!is_http_url(t->url) || t->path[0] != '\0') {
@@ -116,6 +167,9 @@ static const char *catalog_problem(const struct target *t)
     }
     if (t->store[0] == '\0') {
         return "a REST catalog needs --store, the S3 or directory target that has its tables' files";
+    }
+    if (t->location[0] != '\0' && !is_location(t->location)) {
+        return "--location must be s3://BUCKET/PREFIX, or an absolute path in a directory --store";
     }
     if (is_oauth != (t->access_key[0] != '\0')) {
         return "--auth oauth2 and --user, the client ID, need each other";
@@ -131,6 +185,24 @@ static const char *catalog_problem(const struct target *t)
                : NULL;
 }
 
+/* NULL: none. */
+static const char *option_problem(const struct target *t)
+{
+    if (t->sse != TARGET_SSE_NONE && t->type != TARGET_S3) {
+        return "--sse is for an S3 target";
+    }
+    if (t->sse_kms_key[0] != '\0' && t->sse < TARGET_SSE_KMS) {
+        return "--sse-kms-key-id needs --sse aws:kms or aws:kms:dsse";
+    }
+    if (strpbrk(t->sse_kms_key, " \t\r\n") != NULL) {
+        return "--sse-kms-key-id must be the ID, ARN or alias of a key";
+    }
+    if (t->max_connections > (target_is_database(t->type) ? TARGET_CONNECTIONS_MAX : 0)) {
+        return "--max-connections is for a database, and is at most 1000";
+    }
+    return catalog_problem(t);
+}
+
 enum status target_check(const struct target *target, struct error *error)
 {
     if (target_check_patterns(target, error) != STATUS_OK ||
@@ -142,7 +214,7 @@ enum status target_check(const struct target *target, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "worker credentials are only for an object store without an access key");
     }
-    const char *problem = catalog_problem(target);
+    const char *problem = option_problem(target);
     if (problem != NULL) {
         return error_set(error, STATUS_INVALID, "%s", problem);
     }

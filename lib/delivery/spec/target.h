@@ -20,6 +20,8 @@ enum {
     TARGET_TOKEN_BYTES = TARGET_TOKEN_PARTS * TARGET_TOKEN_PART_BYTES + 1,
     TARGET_ROLE_BYTES = 129,
     TARGET_AUTHORITY_BYTES = 16 * 1024,
+    TARGET_CONNECTIONS_DEFAULT = 8,
+    TARGET_CONNECTIONS_MAX = 1000,
 };
 
 enum target_type {
@@ -41,6 +43,9 @@ enum target_auth {
     TARGET_AUTH_OAUTH2, /* client credentials: `access_key` is the ID, `secret` the secret */
     TARGET_AUTH_SIGV4,  /* `role` names the store whose region and keys sign */
 };
+
+/* The server-side encryption that a store is asked for. */
+enum target_sse { TARGET_SSE_NONE, TARGET_SSE_S3, TARGET_SSE_KMS, TARGET_SSE_KMS_DUAL };
 
 /* Whether it keeps objects under their names. */
 static inline bool target_has_objects(enum target_type type)
@@ -68,9 +73,13 @@ struct target {
     char roles[TARGET_PATH_BYTES], buckets[TARGET_PATH_BYTES], functions[TARGET_PATH_BYTES];
     /* Of a store: the only other servers that get its credentials (sharing.h); "": it has no such list. */
     char share_with[TARGET_PATH_BYTES];
+    enum target_sse sse;                 /* of a store */
+    char sse_kms_key[TARGET_PATH_BYTES]; /* "": the store's default key */
+    uint64_t max_connections;            /* of each worker to a database; 0: the default */
     /* Of a REST catalog, whose `url` ends before /v1. */
     char store[TARGET_ROLE_BYTES];     /* the S3 or directory target that has the tables' files */
     char warehouse[TARGET_PATH_BYTES]; /* "": the catalog's default */
+    char location[TARGET_PATH_BYTES];  /* new tables are below it; "": the catalog decides */
     enum target_auth auth;
     char oauth_url[TARGET_PATH_BYTES];      /* "": the catalog's /v1/oauth/tokens */
     char oauth_scope[TARGET_PATH_BYTES];    /* "": catalog */
@@ -89,6 +98,24 @@ extern const char *const target_token_parts[TARGET_TOKEN_PARTS];
 
 /* False: it is not none, bearer, oauth2 or sigv4. */
 NODISCARD bool target_auth_parse(const char *word, enum target_auth *out);
+
+/* False: it is not none, AES256, aws:kms or aws:kms:dsse. */
+NODISCARD bool target_sse_parse(const char *word, enum target_sse *out);
+/* The values of S3's two headers for a new object; "": none. `own_key`, unless it is NULL or "", takes
+ * the place of the target's key. */
+void target_choose_sse(const struct target *target, const char *own_key, const char **out_sse,
+                       const char **out_key);
+
+static inline uint32_t target_max_connections(const struct target *target)
+{
+    return target->max_connections != 0 ? (uint32_t)target->max_connections
+                                        : TARGET_CONNECTIONS_DEFAULT;
+}
+
+/* Whether a delivery may put new tables below `location`: that is the catalog's own, or lies below it.
+ * INVALID with a sentence. */
+NODISCARD enum status target_check_location(const struct target *catalog, const char *location,
+                                            struct error *error);
 
 /* INVALID with a sentence. */
 NODISCARD enum status target_check(const struct target *target, struct error *error);

@@ -277,6 +277,7 @@ static enum status check_parameter(struct bytes name, struct bytes value, struct
     static const char *const modes[] = {"disable",   "allow",       "prefer", "require",
                                         "verify-ca", "verify-full", NULL};
     static const char *const sessions[] = {"any", "read-write", "primary", NULL};
+    static const char *const bindings[] = {"disable", "prefer", "require", NULL};
     static const char *const others[] = {"host", "port", "dbname", NULL};
     if (bytes_equal(name, bytes_of_string("sslmode"))) {
         return is_among(value, modes)
@@ -291,11 +292,25 @@ static enum status check_parameter(struct bytes name, struct bytes value, struct
                    : error_set(error, STATUS_INVALID,
                                "target_session_attrs is any, read-write or primary");
     }
+    if (bytes_equal(name, bytes_of_string("channel_binding"))) {
+        return is_among(value, bindings)
+                   ? STATUS_OK
+                   : error_set(error, STATUS_INVALID,
+                               "channel_binding is disable, prefer or require");
+    }
+    if (bytes_equal(name, bytes_of_string("options"))) {
+        return memchr(value.data, '=', value.size) == NULL &&
+                       memchr(value.data, ' ', value.size) == NULL
+                   ? STATUS_OK
+                   : error_set(
+                         error, STATUS_INVALID,
+                         "options must be percent-encoded, as in options=-csearch_path%%3Dsales");
+    }
     return is_among(name, others)
                ? STATUS_OK
                : error_set(error, STATUS_INVALID,
-                           "a database's address may have the parameters sslmode and "
-                           "target_session_attrs, not '%.*s'",
+                           "a database's address may have the parameters sslmode, "
+                           "channel_binding, options and target_session_attrs, not '%.*s'",
                            (int)name.size, (const char *)name.data);
 }
 

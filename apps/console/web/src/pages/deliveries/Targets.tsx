@@ -30,14 +30,26 @@ const BLANK = {
   secret: "",
   store: "",
   warehouse: "",
+  tables: "",
+  sse: "none",
+  sse_kms_key_id: "",
+  connections: "",
   auth: "",
   oauth_url: "",
   oauth_scope: "",
   signing_name: "",
 };
 const WITH_USER = ["postgres", "redshift", "search"];
+const DATABASES = ["postgres", "redshift"];
+const ENCRYPTIONS = {
+  none: "The bucket's default",
+  AES256: "SSE-S3",
+  "aws:kms": "SSE-KMS",
+  "aws:kms:dsse": "DSSE-KMS",
+};
 const AUTHENTICATIONS = { "": "None", bearer: "Bearer token", oauth2: "OAuth2", sigv4: "AWS Signature Version 4" };
 
+const usesKms = (sse: string) => sse.startsWith("aws:kms");
 const isDirectory = (location: string) => location.startsWith("/");
 
 function restCatalogArgs(values: typeof BLANK) {
@@ -45,6 +57,7 @@ function restCatalogArgs(values: typeof BLANK) {
   return {
     store,
     warehouse,
+    location: values.tables,
     auth,
     ...(auth === "bearer" && { password: secret }),
     ...(auth === "oauth2" && { user, password: secret, oauth_url, oauth_scope }),
@@ -53,7 +66,7 @@ function restCatalogArgs(values: typeof BLANK) {
 }
 
 function argsOf(values: typeof BLANK) {
-  const { name, type, location, region, addressing, user, secret } = values;
+  const { name, type, location, region, addressing, user, secret, sse, sse_kms_key_id, connections } = values;
   if (type === "iceberg") return { name, iceberg: location, ...(!isDirectory(location) && restCatalogArgs(values)) };
   if (type === "folder") return { name, folder: location };
   if (type === "s3")
@@ -62,10 +75,18 @@ function argsOf(values: typeof BLANK) {
       s3: location,
       region,
       path_style: Boolean(addressing),
+      sse,
+      ...(usesKms(sse) && { sse_kms_key_id }),
       access_key_id: user,
       secret_access_key: secret,
     };
-  return { name, [type]: location, user: WITH_USER.includes(type) ? user : "", password: secret };
+  return {
+    name,
+    [type]: location,
+    user: WITH_USER.includes(type) ? user : "",
+    password: secret,
+    ...(DATABASES.includes(type) && connections && { max_connections: Number(connections) }),
+  };
 }
 
 type FormProps = { form: Form<keyof typeof BLANK> };
@@ -90,6 +111,7 @@ function RestCatalogFields({ form }: FormProps) {
         <Field label="Store" required hint="The target that has the tables' files" {...bind("store")} />
         <Field label="Warehouse" {...bind("warehouse")} />
       </div>
+      <Field label="Location of new tables" placeholder="the catalog decides" {...bind("tables")} />
       <Field label="Authentication" options={AUTHENTICATIONS} {...bind("auth")} />
       {values.auth === "bearer" && <SecretField form={form} label="Token" />}
       {values.auth === "sigv4" && (
@@ -142,6 +164,15 @@ function Fields({ form }: FormProps) {
           />
         </div>
       )}
+      {s3 && (
+        <div className="fields">
+          <Field label="Encryption" options={ENCRYPTIONS} {...bind("sse")} />
+          {usesKms(form.values.sse) && <Field label="KMS key" {...bind("sse_kms_key_id")} />}
+        </div>
+      )}
+      {DATABASES.includes(type) && (
+        <Field label="Connections of each worker" type="number" placeholder="8" {...bind("connections")} />
+      )}
       <div className="fields">
         {(s3 || WITH_USER.includes(type)) && <Field label={s3 ? "Access key ID" : "User"} {...bind("user")} />}
         <SecretField form={form} label={s3 ? "Secret access key" : "Password or token"} />
@@ -185,6 +216,10 @@ function TargetActions({ row }: { row: Target }) {
     user: target.access_key ?? "",
     store: target.store ?? "",
     warehouse: target.warehouse ?? "",
+    tables: target.location ?? "",
+    sse: target.sse ?? "none",
+    sse_kms_key_id: target.sse_kms_key ?? "",
+    connections: String(target.max_connections ?? ""),
     auth: target.auth ?? "",
     oauth_url: target.oauth_url ?? "",
     oauth_scope: target.oauth_scope ?? "",
