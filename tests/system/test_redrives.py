@@ -104,7 +104,8 @@ def test_the_only_copy_stays(delivery, rig):
     errors, delivery.stuck = dict(delivery.store.objects), None
     rig.ctl("update", delivery.name, "--through", "")
     assert delivery.redrive() == QUIET
-    delivery.store.objects.update(errors)
+    for key in errors:
+        delivery.store.objects[key] = delivery.store.objects.pop(f"{key}.redriven")
     delivery.failure = "Dropped"
     rig.ctl("update", delivery.name, *delivery.options)
     expect_report(delivery, data_keys(delivery))
@@ -197,7 +198,7 @@ def test_a_denied_deletion_repeats_nothing(delivery, rig):
     reject(delivery, *PARTITIONED)
     delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
     delivery.store.reply_to = lambda method, _: method == "DELETE" and (403, "AccessDenied")
-    assert "AccessDenied" in rig.ctl("redrive", delivery.name, check=False).stderr
+    assert delivery.redrive() == QUIET
     delivery.keys, delivery.store.reply_to = {1: "c", 2: "c"}, lambda *_: None
     assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
 
@@ -306,7 +307,7 @@ def test_a_late_search_evaluates_no_records(delivery, rig):
     """Its evaluator has ended. The prefix cannot be listed, and the second error object is not finished."""
     def reply(method, key):
         requests.append(key)
-        return DENIED if "prefix=data/" in key or (method == "DELETE" and key == second) else None
+        return DENIED if "prefix=data/" in key or (method == "PUT" and key == f"{second}.redriven") else None
 
     name, requests, delivery.stuck = delivery.name, [], None
     rig.deliver(name, RECORDS[:1], "--target", name, "--bucket", "raw",

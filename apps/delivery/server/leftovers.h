@@ -1,7 +1,14 @@
 /* The objects of an earlier redrive that stored no results: one of release 1.0, or without a function.
  * Their names follow from the error object, a record's second, and the partition keys that the name
  * itself shows. So a listing finds them for all error objects, each of which is known here by its
- * name_origin.shard (docs/decisions/0161-stored-results.md). One thread at a time. */
+ * name_origin.shard (docs/decisions/0161-stored-results.md). One thread at a time.
+ *
+ * A redrive searches the current bucket, under the prefixes of each version since the errors. It lists
+ * 10,000 names of data and of errors each. If release 1.0 may have stored the errors and a version since
+ * then has a function, it lists 1,000,000, and again after 15 seconds and 15 minutes. An upload that
+ * arrives later is not noticed. A search is incomplete, too, if names do not show the time and each
+ * partition key, if the target has changed, or if a table has partition keys. For a version without a
+ * function, lookup.c then asks for each name that it would write. */
 #pragma once
 
 #include "apps/delivery/server/worker.h"

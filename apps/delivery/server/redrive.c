@@ -1,5 +1,5 @@
 /* Processes the records of error objects again, under the newest definition and from the step at
- * which they failed, and then marks each object by another name. One worker does it, the one that
+ * which they failed, and then marks each object by a copy. One worker does it, the one that
  * weirctl has chosen. Names, ids and database marks follow from the error object, so a redrive that
  * is repeated after a crash writes the same once more. */
 #include "apps/delivery/server/redrive.h"
@@ -12,6 +12,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/trace.h"
 #include "lib/delivery/name/name.h"
 
 enum {
@@ -108,20 +109,42 @@ const char *next_listed_key(const struct buf *keys, const char *key)
     return at < keys->size ? first + at : NULL;
 }
 
-static enum status mark(struct sink *sink, const struct target *target, const struct object *object,
-                        struct error *error)
+struct copy_key {
+    char text[NAME_BYTES_MAX + sizeof(REDRIVEN_EXTENSION)];
+};
+
+static struct copy_key copy_key_of(const char *key)
 {
-    AUTO(buf_release) struct buf key = {0};
-    struct object done = *object;
-    enum status status = buf_append(&key, object->key.data, object->key.size);
-    status = status == STATUS_OK ? buf_append(&key, REDRIVEN_EXTENSION, strlen(REDRIVEN_EXTENSION))
-                                 : status;
-    if (status != STATUS_OK) {
-        return error_set(error, status, "out of memory");
+    struct copy_key copy;
+    (void)snprintf(copy.text, sizeof(copy.text), "%s" REDRIVEN_EXTENSION, key);
+    return copy;
+}
+
+/* Its copy says that an object is done, since a policy such as Firehose's allows no deletion. */
+static enum status store_copy(struct redrive *r, const char *key, struct bytes body,
+                              struct error *error)
+{
+    const struct copy_key name = copy_key_of(key);
+    struct object copy = redrive_object_at(r, name.text);
+    copy.body = body;
+    return objects_put(sink_objects(r->sink), &r->place->target, &copy, error);
+}
+
+static void delete_original(struct redrive *r, const struct error_object *source)
+{
+    const struct object object = redrive_object_at(r, source->key);
+    struct error why = {0};
+    if (r->is_delete_denied) {
+        return;
     }
-    done.key = buf_bytes(&key);
-    status = objects_put(sink_objects(sink), target, &done, error);
-    return status == STATUS_OK ? objects_delete(sink_objects(sink), target, object, error) : status;
+    enum status status = objects_delete(sink_objects(r->sink), &r->place->target, &object, &why);
+    if (status == STATUS_OK) {
+        redrive_delete_markers(r, source);
+    } else {
+        trace(TRACE_INFO, "delivery", "%s: a redriven object stays beside its copy: %s", r->name,
+              why.text);
+    }
+    r->is_delete_denied = status == STATUS_DENIED;
 }
 
 bool redrive_fetch_errors(struct redrive *r, struct error_object *source, struct buf *body)
@@ -177,14 +200,12 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
     AUTO(buf_release) struct buf body = {0};
     AUTO(errors_release) struct errors errors = {0};
     const char *key = source->key;
-    struct object object = redrive_object_at(r, key);
     struct error error = {0};
     uint64_t failed = 0;
     if (!redrive_fetch_errors(r, source, &body)) {
         return false;
     }
-    object.body = buf_bytes(&body);
-    enum status status = errors_read(object.body, &errors);
+    enum status status = errors_read(buf_bytes(&body), &errors);
     if (errors.count == 0 && status != STATUS_NO_MEMORY) {
         return true; /* these are no errors */
     }
@@ -199,11 +220,11 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
         return false;
     }
     redrive_report_leftovers(r, source);
-    if (mark(r->sink, &r->place->target, &object, &error) != STATUS_OK) {
+    if (store_copy(r, key, buf_bytes(&body), &error) != STATUS_OK) {
         redrive_say(r, error.text, false);
         return false;
     }
-    redrive_delete_markers(r, source);
+    delete_original(r, source);
     source->is_done = true;
     (void)pthread_mutex_lock(&r->lock);
     r->report.records += errors.count;
@@ -215,10 +236,73 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
 
 /* ---- all of them ---- */
 
-/* If it is ours, and not done yet: then it has an extension. One that was begun is wanted whatever its
- * time, for the reason in redrive_all(). False: told. */
+static int compare_listed_keys(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* What a listing has beside the error objects. */
+struct companions {
+    struct buf markers;  /* as objects_list() gives them */
+    const char **copies; /* in redrive.keys, sorted */
+    size_t count, capacity;
+};
+
+static void companions_release(struct companions *companions)
+{
+    buf_release(&companions->markers);
+    free((void *)companions->copies);
+}
+
+/* False: out of memory. */
+static bool find_companions(const struct buf *keys, struct companions *out)
+{
+    for (const char *key = NULL; (key = next_listed_key(keys, key)) != NULL;) {
+        const char *dot = strrchr(key, '.');
+        if (dot != NULL && strcmp(dot, MARKER_EXTENSION) == 0 &&
+            buf_append(&out->markers, key, strlen(key) + 1) != STATUS_OK) {
+            return false;
+        }
+        if (dot != NULL && strcmp(dot, REDRIVEN_EXTENSION) == 0) {
+            if (!ARRAY_ROOM(out->copies, out->count, out->capacity)) {
+                return false;
+            }
+            out->copies[out->count++] = key;
+        }
+    }
+    if (out->count > 0) {
+        qsort((void *)out->copies, out->count, sizeof(*out->copies), compare_listed_keys);
+    }
+    return true;
+}
+
+/* The contents count, since a repeated batch can store other errors under the same name. False: told. */
+static bool check_copy(struct redrive *r, struct error_object *source,
+                       const struct companions *listed)
+{
+    AUTO(buf_release) struct buf body = {0};
+    AUTO(buf_release) struct buf copied = {0};
+    const struct copy_key name = copy_key_of(source->key);
+    struct error_object copy = {.key = name.text};
+    if (listed->count == 0 ||
+        bsearch((const void *)&copy.key, (const void *)listed->copies, listed->count,
+                sizeof(*listed->copies), compare_listed_keys) == NULL) {
+        return true;
+    }
+    if (!redrive_fetch_errors(r, source, &body) || !redrive_fetch_errors(r, &copy, &copied)) {
+        return false;
+    }
+    source->is_done = bytes_equal(buf_bytes(&body), buf_bytes(&copied));
+    if (source->is_done) {
+        delete_original(r, source);
+    }
+    return true;
+}
+
+/* If it is ours, and not done yet. One that was begun is wanted whatever its time, for the reason in
+ * redrive_all(). False: told. */
 static bool add_if_wanted(struct redrive *r, const char *key, const char *prefix,
-                          const struct buf *markers)
+                          const struct companions *listed)
 {
     const char *time = error_object_time(r->name, r->plan->spec.error_prefix, key);
     if (time == NULL || strstr(key, "-failed") == NULL) {
@@ -231,10 +315,14 @@ static bool add_if_wanted(struct redrive *r, const char *key, const char *prefix
     struct error_object *source = &r->objects[r->count++];
     *source = (struct error_object){
         .key = key, .version = version_in_name(r, key), .may_be_old = !name_has_checksum(key)};
-    if (!redrive_find_markers(r, source, prefix, markers)) {
+    if (!redrive_find_markers(r, source, prefix, &listed->markers)) {
         return false;
     }
-    if (source->markers.size == 0 && strncmp(time, r->since, strlen(r->since)) < 0) {
+    bool is_too_old = source->markers.size == 0 && strncmp(time, r->since, strlen(r->since)) < 0;
+    if (!is_too_old && !check_copy(r, source, listed)) {
+        return false;
+    }
+    if (is_too_old || source->is_done) {
         buf_release(&source->markers);
         r->count--;
         return true;
@@ -258,18 +346,14 @@ static bool list_errors(struct redrive *r)
         redrive_say(r, error.text, false);
         return false;
     }
-    AUTO(buf_release) struct buf markers = {0};
-    for (const char *key = NULL; (key = next_listed_key(&r->keys, key)) != NULL;) {
-        const char *dot = strrchr(key, '.');
-        if (dot != NULL && strcmp(dot, MARKER_EXTENSION) == 0 &&
-            buf_append(&markers, key, strlen(key) + 1) != STATUS_OK) {
-            redrive_say(r, "out of memory", false);
-            return false;
-        }
+    AUTO(companions_release) struct companions listed = {0};
+    if (!find_companions(&r->keys, &listed)) {
+        redrive_say(r, "out of memory", false);
+        return false;
     }
     for (const char *key = NULL;
          !atomic_load(&r->stop) && (key = next_listed_key(&r->keys, key)) != NULL;) {
-        if (!add_if_wanted(r, key, prefix, &markers)) {
+        if (!add_if_wanted(r, key, prefix, &listed)) {
             return false;
         }
     }

@@ -54,6 +54,7 @@ struct redrive {
     struct error doubt;     /* why there may be further leftovers */
     struct error gap;       /* why an earlier version without a function may have left more */
     bool needs_markers; /* such a version has a table or another target, which no search covers */
+    bool is_delete_denied;
     bool met_damage;    /* an object was left as it is */
     uint64_t warned_of; /* the main thread's: report.possibly_repeated, as the delivery has it */
     pthread_mutex_t lock;

@@ -121,6 +121,9 @@ static bool read_markers(struct redrive *r, struct error_object *source, struct 
             return false;
         }
         uint32_t version = version_of_marker(source, key, buf_bytes(&body));
+        if (status == STATUS_OK && body.size == 0 && version == 0) {
+            continue; /* withdraw_marker() */
+        }
         out->is_mixed |= out->key[0] != '\0' && version != out->version;
         if (strcmp(key, out->key) > 0) {
             (void)snprintf(out->key, sizeof(out->key), "%s", key);
@@ -133,18 +136,27 @@ static bool read_markers(struct redrive *r, struct error_object *source, struct 
     return true;
 }
 
-static void delete_marker(struct redrive *r, const char *key)
+static enum status delete_marker(struct redrive *r, const char *key)
 {
     const struct object marker = redrive_object_at(r, key);
-    status_ignore(
-        objects_delete(sink_objects(r->sink), &r->place->target, &marker, &(struct error){0}),
-        "a marker that stays repeats nothing");
+    return objects_delete(sink_objects(r->sink), &r->place->target, &marker, &(struct error){0});
+}
+
+/* It is emptied where it may not be deleted. */
+static void withdraw_marker(struct redrive *r, const char *key)
+{
+    const struct object empty = redrive_object_at(r, key);
+    if (delete_marker(r, key) == STATUS_DENIED) {
+        status_ignore(
+            objects_put(sink_objects(r->sink), &r->place->target, &empty, &(struct error){0}),
+            "a marker that stays repeats nothing");
+    }
 }
 
 void redrive_delete_markers(struct redrive *r, const struct error_object *source)
 {
     for (const char *key = NULL; (key = next_listed_key(&source->markers, key)) != NULL;) {
-        delete_marker(r, key);
+        status_ignore(delete_marker(r, key), "a marker that stays repeats nothing");
     }
 }
 
@@ -313,7 +325,7 @@ static enum ending deliver_under(struct redrive *r, struct plan *plan, struct er
     bool is_done = is_begun && transfer_send(&t);
     bool is_untouched = !is_begun || (!is_done && is_exact && !may_have_stored(&t));
     if (is_untouched && is_new) {
-        delete_marker(r, key); /* so that a correction applies to these records */
+        withdraw_marker(r, key); /* so that a correction applies to these records */
     } else if (!is_untouched && is_exact && follows_other) {
         transfer_warn_of_repeats(&t, "an interrupted redrive could not be finished as it began");
     }
