@@ -148,7 +148,7 @@ static enum status add_stray(struct reading *r, const struct column *parent,
     bool is_wanted = (is_top && reader->columns->rest != NULL) || reader->on_stray != NULL ||
                      (reader->unmatched != NULL && (is_top || !reader->keeps_nested));
     if (!is_wanted || value.data[0] == 'n' ||
-        (field == NULL && reader->columns->evolves && scan_is_empty(value))) {
+        (reader->on_stray == NULL && reader->columns->evolves && scan_is_empty(value))) {
         return STATUS_OK;
     }
     struct stray *stray = arena_take(r->json.arena, sizeof(*stray));
@@ -328,15 +328,17 @@ static bool is_passed_over(const struct reading *r, const struct column *field, 
                          : r->is_deletion && !r->reader->is_key[field - r->reader->columns->column];
 }
 
-/* A database is sent the record's own digits. */
+/* A database is sent the record's own digits, and a table of the user's has chosen to lose zeros. */
 static bool loses_digits(const struct reading *r, const struct column *column,
                          const struct cell *cell)
 {
-    bool is_double = column->type == COLUMN_DOUBLE;
-    return (cell->is_quoted &&
-            (is_double || column->type == COLUMN_BIGINT || column->type == COLUMN_DECIMAL) &&
-            column->variant == COLUMN_PLAIN && numeral_is_code(cell->text)) ||
-           (is_double && !r->reader->keeps_nested && numeral_exceeds_double(cell->text));
+    bool is_double = column->type == COLUMN_DOUBLE, is_database = r->reader->keeps_nested;
+    if (cell->is_quoted &&
+        (is_double || column->type == COLUMN_BIGINT || column->type == COLUMN_DECIMAL) &&
+        column->variant == COLUMN_PLAIN && numeral_is_code(cell->text)) {
+        return !is_database || column->wider != NULL;
+    }
+    return is_double && !is_database && numeral_exceeds_double(cell->text);
 }
 
 /* A value that outgrows the field goes to the first of its siblings that takes it. */
@@ -458,7 +460,9 @@ static enum status read_value(struct reading *r, const struct column *column, st
     } else if (json_take(json, '{')) {
         status = is_map ? read_map(r, column, cell) : read_struct(r, column, '}', cell);
     } else if (!is_map && json_take(json, '[')) {
-        status = read_struct(r, column, ']', cell);
+        status = r->reader->columns->evolves && json_peek(json) != ']'
+                     ? mismatch(r, column, bytes_of(from, 1), "inferred fields have no order")
+                     : read_struct(r, column, ']', cell);
     } else if (!take_empty_list(json)) { /* which is how PHP and Lua write an empty map */
         return scan_value(json, &cell->text)
                    ? mismatch(r, column, cell->text, "it is not an object")

@@ -23,7 +23,15 @@ struct wish {
     bool has_infinity;        /* as a time, which only a database reads */
 };
 
+/* The path of a column that is added. */
+struct claim {
+    struct bytes path;
+    bool is_nested;
+    const struct claim *next;
+};
+
 struct evolve_notes {
+    const struct claim *claims;
     struct wish *wishes; /* by a column's number */
     bool *is_key;
     struct infer *infer;
@@ -175,6 +183,38 @@ static void begin_field(struct printer p, const struct column *parent, struct by
     print_text(p, is_top ? " " : ":");
 }
 
+static bool begins_path(struct bytes head, struct bytes path)
+{
+    return path.size > head.size && path.data[head.size] == '.' &&
+           memcmp(path.data, head.data, head.size) == 0;
+}
+
+/* Iceberg refuses a schema that has both a column `a.b` and a struct `a` with a field `b`. The fields of a
+ * new struct are not looked at. False: the path may be taken. */
+static bool claim_path(struct evolution *e, const struct column *parent, struct bytes name,
+                       bool is_nested)
+{
+    struct evolve_notes *n = e->notes;
+    struct claim *claim = arena_take(&n->arena, sizeof(*claim));
+    struct bytes path =
+        arena_format(&n->arena, "%s%s%.*s", (const char *)parent->path.data,
+                     parent->number == 0 ? "" : ".", (int)name.size, (const char *)name.data);
+    bool is_free = !n->arena.failed;
+    for (size_t i = 1; is_free && i < e->columns->total; i++) {
+        struct bytes other = e->columns->all[i]->path;
+        is_free = !names_match(path, other) && !(is_nested && begins_path(path, other));
+    }
+    for (const struct claim *c = n->claims; is_free && c != NULL; c = c->next) {
+        is_free = !names_match(path, c->path) && !(is_nested && begins_path(path, c->path)) &&
+                  !(c->is_nested && begins_path(c->path, path));
+    }
+    if (is_free) {
+        *claim = (struct claim){path, is_nested, n->claims};
+        n->claims = claim;
+    }
+    return is_free;
+}
+
 /* If so, it counts as added. `size` is the number of its columns, with nested ones. */
 static bool admits(struct evolution *e, const struct column *parent, struct bytes name, size_t size,
                    size_t total_max)
@@ -182,7 +222,9 @@ static bool admits(struct evolution *e, const struct column *parent, struct byte
     bool is_top = parent == NULL || parent->number == 0;
     if (name.size >= COLUMN_NAME_BYTES || e->notes->total + size > total_max ||
         (parent != NULL && column_find(parent, name) != NULL) ||
-        (is_top && e->rules.forbids != NULL && e->rules.forbids(e->rules.context, name))) {
+        (is_top && e->rules.forbids != NULL && e->rules.forbids(e->rules.context, name)) ||
+        (e->rules.target == EVOLVE_TABLE && parent != NULL && !e->notes->keeps_types &&
+         !claim_path(e, parent, name, size > 1))) {
         return false;
     }
     e->notes->total += size;
@@ -266,7 +308,7 @@ static void print_new_fields(struct printer p, const struct column *parent)
         }
     }
     for (const struct inferred *f = wish->added.fields; f != NULL; f = f->next) {
-        if ((is_top || count++ < EVOLVE_FIELDS_MAX) &&
+        if (!inferred_is_empty(f) && (is_top || count++ < EVOLVE_FIELDS_MAX) &&
             admits(e, parent, f->name, size_of_inferred(f), e->notes->total_max)) {
             begin_field(p, parent, f->name, NULL);
             *p.failed |=

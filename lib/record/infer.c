@@ -133,6 +133,15 @@ void inferred_add_field(struct inferred *values, struct bytes text)
     }
 }
 
+bool inferred_is_empty(const struct inferred *values)
+{
+    const struct inferred *element = values->element;
+    return (values->seen & ~(unsigned)(SEEN_ARRAY | SEEN_OBJECT)) == 0 && !values->has_other_text &&
+           values->fields == NULL && !values->is_map &&
+           (element == NULL ||
+            (element->seen == 0 && !element->has_null && !element->has_other_text));
+}
+
 enum seen inferred_kind(const struct inferred *values)
 {
     unsigned seen = values->seen;

@@ -63,6 +63,8 @@ const struct inferred *infer_root(const struct infer *infer);
 /* A field of CSV. */
 void inferred_add_field(struct inferred *values, struct bytes text);
 void inferred_add_number(struct inferred *shape, struct bytes text);
+/* They were only empty lists and objects. */
+bool inferred_is_empty(const struct inferred *values);
 /* What takes them all: SEEN_NUMBER, or one other kind. For values of several kinds, and those that were always null or empty, it is SEEN_STRING. */
 enum seen inferred_kind(const struct inferred *values);
 

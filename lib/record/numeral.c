@@ -167,7 +167,7 @@ bool numeral_exceeds_double(struct bytes text)
     enum { EXACT_DIGITS = 15, PRINTED_DIGITS = 17 };
     struct numeral n;
     int128 value = 0;
-    if (text.size <= EXACT_DIGITS || numeral_has_exponent(text) || !numeral_read(text, &n)) {
+    if (text.size <= EXACT_DIGITS) {
         return false;
     }
     size_t digits = 0, zeros = 0;
@@ -178,10 +178,13 @@ bool numeral_exceeds_double(struct bytes text)
         }
         zeros += text.data[i] == '0' && digits > 0;
     }
-    if (digits > PRINTED_DIGITS || digits <= EXACT_DIGITS || n.fraction.size > 0) {
-        return digits > PRINTED_DIGITS;
+    bool is_printed = digits <= PRINTED_DIGITS && memchr(text.data, '.', text.size) != NULL;
+    if (digits <= EXACT_DIGITS || is_printed || numeral_has_exponent(text) ||
+        !numeral_read(text, &n)) {
+        return false;
     }
-    return numeral_scale(&n, 0, &value, &(bool){false}) && (int128)(double)value != value;
+    return digits > PRINTED_DIGITS ||
+           (numeral_scale(&n, 0, &value, &(bool){false}) && (int128)(double)value != value);
 }
 
 bool numeral_is_code(struct bytes text)

@@ -280,17 +280,33 @@ def test_postgres_follows_debeziums_schema(delivery, database):
         r"1|12345678901234567890.12|2026-03-01 10:00:00.000001|\x00ff|", "3|1.00|||", f"{2**40}||||"]
 
 
+def test_health_names_the_key_of_an_event_without_its_large_value(delivery, database):
+    delivery.start("db", [{"op": "r", "after": {"id": 1, "body": "long"}}], "--columns", "auto", "--backup", "lake", *DEBEZIUM)
+    delivery.put()
+    assert delivery.put({"op": "u", "after": {"id": 1, "body": "__debezium_unavailable_value"}}) == 1
+    assert re.search("id = 1: .*REPLICA IDENTITY FULL", delivery.finding("table_lacks_changes")["what"])
+
+
+def test_an_update_changes_a_table_that_weir_created_in_postgres(delivery, database):
+    delivery.start("db", [{"id": 1, "zip": 12345}], "--columns", "auto")
+    delivery.put()
+    delivery.put({"id": 2, "zip": "01234"})
+    delivery.ctl("update", "--columns", "id bigint, zip string, total decimal(9,2)")
+    delivery.put({"id": 3, "zip": "00501", "total": 1.5, "undeclared": 1})
+    assert database.ask(f"TABLE {delivery.name} ORDER BY id").splitlines() == ["1|12345||", "2||01234|", "3|00501||1.50"]
+
+
 def test_postgres_states_the_columns_of_a_table_of_its_own(delivery, database):
     database.ask(f'CREATE TABLE {delivery.name} (id bigint, "customerName" text, price numeric(9,2), at timestamptz)')
-    delivery.start("db", [{"id": 1, "customerName": "A", "price": 10, "at": 1772359200}], "--columns", "auto")
+    delivery.start("db", [{"id": 1, "customerName": "A", "price": 10, "at": None}], "--columns", "auto")
     delivery.put()
-    assert delivery.put({"id": 2, "price": 10.505, "coupon": "LOST"}) == 0
+    assert delivery.put({"id": "002", "at": 1772359200, "price": 10.505, "coupon": "LOST"}) == 0
     finding = delivery.finding("table_lacks_columns")
     assert finding["what"].endswith(": coupon") and "ALTER TABLE" in finding["what_to_do"]
     database.ask(f"ALTER TABLE {delivery.name} ADD coupon text")
     delivery.put({"id": 3, "coupon": "SPRING"})
     assert database.ask(f"SELECT \"customerName\", price, at AT TIME ZONE 'UTC', coupon FROM {delivery.name} ORDER BY id").splitlines() == [
-        "A|10.00|2026-03-01 10:00:00|", "|10.51||", "|||SPRING"]
+        "A|10.00||", "|10.51|2026-03-01 10:00:00|", "|||SPRING"]
 
 
 def test_a_rejected_change_is_a_finding_until_it_is_repaired(delivery, database):

@@ -68,11 +68,6 @@ static void write_type(struct json *json, const char *key, const struct column *
     json_object_end(json);
 }
 
-static bool has_name(const struct node *member, const char *name)
-{
-    return bytes_equal(member->name, bytes_of_string(name));
-}
-
 static void write_evolved(const struct node *node, const struct column *before,
                           const struct column *column, struct iceberg_schema *out);
 
@@ -87,7 +82,7 @@ static void write_evolved_fields(const struct node *fields, const struct column 
         NODE_FOR_EACH(member, field)
         {
             json_key(&out->json, member->name);
-            if (has_name(member, "type")) {
+            if (member == node_get(field, "type")) {
                 write_evolved(member, &before->children[at], &column->children[at], out);
             } else {
                 json_raw(&out->json, NULL, member->source);
@@ -128,13 +123,13 @@ static void write_evolved(const struct node *node, const struct column *before,
     NODE_FOR_EACH(member, node)
     {
         size_t part = column->child_count - 1;
-        if (has_name(member, "schema-id")) {
+        if (member == node_get(node, "schema-id")) {
             continue;
         }
         json_key(&out->json, member->name);
-        if (has_name(member, "fields") && column->type == COLUMN_STRUCT) {
+        if (member == node_get(node, "fields") && column->type == COLUMN_STRUCT) {
             write_evolved_fields(member, before, column, out);
-        } else if ((has_name(member, "element") || has_name(member, "value")) &&
+        } else if (member == node_get(node, column->type == COLUMN_MAP ? "value" : "element") &&
                    column->type != COLUMN_STRUCT) {
             write_evolved(member, &before->children[part], &column->children[part], out);
         } else {

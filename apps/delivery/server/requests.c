@@ -286,12 +286,12 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
         sink_rollback(s->sink);
     }
     take_back(p, p->receipt.is_open);
-    return error_set(error, STATUS_INVALID,
-                     "a record was rejected, and no --backup is configured: %s%s",
-                     is_read ? first.text : "",
-                     p->type == TARGET_ICEBERG
-                         ? "; alter the table, or name a new --table with --columns and rewind"
-                         : "");
+    return error_set(
+        error, STATUS_INVALID, "a record was rejected, and no --backup is configured: %s%s",
+        is_read ? first.text : "",
+        p->type == TARGET_ICEBERG
+            ? "; widen the column with update --columns, or name a new --table and rewind"
+            : "");
 }
 
 /* An update has interrupted the upload of a group's errors, and the group moves to it. */

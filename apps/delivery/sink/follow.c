@@ -98,7 +98,7 @@ static const struct column *defined_column(const struct layout *l, struct bytes 
 }
 
 /* The server parses what is read as a string. */
-static const char *reading_type(struct layout *l, int row, const struct column *defined)
+static const char *reading_type(struct layout *l, int row)
 {
     static const struct {
         uint32_t oid;
@@ -120,7 +120,7 @@ static const char *reading_type(struct layout *l, int row, const struct column *
     if (type.oid == OID_BYTEA && l->parcel->spec->input == INPUT_DEBEZIUM) {
         return is_array ? "array<binary>" : "binary";
     }
-    if (is_array || (!l->is_own && defined != NULL && defined->type == COLUMN_STRING)) {
+    if (is_array) {
         return "string";
     }
     if (type.oid == OID_NUMERIC && digits > 0 && digits <= COLUMN_DECIMAL_DIGITS_MAX &&
@@ -172,7 +172,7 @@ static enum status read_columns(struct layout *l, struct error *error)
         }
         layout_append(l, &text,
                       arena_format(&l->arena, "%s%s %s", count > 0 ? ", " : "", in_quotes(l, name),
-                                   reading_type(l, row, defined)));
+                                   reading_type(l, row)));
         l->rows[count++] = row;
     }
     layout_append(l, &text, bytes_of("", 1));

@@ -119,6 +119,93 @@ TEST(a_value_that_outgrows_its_type_is_kept)
     assert_evolves("price bigint, price__double double", "{'price':10.5}", "");
 }
 
+TEST(a_list_does_not_fill_an_inferred_struct)
+{
+    assert_evolves("s struct<a:string>", "{'s':['x']}{'s':[]}",
+                   "s struct<a:string>, s__string string");
+}
+
+TEST(no_two_columns_of_a_table_have_one_path)
+{
+    assert_int_equal(evolve_by(EVOLVE_TABLE, "a struct<b:int>, `c.d` int",
+                               "{'a.b':1,'a.x':1,'c':{'d':1},'e':{'f':1},'e.f':1}",
+                               "a struct<b:int>, `c.d` int, `a.x` bigint, e struct<f:bigint>"),
+                     3);
+}
+
+static unsigned pick(unsigned *seed, unsigned count)
+{
+    *seed = *seed * 1103515245 + 12345;
+    return (*seed >> 16) % count;
+}
+
+static char *write_random_object(char *at, unsigned *seed, unsigned depth);
+
+/* NOLINTBEGIN(misc-no-recursion): three deep */
+static char *write_random_value(char *at, unsigned *seed, unsigned depth)
+{
+    static const char *const values[] = {"null",
+                                         "true",
+                                         "1",
+                                         "-3000000000",
+                                         "0.5",
+                                         "1e300",
+                                         "NaN",
+                                         "9007199254740993",
+                                         "0.12345678901234567890123",
+                                         "123456789012345678901234567890123456789012",
+                                         "''",
+                                         "'x'",
+                                         "'007'",
+                                         "'2026-02-01'",
+                                         "'2026-02-01T10:00Z'",
+                                         "[]",
+                                         "{}"};
+    unsigned kind = depth < 3 ? pick(seed, 6) : 2;
+    if (kind == 1) {
+        at = write_random_value(stpcpy(at, "["), seed, depth + 1);
+        return stpcpy(write_random_value(stpcpy(at, ","), seed, depth + 1), "]");
+    }
+    return kind == 0 ? write_random_object(at, seed, depth + 1)
+                     : stpcpy(at, values[pick(seed, sizeof(values) / sizeof(values[0]))]);
+}
+
+static char *write_random_object(char *at, unsigned *seed, unsigned depth)
+{
+    static const char *const names[] = {"'a':", "'B':", "'c `':", "'d':", "'e':", "'f':"};
+    unsigned first = pick(seed, 5);
+    at = write_random_value(stpcpy(stpcpy(at, "{"), names[first]), seed, depth);
+    at = write_random_value(stpcpy(stpcpy(at, ","), names[first + 1]), seed, depth);
+    return stpcpy(at, "}");
+}
+/* NOLINTEND(misc-no-recursion) */
+
+TEST(after_one_step_the_columns_take_any_records)
+{
+    for (unsigned run = 0, seed = 1; run < 300; run++) {
+        static char columns[32768];
+        (void)snprintf(columns, sizeof(columns), "id bigint");
+        for (int step = 0; step < 8; step++) {
+            AUTO(trial_release) struct trial t = {0};
+            char records[8192], *at = records;
+            for (int i = 0; i < 3; i++) {
+                at = write_random_object(at, &seed, 0);
+            }
+            enum evolve_target target = run % 2 == 0 ? EVOLVE_TABLE : EVOLVE_FILES;
+            if (evolve_by(target, columns, records, NULL) != 0) {
+                fail_msg("%s does not take %s", columns, records);
+            }
+            AUTO(free_pointer) char *text = with_quotes(records);
+            trial_begin(&t, target, columns);
+            assert_int_equal(evolution_see(&t.evolution, bytes_of_string(text)), STATUS_OK);
+            assert_int_equal(evolution_settle(&t.evolution), STATUS_OK);
+            if (t.evolution.changes > 0) {
+                (void)snprintf(columns, sizeof(columns), "%s", (const char *)t.evolution.text.data);
+            }
+        }
+    }
+}
+
 TEST(a_sibling_has_only_what_its_column_cannot_take)
 {
     AUTO(trial_release) struct trial t = {0};

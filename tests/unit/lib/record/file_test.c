@@ -108,6 +108,8 @@ TEST(a_column_has_one_type)
     assert_rows("a,b,c,d\n1,12,TRUE,NA\n.50,007,NA,DE\n",
                 "{'a':1.0,'b':'12','c':true,'d':'NA'}{'a':0.50,'b':'007','c':null,'d':'DE'}");
     assert_rows("a;b\n1.234,5;1.000\n", "{'a':1234.5,'b':1000}");
+    assert_rows("code,change\n+2,+2\n+49,-3\n",
+                "{'code':'+2','change':2}{'code':'+49','change':-3}");
     assert_rows("a,b\n\"1,234,567\",+49301234\n", "{'a':1234567,'b':'+49301234'}");
     assert_rows("a,b\n01/02/2026,1.2.2026\n02/13/2026 1:05 PM,\n",
                 "{'a':'2026-01-02T00:00:00','b':'2026-02-01'}{'a':'2026-02-13T13:05:00','b':null}");

@@ -71,3 +71,8 @@ TEST(what_cannot_be_a_column_is_counted)
     assert_int_equal(counts.rejected, 3);
     assert_int_equal(counts.left_out, 1);
 }
+
+TEST(numpys_numbers_are_doubles)
+{
+    assert_inferred("{'x':1.500000000000000000e+00}{'x':1.000000000000000056e-01}", "x double");
+}
