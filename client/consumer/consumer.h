@@ -36,7 +36,13 @@ enum {
 struct fetched {
     struct core_batch core;
     struct weir_records *records;
-    uint64_t left; /* keys and data of the records that were not processed */
+    uint64_t left, given; /* keys and data of the records that were not processed; of the job's */
+};
+
+struct lease_lag {
+    uint64_t records;
+    uint64_t oldest_ms; /* their first arrival, or an earlier one; 0: not known */
+    bool is_upper_bound;
 };
 
 /* Of a lease or of the syncs. Written on the loop, under consumer.lock. */
@@ -54,6 +60,8 @@ struct weir_lease {
     uint64_t created_s;
     struct weir_reader *reader;  /* also while it is being opened */
     struct read_history history; /* from the stored checkpoint and all its readers */
+    uint64_t tip;                /* for weir_consumer_stop_at_tip(), ... */
+    bool has_tip;                /* ... once the leader has told it */
     bool is_cut_off;             /* reads fail although the shard has a leader */
     /* How far the last thing read was behind the newest, then. */
     uint64_t tip_records, tip_bytes, tip_ms;
@@ -71,6 +79,7 @@ struct weir_lease {
     uint64_t delivery_bytes; /* keys and data */
     struct mark job_end;     /* behind its records */
     struct weir_delivery delivery;
+    struct weir_read_record *gathered; /* its records, if they are of several batches */
     struct weir_lease_start start;
     struct net_mail processed;
 
@@ -79,6 +88,10 @@ struct weir_lease {
     struct mark seen;    /* job_end of the last one that began, unless it failed */
     struct list resumed; /* on consumer.resumed */
     struct lease_memo memo;
+    bool is_initialising; /* that callback is running, ... */
+    struct mark sought;   /* ... and has chosen the start, if this is MARK_AT */
+    struct lease_lag lag;
+    struct list lagging; /* on consumer.lagging, unless the lag is 0 */
 
     void *data; /* the program's */
 };
@@ -114,6 +127,13 @@ struct weir_consumer {
     char failed_text[WEIR_ERROR_TEXT_BYTES];
     struct consumer_trouble sync_trouble;
     struct list troubles; /* that last, the oldest first; under the lock */
+
+    struct list lagging; /* under the lock */
+    struct {
+        _Atomic bool is_wanted;
+        uint64_t asked_ms; /* when the loop saw that; 0: it has not */
+        struct net_timer timer;
+    } stop_at_tip;
 
     /* sync.c */
     uint32_t restarts; /* cluster_restarts() when it last looked */
@@ -171,7 +191,25 @@ void consumer_checkpoint(struct weir_consumer *consumer); /* what waits in consu
 /* After a restart of the whole cluster, drops the leases. They come back with their checkpoints. */
 void consumer_check_restart(struct weir_consumer *consumer);
 
+/* tip.c */
+void consumer_begin_stop_at_tip(struct weir_consumer *consumer); /* if that is newly wanted */
+bool lease_needs_tip(const struct weir_lease *lease);
+uint64_t consumer_stops_at_tip_ms(struct weir_consumer *consumer, uint64_t now); /* of LeaseSync */
+/* Stops if the reply allows it. False: these controllers cannot tell. */
+bool consumer_take_stop(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply);
+
+/* position.c */
+void lease_note_lag(struct weir_lease *lease); /* after a read or a callback */
+
+/* delivery.c */
+uint64_t bytes_of_records(const struct weir_read_record *records, size_t count); /* keys and data */
+/* False: out of memory. */
+bool lease_fill_delivery(struct weir_lease *lease, const struct core_effect *effect);
+void lease_end_delivery(struct weir_lease *lease); /* before the core hears of the job's end */
+
 /* lease.c */
+/* Its row in the metadata; NULL while it has not come. */
+const struct route_shard *lease_row(const struct weir_lease *lease);
 struct weir_lease *lease_new(struct weir_consumer *consumer, const char *stream, uint64_t shard);
 void lease_open(struct weir_lease *lease);
 void lease_fetch(struct weir_lease *lease);

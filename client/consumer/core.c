@@ -69,7 +69,7 @@ void core_drain(struct core *core, struct core_lease *lease, uint64_t now)
  */
 static void begin_again(struct core_lease *lease)
 {
-    lease->restart = false;
+    lease->restart = lease->is_sought = lease->to_store_start = lease->has_read_tip = false;
     lease->over = lease->told_end = lease->begun = lease->prepared = false;
     lease->start = lease->delivered = lease->wanted = lease->stored;
     lease->from = mark_max(lease->origin, lease->stored);
@@ -112,7 +112,13 @@ static void put_in_order(struct core *core, struct core_lease *lease)
     if ((!running || lease->restart) && lease->job != JOB_RECORDS) {
         core_drop_batches(core, lease);
     }
-    core_drop_excess(core, lease);
+    if (lease->job != JOB_RECORDS || lease->undo.batches == 1) {
+        core_drop_excess(core, lease);
+    }
+    if (running && lease->to_store_start && !lease->reopen && lease->reader == READER_OPEN) {
+        lease->to_store_start = false;
+        core_want(lease, lease->start, 0);
+    }
     if (running && lease->restart && lease->job == JOB_NONE && !lease->sending &&
         !lease->to_prepare && lease->reader == READER_NONE &&
         mark_compare(lease->wanted, lease->stored) <= 0) {
@@ -141,7 +147,7 @@ static bool lease_next(struct core *core, struct core_lease *lease, uint64_t now
         out->kind = EFFECT_WITHDRAW;
         return true;
     }
-    if (core_next_job(core, lease, now, out)) {
+    if (core_next_job(core, lease, false, now, out)) {
         return true;
     }
     if (core_next_checkpoint(lease, now)) {
@@ -149,6 +155,9 @@ static bool lease_next(struct core *core, struct core_lease *lease, uint64_t now
         return true;
     }
     if (core_next_read(core, lease, now, out)) {
+        return true;
+    }
+    if (lease->reader == READER_OPEN && core_next_job(core, lease, true, now, out)) {
         return true;
     }
     if (is_over(core, lease)) {
@@ -211,6 +220,7 @@ static void note_due(struct core *core, const struct core_lease *lease, uint64_t
 {
     bool wants = !lease->sending && mark_compare(lease->wanted, lease->stored) > 0;
     core->due_ms = wants ? sooner(core->due_ms, lease->due_ms, now) : core->due_ms;
+    core->due_ms = sooner(core->due_ms, core_gathers_until(core, lease), now);
     if (lease->to_rewind) {
         core->due_ms = sooner(core->due_ms, lease->rewind_due_ms, now);
     }

@@ -51,6 +51,12 @@ static inline struct mark mark_at(uint64_t offset, uint32_t sub)
     return (struct mark){.kind = MARK_AT, .offset = offset, .sub = sub};
 }
 
+static inline struct mark mark_behind(const struct weir_read_record *record)
+{
+    return record->aggregated ? mark_at(record->position.offset, record->sub_sequence + 1)
+                              : mark_at(record->position.offset + 1, 0);
+}
+
 /* Why records are missing; bits, as LeaseGap of the protocol. */
 enum { GAP_EXPIRED = 1, GAP_LOST = 2 };
 
@@ -59,8 +65,10 @@ enum { GAP_EXPIRED = 1, GAP_LOST = 2 };
 struct core_batch {
     struct list node;
     uint32_t count, taken; /* records, and those that were handed to the processor */
+    uint32_t given;        /* of `taken`, to the job under way; set by the core */
     uint32_t gaps;         /* before the next record to take; set by the core */
-    uint64_t bytes;        /* of memory */
+    uint64_t fetched_ms;
+    uint64_t bytes; /* of memory */
     const struct weir_read_record *records;
 };
 
@@ -117,7 +125,7 @@ struct core_lease {
     struct mark delivered; /* behind the records of all jobs, including `job` */
     struct {
         struct mark delivered;
-        uint32_t count;
+        uint32_t count, batches;
         bool owed;
     } undo;                 /* of `job`, for core_declined() */
     uint32_t records_limit; /* of one callback, from their durations; 0: not measured */
@@ -135,6 +143,10 @@ struct core_lease {
     uint64_t due_ms; /* no checkpoint and no opening before */
     uint64_t opened_due_ms;
     struct mark start;          /* where this run began: user records below it are left out */
+    bool is_sought;             /* the program has chosen `start`, ... */
+    bool to_store_start;        /* ... which is checkpointed once a broker has accepted it */
+    uint64_t tip;               /* no job begins at this offset or later; UINT64_MAX: no limit */
+    bool has_read_tip;          /* all below it was read */
     struct mark from;           /* where the next reader begins */
     struct mark origin;         /* where a run begins while nothing is checkpointed */
     uint32_t origin_gaps, gaps; /* before `origin`; before `from`, and in no batch yet */
@@ -187,6 +199,7 @@ struct core {
     uint64_t sync_sent_ms, sync_at_ms, term_ms; /* term_ms is 0 before the first join */
     _Atomic uint64_t sure_until_ms;
     _Atomic bool is_paused;     /* set by any thread; core_touch_all() must follow its end */
+    _Atomic uint32_t gather_ms; /* likewise after any change: weir_consumer_gather() */
     _Atomic bool is_stop_asked; /* set by any thread; core_stop() must follow */
     uint32_t sync_failures;
     bool stopping, leaving, stopped;
@@ -219,7 +232,7 @@ struct core_effect {
     struct core_lease *lease;
     enum core_job job;
     struct core_batch *batch;
-    uint32_t first, count; /* JOB_RECORDS: of the batch */
+    uint32_t first, count; /* JOB_RECORDS: of the batch, and on into those behind it: see `given` */
     bool hand_over;        /* JOB_SHUTDOWN: another worker wants it; false: this one stops */
     struct core_request *request;
 };
@@ -293,6 +306,10 @@ enum weir_lease_state core_state(const struct core *core, const struct core_leas
                                  uint64_t now);
 bool core_may_begin(const struct core *core, const struct core_lease *lease, enum core_job job,
                     uint64_t now);
+/* This run begins at `mark`. During JOB_INITIALISED. */
+void core_seek(struct core *core, struct core_lease *lease, struct mark mark);
+/* Sets lease->tip; all below the offset `read` has come. True: all below the tip is processed. */
+bool core_reach(struct core *core, struct core_lease *lease, uint64_t tip, uint64_t read);
 /* The job's callback was not called. It is offered again if it is still due. */
 void core_declined(struct core *core, struct core_lease *lease);
 /* How long the callback of a JOB_RECORDS took. Before core_processed(). */

@@ -13,11 +13,16 @@ enum {
     RATE_MS = 5000,
 };
 
-/* The lease's next EFFECT_RUN, or the next effect for its reader. False: none is due. */
-bool core_next_job(struct core *core, struct core_lease *lease, uint64_t now,
+/* The lease's next EFFECT_RUN, or the next effect for its reader. False: none is due.
+ * `is_full`: nothing more is read until records are processed. */
+bool core_next_job(struct core *core, struct core_lease *lease, bool is_full, uint64_t now,
                    struct core_effect *out);
 bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t now,
                     struct core_effect *out);
+/* Until when its records wait for more; 0: they do not. */
+uint64_t core_gathers_until(const struct core *core, const struct core_lease *lease);
+/* This run begins at `mark`: what was read so far is dropped. */
+void core_begin_at(struct core *core, struct core_lease *lease, struct mark mark);
 void core_drop_batch(struct core *core, struct core_lease *lease, struct core_batch *batch);
 void core_drop_batches(struct core *core, struct core_lease *lease);
 /* A lease's share shrinks when others are assigned. What exceeds it is read again later. */

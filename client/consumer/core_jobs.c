@@ -43,6 +43,21 @@ bool core_may_begin(const struct core *core, const struct core_lease *lease, enu
     return state == WEIR_LEASE_HELD && (job == JOB_INITIALISED || !is_paused);
 }
 
+static struct core_batch *batch_of(struct list *node)
+{
+    return CONTAINER_OF(node, struct core_batch, node);
+}
+
+/* Whether records below the tip wait for a job. */
+static bool has_records(const struct core_lease *lease)
+{
+    if (list_empty(&lease->batches)) {
+        return false;
+    }
+    const struct core_batch *batch = batch_of(lease->batches.next);
+    return batch->records[batch->taken].position.offset < lease->tip;
+}
+
 static enum core_job running_job(const struct core_lease *lease)
 {
     if (lease->stored.kind < MARK_AT && lease->stored.kind != MARK_OLDEST) {
@@ -55,7 +70,7 @@ static enum core_job running_job(const struct core_lease *lease)
         return lease->reader >= READER_OPEN || lease->over ? JOB_INITIALISED : JOB_NONE;
     }
     if (!list_empty(&lease->batches)) {
-        return JOB_RECORDS;
+        return has_records(lease) ? JOB_RECORDS : JOB_NONE;
     }
     return lease->over ? JOB_ENDED : JOB_NONE;
 }
@@ -77,17 +92,41 @@ static enum core_job choose_job(const struct core_lease *lease)
     return JOB_CLOSED;
 }
 
+static uint32_t records_per_job(const struct core *core, const struct core_lease *lease)
+{
+    return core->options.records_max != 0 ? core->options.records_max
+                                          : (uint32_t)max_u64(lease->records_limit, FEW_RECORDS);
+}
+
+uint64_t core_gathers_until(const struct core *core, const struct core_lease *lease)
+{
+    uint32_t gather_ms = core->gather_ms;
+    if (gather_ms == 0 || list_empty(&lease->batches) || lease->over || lease->has_read_tip ||
+        lease->queued_records >= records_per_job(core, lease)) {
+        return 0;
+    }
+    return batch_of(lease->batches.next)->fetched_ms + gather_ms;
+}
+
+/* A gap is told with the first record of a job, so no job spans one. */
 static void hand_over_records(struct core *core, struct core_lease *lease, struct core_effect *out)
 {
-    struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
-    uint32_t left = batch->count - batch->taken;
-    uint32_t most = core->options.records_max != 0
-                        ? core->options.records_max
-                        : (uint32_t)max_u64(lease->records_limit, FEW_RECORDS);
+    struct core_batch *batch = batch_of(lease->batches.next);
+    uint32_t most = records_per_job(core, lease);
     out->batch = batch;
     out->first = batch->taken;
-    out->count = lease->undo.count = most < left ? most : left;
-    batch->taken += out->count;
+    out->count = 0;
+    for (lease->undo.batches = 1;; lease->undo.batches++) {
+        batch->given = (uint32_t)min_u64(most - out->count, batch->count - batch->taken);
+        batch->taken += batch->given;
+        out->count += batch->given;
+        if (out->count == most || core->gather_ms == 0 || batch->node.next == &lease->batches ||
+            batch_of(batch->node.next)->gaps != 0) {
+            break;
+        }
+        batch = batch_of(batch->node.next);
+    }
+    lease->undo.count = out->count;
     lease->queued_records -= out->count;
     core->queued_records -= out->count;
     const struct weir_read_record *last = &batch->records[batch->taken - 1];
@@ -96,11 +135,12 @@ static void hand_over_records(struct core *core, struct core_lease *lease, struc
                            : mark_at(last->position.offset + 1, 0);
 }
 
-bool core_next_job(struct core *core, struct core_lease *lease, uint64_t now,
+bool core_next_job(struct core *core, struct core_lease *lease, bool is_full, uint64_t now,
                    struct core_effect *out)
 {
     enum core_job job = lease->job == JOB_NONE ? choose_job(lease) : JOB_NONE;
-    if (job == JOB_NONE || !core_may_begin(core, lease, job, now)) {
+    if (job == JOB_NONE || !core_may_begin(core, lease, job, now) ||
+        (job == JOB_RECORDS && !is_full && now < core_gathers_until(core, lease))) {
         return false;
     }
     lease->undo.delivered = lease->delivered;
@@ -123,12 +163,46 @@ bool core_next_job(struct core *core, struct core_lease *lease, uint64_t now,
     return true;
 }
 
+void core_begin_at(struct core *core, struct core_lease *lease, struct mark mark)
+{
+    core_drop_batches(core, lease);
+    lease->start = lease->from = lease->delivered = lease->undo.delivered = mark;
+    lease->over = mark.kind == MARK_END;
+    lease->reopen = true;
+    lease->has_read_tip = false;
+    lease->gaps = 0;
+}
+
+void core_seek(struct core *core, struct core_lease *lease, struct mark mark)
+{
+    CHECK(lease->job == JOB_INITIALISED && mark.kind == MARK_AT);
+    if (lease->phase == CORE_RUNNING && mark_compare(mark, lease->start) != 0) {
+        core_begin_at(core, lease, mark);
+        lease->is_sought = true;
+        lease->to_store_start = core->options.automatic;
+    }
+}
+
+bool core_reach(struct core *core, struct core_lease *lease, uint64_t tip, uint64_t read)
+{
+    if (lease->tip != tip || lease->has_read_tip != (read >= tip)) {
+        lease->tip = tip;
+        lease->has_read_tip = read >= tip;
+        core_touch(core, lease);
+    }
+    return lease->phase == CORE_RUNNING && lease->begun && !lease->restart &&
+           lease->job == JOB_NONE && lease->has_read_tip && !has_records(lease);
+}
+
 void core_declined(struct core *core, struct core_lease *lease)
 {
     if (lease->job == JOB_INITIALISED) {
         lease->begun = false;
     } else if (lease->job == JOB_RECORDS) {
-        CONTAINER_OF(lease->batches.next, struct core_batch, node)->taken -= lease->undo.count;
+        LIST_FOR_EACH (node, &lease->batches) {
+            batch_of(node)->taken -= batch_of(node)->given;
+            batch_of(node)->given = 0;
+        }
         lease->queued_records += lease->undo.count;
         core->queued_records += lease->undo.count;
     } else if (lease->job == JOB_ENDED) {
@@ -186,12 +260,14 @@ void core_measure(struct core_lease *lease, uint64_t now)
 
 static void records_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now)
 {
-    CHECK(!list_empty(&lease->batches));
-    struct core_batch *batch = CONTAINER_OF(lease->batches.next, struct core_batch, node);
-    batch->gaps = 0;
-    lease->bytes_processed += batch->bytes * lease->undo.count / batch->count;
-    if (batch->taken == batch->count) {
-        core_drop_batch(core, lease, batch);
+    for (uint32_t i = 0; i < lease->undo.batches; i++) {
+        CHECK(!list_empty(&lease->batches));
+        struct core_batch *batch = batch_of(lease->batches.next);
+        lease->bytes_processed += batch->bytes * batch->given / batch->count;
+        batch->gaps = batch->given = 0;
+        if (batch->taken == batch->count) {
+            core_drop_batch(core, lease, batch);
+        }
     }
     core_measure(lease, now);
     if (good && mark_compare(lease->delivered, lease->failed_at) >= 0) {

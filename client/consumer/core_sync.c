@@ -65,6 +65,7 @@ bool core_assigned(struct core *core, struct core_lease *lease, uint64_t shard, 
                             .wanted = checkpoint,
                             .start = checkpoint,
                             .from = checkpoint,
+                            .tip = UINT64_MAX,
                             .checkpointed_ms = now,
                             .rate_ms = now};
     list_init(&lease->dirty);
@@ -321,16 +322,6 @@ static bool is_in_last_stored(const struct core_lease *lease, struct mark mark)
            mark_compare(mark_at(mark.offset + 1, 0), lease->stored) == 0;
 }
 
-/* `initialised` has found that what an earlier run prepared was done: this run begins behind it. */
-static void adopt_pending(struct core *core, struct core_lease *lease)
-{
-    core_drop_batches(core, lease);
-    lease->start = lease->from = lease->delivered = lease->undo.delivered = lease->pending;
-    lease->over = lease->pending.kind == MARK_END;
-    lease->reopen = lease->prepared = true;
-    lease->gaps = 0;
-}
-
 /* What is wrong with it; NULL: nothing. */
 static const char *judge(const struct core *core, const struct core_lease *lease,
                          const struct core_request *request)
@@ -363,14 +354,15 @@ void core_checkpoint(struct core *core, struct core_lease *lease, struct core_re
 {
     if (request->commit && lease->has_pending && !lease->prepared &&
         lease->job == JOB_INITIALISED) {
-        adopt_pending(core, lease);
+        core_begin_at(core, lease, lease->pending); /* an earlier run has done what it prepared */
+        lease->prepared = true;
     }
     if (request->commit) {
         request->mark = lease->pending;
     } else if (request->last) {
         request->mark = seen_of(lease, request);
-    } else if (!request->prepare && is_in_last_stored(lease, request->mark)) {
-        request->mark = lease->stored;
+    } else if (!request->prepare && (lease->is_sought || is_in_last_stored(lease, request->mark))) {
+        request->mark = mark_max(request->mark, lease->stored);
     }
     const char *wrong = judge(core, lease, request);
     if (lease->phase == CORE_LOST || lease->phase == CORE_RELEASED) {

@@ -24,13 +24,13 @@ struct weir_lease *lease_new(struct weir_consumer *consumer, const char *stream,
     list_init(&lease->checkpoint);
     list_init(&lease->job);
     list_init(&lease->resumed);
+    list_init(&lease->lagging);
     return lease;
 }
 
 /* ---- reading ---- */
 
-/* Its row in the metadata; NULL while it has not come. */
-static const struct route_shard *row_of(const struct weir_lease *lease)
+const struct route_shard *lease_row(const struct weir_lease *lease)
 {
     const struct route *metadata = cluster_metadata(lease->consumer->client->cluster);
     const struct route_stream *stream = route_stream(metadata, (uint32_t)(lease->core.shard >> 32));
@@ -43,7 +43,7 @@ static const struct route_shard *row_of(const struct weir_lease *lease)
 /* Whether the controllers consider the shard readable. */
 static bool has_leader(const struct weir_lease *lease)
 {
-    const struct route_shard *row = row_of(lease);
+    const struct route_shard *row = lease_row(lease);
     const struct route *metadata = cluster_metadata(lease->consumer->client->cluster);
     const struct route_broker *leader =
         row != NULL ? route_broker(metadata, row->leader_broker) : NULL;
@@ -98,13 +98,32 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
     consumer_pump(consumer);
 }
 
+/* The reader was opened only to ask for the tip. For the core, the opening goes on. */
+static void on_tip(struct weir_reader *reader, const struct weir_error *error, void *context)
+{
+    struct weir_lease *lease = context;
+    if (reader == NULL) {
+        on_opened(NULL, error, lease);
+        return;
+    }
+    lease->tip = reader->offset;
+    lease->has_tip = true;
+    lease_close(lease);
+    if (lease->core.phase == CORE_RUNNING) {
+        lease_open(lease);
+    } else {
+        core_open_failed(&lease->consumer->core, &lease->core, clock_steady_ms());
+    }
+    consumer_pump(lease->consumer);
+}
+
 static void options_of(const struct weir_lease *lease, char sequence[WEIR_SEQUENCE_NUMBER_BYTES],
                        struct weir_reader_options *out)
 {
     const struct weir_consumer *consumer = lease->consumer;
     const struct mark from = lease->core.from;
     *out = (struct weir_reader_options){.deaggregate = true, .push = consumer->push};
-    if (from.kind == MARK_NEWEST) {
+    if (from.kind == MARK_NEWEST || lease_needs_tip(lease)) {
         out->from = WEIR_LATEST;
     } else if (from.kind == MARK_TIME) {
         out->from = WEIR_AT_TIMESTAMP;
@@ -121,7 +140,7 @@ static void options_of(const struct weir_lease *lease, char sequence[WEIR_SEQUEN
 void lease_open(struct weir_lease *lease)
 {
     struct weir_consumer *consumer = lease->consumer;
-    const struct route_shard *row = row_of(lease);
+    const struct route_shard *row = lease_row(lease);
     if (row == NULL) {
         if (lease->core.open_failures >= UNKNOWN_SHARD_TRIES) {
             lease->is_cut_off = true;
@@ -136,8 +155,9 @@ void lease_open(struct weir_lease *lease)
     struct weir_reader_options options;
     lease->created_s = row->created_s;
     options_of(lease, sequence, &options);
-    enum status status = reader_open(consumer->client, lease->stream, lease->number, &options,
-                                     OPEN_READER_MS, on_opened, lease, &lease->reader, NULL);
+    enum status status =
+        reader_open(consumer->client, lease->stream, lease->number, &options, OPEN_READER_MS,
+                    lease_needs_tip(lease) ? on_tip : on_opened, lease, &lease->reader, NULL);
     if (status != STATUS_OK) {
         consumer_trouble(consumer, lease, status, status_text(status));
         core_open_failed(&consumer->core, &lease->core, clock_steady_ms());
@@ -162,16 +182,6 @@ static void note_lag(struct weir_lease *lease, const struct weir_records *record
     }
 }
 
-/* Keys and data. */
-static uint64_t bytes_of_records(const struct weir_read_record *records, size_t count)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < count; i++) {
-        bytes += records[i].key_size + records[i].data_size;
-    }
-    return bytes;
-}
-
 static void keep(struct weir_lease *lease, struct weir_records *records)
 {
     struct weir_consumer *consumer = lease->consumer;
@@ -184,6 +194,7 @@ static void keep(struct weir_lease *lease, struct weir_records *records)
     fetched->records = records;
     fetched->core.records = records->records;
     fetched->core.count = (uint32_t)records->count;
+    fetched->core.fetched_ms = clock_steady_ms();
     fetched->left = bytes_of_records(records->records, records->count);
     fetched->core.bytes = records_block_bytes(CONTAINER_OF(records, struct records_block, records));
     core_note_demand(&consumer->core, &lease->core, records->bytes_behind > 0);
@@ -240,6 +251,7 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
             weir_records_free(records);
             core_fetched_nothing(&consumer->core, &lease->core);
         }
+        lease_note_lag(lease);
     }
     consumer_pump(consumer);
 }
@@ -267,39 +279,6 @@ void lease_drop(struct core_batch *batch)
 
 /* ---- delivering ---- */
 
-/* Of what was read and not processed yet. */
-static uint64_t bytes_ahead(const struct weir_lease *lease)
-{
-    uint64_t bytes = 0;
-    LIST_FOR_EACH (node, &lease->core.batches) {
-        struct core_batch *batch = CONTAINER_OF(node, struct core_batch, node);
-        bytes += CONTAINER_OF(batch, struct fetched, core)->left;
-    }
-    return bytes;
-}
-
-static void fill_delivery(struct weir_lease *lease, const struct core_effect *effect)
-{
-    struct weir_delivery *delivery = &lease->delivery;
-    const struct weir_read_record *records = effect->batch->records + effect->first;
-    uint64_t arrival_ms = records[effect->count - 1].position.arrival_ms;
-    uint64_t ahead = lease->core.queued_records; /* read, and behind these */
-    lease->delivery_bytes = bytes_of_records(records, effect->count);
-    *delivery = (struct weir_delivery){
-        .count = effect->count,
-        .records = records,
-        .behind_records = lease->tip_records + ahead,
-        .behind_bytes = lease->tip_bytes + bytes_ahead(lease) - lease->delivery_bytes,
-        .behind_ms = lease->tip_ms,
-        .skipped = (effect->batch->gaps & GAP_EXPIRED) != 0,
-        .lost = (effect->batch->gaps & GAP_LOST) != 0,
-        .behind_is_upper_bound = lease->tip_records > 0 && lease->tip_is_upper_bound,
-    };
-    if (ahead > 0) {
-        delivery->behind_ms += lease->newest_ms > arrival_ms ? lease->newest_ms - arrival_ms : 1;
-    }
-}
-
 void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
 {
     lease->kind = effect->job;
@@ -318,8 +297,11 @@ void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
                                              .pending_sub_sequence = lease->core.pending.sub,
                                              .pending_note = lease->core.pending_note.data,
                                              .pending_note_size = lease->core.pending_note.size};
-    if (effect->job == JOB_RECORDS) {
-        fill_delivery(lease, effect);
+    lease->sought = (struct mark){.kind = MARK_OLDEST};
+    if (effect->job == JOB_RECORDS && !lease_fill_delivery(lease, effect)) {
+        consumer_trouble(lease->consumer, lease, STATUS_NO_MEMORY, "out of memory");
+        core_processed(&lease->consumer->core, &lease->core, false, lease->queued_ms);
+        return;
     }
     consumer_run(lease);
 }
@@ -328,16 +310,19 @@ void lease_processed(struct weir_lease *lease)
 {
     struct core *core = &lease->consumer->core;
     lease_end_job_trouble(lease);
+    lease_end_delivery(lease);
     if (lease->is_declined) {
         core_declined(core, &lease->core);
         return;
     }
     if (lease->kind == JOB_RECORDS && lease->good) {
-        CONTAINER_OF(lease->core.batches.next, struct fetched, core.node)->left -=
-            lease->delivery_bytes;
         core_timed(&lease->core, lease->took_ms);
     }
+    if (lease->sought.kind == MARK_AT && lease->good) {
+        core_seek(core, &lease->core, lease->sought);
+    }
     core_processed(core, &lease->core, lease->good, clock_steady_ms());
+    lease_note_lag(lease);
 }
 
 void lease_withdraw(struct weir_lease *lease)
@@ -445,12 +430,6 @@ struct prepared {
     const void *note;
     size_t note_size;
 };
-
-static struct mark mark_behind(const struct weir_read_record *record)
-{
-    return record->aggregated ? mark_at(record->position.offset, record->sub_sequence + 1)
-                              : mark_at(record->position.offset + 1, 0);
-}
 
 NODISCARD static enum weir_status send_checkpoint(struct weir_lease *lease,
                                                   const struct weir_read_record *record,

@@ -164,6 +164,7 @@ NODISCARD static enum status make(struct weir_client *client,
     consumer->processor = *processor;
     list_init(&consumer->checkpoints);
     list_init(&consumer->troubles);
+    list_init(&consumer->lagging);
     enum status status = take_options(consumer, options, error);
     if (status == STATUS_OK) {
         status = consumer_sync_init(consumer);

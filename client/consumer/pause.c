@@ -1,4 +1,4 @@
-/* Pausing and resuming. A pause takes effect at once; its end has to wake the loop. */
+/* What any thread may change in a running consumer. A pause takes effect at once; all else has to wake the loop. */
 #include "client/consumer/consumer.h"
 
 static void on_resumed(struct net_mail *mail)
@@ -15,6 +15,7 @@ static void on_resumed(struct net_mail *mail)
     consumer->is_all_resumed = consumer->is_resume_sent = false;
     (void)pthread_mutex_unlock(&consumer->lock);
     if (!consumer->core.stopped) {
+        consumer_begin_stop_at_tip(consumer);
         consumer_pump(consumer);
     }
 }
@@ -47,6 +48,18 @@ void weir_consumer_pause(struct weir_consumer *consumer)
 void weir_consumer_resume(struct weir_consumer *consumer)
 {
     consumer->core.is_paused = false;
+    wake(consumer, NULL);
+}
+
+void weir_consumer_gather(struct weir_consumer *consumer, uint32_t wait_ms)
+{
+    consumer->core.gather_ms = wait_ms;
+    wake(consumer, NULL);
+}
+
+void weir_consumer_stop_at_tip(struct weir_consumer *consumer)
+{
+    consumer->stop_at_tip.is_wanted = true;
     wake(consumer, NULL);
 }
 

@@ -47,6 +47,7 @@ bool consumer_begin_job(struct weir_lease *lease)
     if (!lease->is_declined) {
         consumer->begun_ms = lease->begun_ms = now;
         consumer->is_starved = false;
+        lease->is_initialising = lease->kind == JOB_INITIALISED;
         lease->seen = lease->kind <= JOB_ENDED ? lease->job_end : lease->seen;
     }
     if (!lease->is_declined && lease->kind == JOB_RECORDS) {
@@ -105,6 +106,11 @@ static void run_job(void *data)
     struct weir_consumer *consumer = lease->consumer;
     lease->good = !consumer_begin_job(lease) || call_program(lease) == WEIR_PROCESSED;
     lease->took_ms = clock_steady_ms() - lease->begun_ms;
+    if (lease->kind == JOB_INITIALISED) {
+        (void)pthread_mutex_lock(&consumer->lock);
+        lease->is_initialising = false;
+        (void)pthread_mutex_unlock(&consumer->lock);
+    }
     if (!lease->good) {
         (void)pthread_mutex_lock(&consumer->lock);
         consumer->counters.failures++;

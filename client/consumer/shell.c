@@ -36,6 +36,7 @@ static void stopped(struct weir_consumer *consumer)
     }
     coder_release(&consumer->coder);
     net_timer_stop(consumer->client->loop, &consumer->timer);
+    net_timer_stop(consumer->client->loop, &consumer->stop_at_tip.timer);
     net_timer_stop(consumer->client->loop, &consumer->opening.patience);
     weir_consumer_opened_fn *opened = consumer->opening.opened;
     void *context = consumer->opening.context;
@@ -96,6 +97,7 @@ static bool act(struct weir_consumer *consumer, const struct core_effect *effect
         consumer_end_trouble(consumer, lease);
         (void)pthread_mutex_lock(&consumer->lock);
         list_remove(&lease->resumed);
+        list_remove(&lease->lagging);
         consumer->counters.leases--;
         consumer->counters.leases_lost += lease->core.phase == CORE_LOST;
         (void)pthread_mutex_unlock(&consumer->lock);

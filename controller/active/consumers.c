@@ -284,6 +284,12 @@ static void sync_now(struct controller *c, struct session_call *call, Weir__Leas
     } else {
         begin_new_streams(c, in, answer.application, &asked);
         fill(c, in, &answer, &reply);
+        if (in->stops_at_tip_ms != 0) {
+            reply.message.stop =
+                lease_may_stop(lease_duty(c)->core, controller_now(c), &asked, in->stops_at_tip_ms)
+                    ? WEIR__LEASE_STOP__LEASE_STOP_NOW
+                    : WEIR__LEASE_STOP__LEASE_STOP_WAIT;
+        }
         reply_message(call, &reply.message.base);
     }
     if (lease_duty(c)->effects.count > 0) {

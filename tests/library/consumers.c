@@ -163,6 +163,67 @@ CASE(the_next_owner_goes_on_behind_what_was_checkpointed_or_prepared_between_pol
     weir_consumer_close(consumer);
 }
 
+struct kept {
+    char position[WEIR_EXTENDED_SEQUENCE_NUMBER_BYTES];
+    char data[8];
+    size_t count, calls;
+};
+
+static enum weir_processed seek_kept(struct weir_lease *lease, const struct weir_lease_start *start,
+                                     void *context)
+{
+    const struct kept *kept = context;
+    (void)start;
+    RETURNS(WEIR_INVALID, weir_lease_seek(lease, "12:x", &why));
+    if (kept->position[0] != '\0') {
+        OK(weir_lease_seek(lease, kept->position, &why));
+    }
+    return WEIR_PROCESSED;
+}
+
+/* Keeps the position of the first record. */
+static enum weir_processed keep_first(struct weir_lease *lease,
+                                      const struct weir_delivery *delivery, void *context)
+{
+    struct kept *kept = context;
+    struct weir_consumer_lag lag;
+    weir_consumer_get_lag(consumer, &lag);
+    assert_true(lag.records >= delivery->count && lag.age_ms > 0);
+    weir_extended_sequence_number(&delivery->records[0], kept->position);
+    RETURNS(WEIR_INVALID, weir_lease_seek(lease, kept->position, &why));
+    for (size_t i = 0; i < delivery->count; i++) {
+        kept->data[kept->count++] = (char)delivery->records[i].data[0];
+    }
+    kept->calls++;
+    return WEIR_PROCESSED;
+}
+
+CASE(a_job_gathers_its_backlog_from_its_own_position_and_stops)
+{
+    const struct weir_consumer_options options = {.application = "job",
+                                                  .streams = (const char *const[]){"backlog"},
+                                                  .stream_count = 1,
+                                                  .records_max = 100,
+                                                  .poll = true};
+    struct kept kept = {0};
+    const struct weir_processor processor = {
+        .context = &kept, .initialised = seek_kept, .records = keep_first};
+    create_filled("backlog");
+    for (size_t run = 0; run < 4; run++) {
+        OK(weir_consumer_open(client, &options, &processor, 0, &consumer, &why));
+        weir_consumer_gather(consumer, 3600 * 1000);
+        weir_consumer_stop_at_tip(consumer);
+        enum weir_status status;
+        while ((status = weir_consumer_poll(consumer, 60000)) != WEIR_CLOSING) {
+            OK(status);
+        }
+        OK(weir_consumer_wait(consumer, &why));
+        weir_consumer_close(consumer);
+    }
+    assert_string_equal(kept.data, "abcbcc");
+    assert_int_equal(kept.calls, 3);
+}
+
 CASE(a_forked_child_neither_uses_nor_waits_for_its_parents_consumer)
 {
     struct given given = {0};

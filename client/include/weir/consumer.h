@@ -176,6 +176,20 @@ WEIR_NODISCARD enum weir_status weir_consumer_poll(struct weir_consumer *consume
 void weir_consumer_pause(struct weir_consumer *consumer);
 void weir_consumer_resume(struct weir_consumer *consumer);
 
+/* From now on a shard's records wait until there are options.records_max of them, or until the first has
+ * waited `wait_ms` since it was read: so `records` can write what it gets, and needs no buffer of its own.
+ * They come earlier when the shard ends, when its share of prefetch_bytes is full, and at the tip after
+ * weir_consumer_stop_at_tip(). 0, the default: records come as they are read. Call it right after the
+ * open. Any thread. */
+void weir_consumer_gather(struct weir_consumer *consumer, uint32_t wait_ms);
+
+/* The worker stops, as with weir_consumer_stop(), once it has processed what its shards held at this call
+ * or when it got them, and no shard is left without a living worker. That includes the children of closed
+ * shards. So when all workers of an application have stopped like this, all that was put before their
+ * calls is processed, however fast producers go on. It waits out any outage. Any thread; harmless twice.
+ */
+void weir_consumer_stop_at_tip(struct weir_consumer *consumer);
+
 /* Begins to stop: nothing more is delivered, `shutdown` is called for each shard, and all leases
  * are handed over; those whose callbacks take longer than `within_ms` (0: 30 s) are given up, and
  * get `lost`, as do those that cannot be renewed by then. Any thread, callbacks included; harmless twice. */
@@ -198,6 +212,17 @@ struct weir_consumer_counters {
 };
 typedef struct weir_consumer_counters weir_consumer_counters_t; /* for C++ */
 void weir_consumer_counters(struct weir_consumer *consumer, struct weir_consumer_counters *out);
+
+/* What is not processed yet, including the records of callbacks that are running. */
+struct weir_consumer_lag {
+    /* As of each shard's last read. A shard is not read while its share of prefetch_bytes is full, so
+     * during a long callback or a pause only age_ms rises. */
+    uint64_t records;
+    uint64_t age_ms;     /* since the oldest of them arrived, by this machine's clock; 0: none */
+    bool is_upper_bound; /* `records` may be too high: some are only in the archive */
+};
+/* Of the shards that this worker has, and has read from. Any thread. */
+void weir_consumer_get_lag(struct weir_consumer *consumer, struct weir_consumer_lag *out);
 
 /* The oldest error that `trouble` was called with and that still lasts; out->status is OK when
  * there is none. A shard's error ends with its next successful read, or with its lease. Any thread.
@@ -233,6 +258,20 @@ enum weir_lease_state weir_lease_get_state(const struct weir_lease *lease);
 /* As weir_consumer_pause(), for one shard and independently of it. The pause ends with the lease. */
 void weir_lease_pause(struct weir_lease *lease);
 void weir_lease_resume(struct weir_lease *lease);
+
+/* The record's sequence number, and for an aggregated record also ":" and its sub_sequence. Store it with
+ * the results of your records to keep positions in your own database. */
+enum { WEIR_EXTENDED_SEQUENCE_NUMBER_BYTES = WEIR_SEQUENCE_NUMBER_BYTES + 16 };
+void weir_extended_sequence_number(const struct weir_read_record *record,
+                                   char out[WEIR_EXTENDED_SEQUENCE_NUMBER_BYTES]);
+
+/* Only during `initialised`: the shard begins after the record with this extended sequence number, and not
+ * at its checkpoint. That may be before the checkpoint, which then stays until it is passed. A position
+ * beyond the shard's newest record is reported to `trouble`, and nothing is delivered.
+ *
+ * INVALID  not during `initialised`; malformed; of another shard, or of a stream that was deleted */
+WEIR_NODISCARD enum weir_status weir_lease_seek(struct weir_lease *lease, const char *after,
+                                                struct weir_error *error);
 
 /* Everything up to and including `record` is processed. NULL: all records of the callbacks that have
  * begun before this call, or the shard's end once `ended` was called. `record` may be a user record

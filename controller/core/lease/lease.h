@@ -175,6 +175,12 @@ NODISCARD enum status lease_step(struct leases *l, uint64_t now_ms, const struct
 NODISCARD enum status lease_sync(struct leases *l, uint64_t now_ms, const struct lease_call *call,
                                  struct lease_effects *out, struct lease_answer *out_answer);
 
+/* Whether a worker that has processed its shards up to their tips may stop: every other shard of its
+ * streams is with a worker that keeps it, and that has called within `within_ms`. So a job that follows
+ * a killed one waits for that one's leases. After lease_sync(), with the same call. */
+bool lease_may_stop(const struct leases *l, uint64_t now_ms, const struct lease_call *call,
+                    uint64_t within_ms);
+
 /* When to feed TICK, on the clock of now_ms; UINT64_MAX for never. */
 uint64_t lease_deadline(const struct leases *l);
 

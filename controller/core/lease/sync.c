@@ -227,6 +227,48 @@ enum status lease_sync(struct leases *l, uint64_t now, const struct lease_call *
     return status;
 }
 
+static bool has_all_leases(const struct leases *l, const struct app *app, uint32_t stream)
+{
+    for (size_t i = 0; i < app->stream_count; i++) {
+        if (app->stream[i].row.stream == stream) {
+            return app->stream[i].row.next_shard >= stream_shards(l, stream);
+        }
+    }
+    return false;
+}
+
+/* Whether the lease is done, or will be although `asker` stops. */
+static bool is_attended(const struct app *app, const struct lease *lease,
+                        const struct worker *asker, uint64_t now, uint64_t within_ms)
+{
+    if (lease->row.finished || !worker_takes(asker, lease->row.shard)) {
+        return true;
+    }
+    const struct lease *parent = lease_parent_open(app, lease);
+    if (parent != NULL) {
+        return parent->row.worker != asker->row.id;
+    }
+    const struct worker *owner = worker_get(app, lease->row.worker);
+    return owner != NULL && worker_is_taker(owner) && now - owner->renewed_ms < within_ms &&
+           lease->confirmed && !lease->stalled && !lease->asked &&
+           !is_proposed(lease->proposed_ms, now);
+}
+
+bool lease_may_stop(const struct leases *l, uint64_t now, const struct lease_call *call,
+                    uint64_t within_ms)
+{
+    struct app *app = NULL;
+    struct worker *worker = NULL;
+    bool may = find(l, call, &app, &worker) == STATUS_OK && worker_is_taker(worker);
+    for (size_t i = 0; may && i < call->stream_count; i++) {
+        may = has_all_leases(l, app, call->streams[i]);
+    }
+    for (size_t i = 0; may && i < app->lease_count; i++) {
+        may = is_attended(app, app->lease[i], worker, now, within_ms);
+    }
+    return may;
+}
+
 /* ---- status pages ---- */
 
 enum status lease_view(const struct leases *l, uint64_t now, uint64_t application, uint64_t shard,

@@ -107,6 +107,9 @@ static void on_opened(struct weir_consumer *consumer, const struct weir_error *e
     struct host *host = context;
     host->consumer = consumer;
     host->is_running = error->status == WEIR_OK;
+    if (consumer != NULL && host->record_ms % 2 == 1) {
+        weir_consumer_gather(consumer, 50 * (uint32_t)host->record_ms);
+    }
     if (consumer != NULL && sim.opened_ms == 0) {
         sim.opened_ms = sim.w->now_ms;
         shard_put(0);

@@ -73,3 +73,62 @@ TEST(a_checkpoint_in_the_last_aggregated_record_is_no_step_back)
     assert_int_equal(last.status, STATUS_OK);
     assert_int_equal(earlier.status, STATUS_INVALID);
 }
+
+static struct core_lease *gathering(struct scene *s)
+{
+    begin(s, true);
+    s->core.options.records_max = 5;
+    s->core.gather_ms = 2000;
+    return running(s, 0, 7, 0);
+}
+
+TEST(gathered_records_span_reads_and_come_again_when_declined)
+{
+    struct scene s;
+    struct core_lease *lease = gathering(&s);
+    bring(&s, lease, 0, 2, 10);
+    bring(&s, lease, 2, 2, 10);
+    assert_int_equal(lease->job, JOB_NONE);
+    bring(&s, lease, 4, 3, 10);
+    core_declined(&s.core, lease);
+    assert_int_equal(lease->queued_records, 7);
+    settle(&s);
+    assert_int_equal(seen(&s, EFFECT_RUN)->count, 5);
+    done(&s, lease, true);
+    assert_int_equal(lease->wanted.offset, 5);
+    assert_int_equal(s.dropped, 2);
+    assert_int_equal(lease->job, JOB_NONE);
+    s.now = s.batches[2].fetched_ms + 2000;
+    core_tick(&s.core, s.now);
+    settle(&s);
+    assert_int_equal(lease->job, JOB_RECORDS);
+    assert_int_equal(lease->delivered.offset, 7);
+}
+
+TEST(gathered_records_span_no_gap)
+{
+    struct scene s;
+    struct core_lease *lease = gathering(&s);
+    bring(&s, lease, 0, 2, 10);
+    core_note_gaps(lease, GAP_EXPIRED);
+    bring(&s, lease, 50, 5, 10);
+    assert_int_equal(seen(&s, EFFECT_RUN)->count, 2);
+    done(&s, lease, true);
+    assert_int_equal(seen(&s, EFFECT_RUN)->batch->gaps, GAP_EXPIRED);
+}
+
+TEST(the_tip_is_reached_when_all_below_it_is_processed)
+{
+    struct scene s;
+    struct core_lease *lease = gathering(&s);
+    bring(&s, lease, 0, 2, 10);
+    assert_false(core_reach(&s.core, lease, 3, 2));
+    assert_false(core_reach(&s.core, lease, 3, 3));
+    settle(&s);
+    assert_int_equal(lease->job, JOB_RECORDS);
+    assert_false(core_reach(&s.core, lease, 3, 3));
+    done(&s, lease, true);
+    bring(&s, lease, 3, 8, 10);
+    assert_int_equal(lease->job, JOB_NONE);
+    assert_true(core_reach(&s.core, lease, 3, 11));
+}
