@@ -5,7 +5,7 @@ if(NOT PYTHON_FOUND OR SANITIZE OR CMAKE_CROSSCOMPILING)
 endif()
 
 add_library(weir_python MODULE native/client.c native/consumer.c native/events.c native/handle.c native/module.c native/producer.c
-    native/reader.c native/values.c)
+    native/host.c native/reader.c native/values.c)
 target_include_directories(weir_python PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_python PRIVATE weir_client PkgConfig::PYTHON warnings)
 target_link_options(weir_python PRIVATE -Wl,--exclude-libs,ALL)

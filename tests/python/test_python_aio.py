@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import contextvars
 import functools
+import threading
 
 import pytest
 import weir
@@ -40,6 +41,59 @@ async def test_put_and_read(cluster):
         waiting = asyncio.ensure_future(reader.read())
     with pytest.raises(weir.ClosedError):
         await waiting
+
+
+@pytest.mark.main
+@on_a_loop
+async def test_futures_suit_the_primitives_of_asyncio(stream):
+    async def note(future):
+        noted.append((future.result(), threading.current_thread()))
+
+    noted, tasks = [], []
+    async with weir.aio.Client() as client, client.producer(stream, linger=60) as slow, client.producer(stream) as quick:
+        futures = [await slow.put(str(number)) for number in range(10)]
+        futures[0].add_done_callback(lambda future: tasks.append(asyncio.create_task(note(future))))
+        futures[1].add_done_callback(noted.append)
+        assert futures[1].remove_done_callback(noted.append) == 1
+        done, pending = await asyncio.wait(futures, timeout=0.01)
+        assert (len(done), len(pending)) == (0, 10)
+        done, pending = await asyncio.wait([*futures, await quick.put("10")], return_when=asyncio.FIRST_COMPLETED)
+        assert (len(done), len(pending)) == (1, 10)
+        for wrap in asyncio.shield, asyncio.gather, asyncio.ensure_future, asyncio.wrap_future:
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(wrap(futures[2]), 0.01)
+        flushing = asyncio.ensure_future(slow.flush())
+        in_turn = asyncio.gather(*asyncio.as_completed(futures))
+        done, _ = await asyncio.wait(futures)
+        assert {future.result() for future in done} == set(await in_turn) and len(done) == 10
+        await flushing
+        await tasks[0]
+    assert noted == [(futures[0].result(0), threading.current_thread())]
+
+
+@on_a_loop
+async def test_a_producer_follows_its_stream_and_keeps_the_order(client, stream):
+    async with weir.aio.Client() as own, own.producer(stream) as producer:
+        await own.delete_stream(stream)
+        await own.create_stream(stream)
+        await own.producer(stream)  # so the client knows of both changes
+        await asyncio.gather(*(producer.put(str(number), "k") for number in range(50)))
+    assert stored(client, stream) == list(range(50))
+
+
+@on_a_loop
+async def test_a_backlog_is_processed_from_a_position_of_the_program(client, stream):
+    async def on_assign(lease):
+        await asyncio.sleep(0)
+        lease.seek(positions[2].extended_sequence_number)
+
+    async def handle(batch):
+        seen.extend(numbers(batch))
+
+    seen, positions = [], [future.result() for future in put(client, stream, range(6))]
+    async with weir.aio.Client() as own, own.consumer(stream, application=stream, follow=False) as consumer:
+        await consumer.run(handle, on_assign=on_assign)
+    assert seen == [3, 4, 5]
 
 
 @on_a_loop

@@ -146,10 +146,10 @@ def test_pause(client, stream):
 
 
 def test_a_worker_whose_name_is_taken_ends(client, stream):
-    lost = []
+    lost, others = [], []
     with pytest.raises(weir.FencedError):
         run(client.consumer(stream, application=stream, worker="w"), print, on_lost=lost.append,
-            on_assign=lambda _: client.consumer(stream, application=stream, worker="w"))
+            on_assign=lambda _: others.append(client.consumer(stream, application=stream, worker="w")))
     assert len(lost) == 1
 
 

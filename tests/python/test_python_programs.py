@@ -5,6 +5,7 @@ import os
 import pathlib
 import signal
 import socket
+import sqlite3
 import ssl
 
 import pytest
@@ -12,7 +13,7 @@ import weir
 from markdown import blocks, section
 from numbered import by_key, finish, frozen_brokers, next_line, put, resumes_at, stored
 
-from harness import wait_for
+from harness import patient, wait_for
 
 PAGE = "docs/using/python.md"
 
@@ -35,6 +36,38 @@ def test_the_manual(program, where):
             output, errors = finish(program(example(heading)))
             assert output and not errors
         client.delete_stream("orders")
+
+
+def test_the_manuals_consumers(program, client, cluster, tmp_path):
+    def rows():
+        with contextlib.closing(sqlite3.connect(tmp_path / "orders.db")) as db:
+            return [int(item) for item, in db.execute("SELECT item FROM orders")]
+
+    client.create_stream("orders")
+    put(client, "orders", range(250))
+    assert "'orders'" in finish(program(example("Connecting")))[0]
+    assert finish(program(example("Testing a handler"))) == ("", "")
+    worker = program(example("Batches by count or time"))
+    assert [next_line(worker) for _ in range(2)] == ["200 records of shard 0", "50 records of shard 0"]
+    for printed in [*map(str, range(250)), "250 records"], ["0 records"]:
+        assert finish(program(example("Processing a backlog and exiting")))[0].splitlines() == printed
+    finish(program(example("Positions in your database")))
+    backup = (tmp_path / "orders.db").read_bytes()
+    put(client, "orders", range(250, 300))
+    for accident in lambda: cluster.run("weirctl", "app", "reset", "ledger", "--from", "trim-horizon"), lambda: (tmp_path / "orders.db").write_bytes(backup):
+        accident()
+        finish(program(example("Positions in your database")))
+        assert rows() == list(range(300))
+    client.delete_stream("orders")
+
+
+def test_the_fixture_stands_for_the_package(program, tmp_path):
+    (tmp_path / "test_it.py").write_text("""
+import weir
+def test_it(weir):
+    assert weir.Client().list_streams() == [] and weir.endpoint and weir.aio.Client
+""")
+    assert "1 passed" in finish(program("import pytest; pytest.main(['-q', 'test_it.py'])"))[0]
 
 
 def test_a_leader_and_a_worker_are_killed(program, client, cluster):
@@ -142,6 +175,43 @@ def test_an_exit_flushes_what_is_open(program, client, stream):
             client.producer(stream, linger=60).put("1").add_done_callback(lambda future: print(future.result().shard))
             """, stream)) == ("0\n", "")
     assert stored(client, stream) == [1] * 5
+
+
+ENDINGS = {"os._exit(7)": 7, "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)": -signal.SIGTERM, "ctypes.CDLL(None).exit(7)": 7}
+
+
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_an_exit_without_pythons_handlers_stores_or_warns(program, client, stream, cluster, ending):
+    source = f"""
+        import ctypes, os, signal, sys, time, weir
+        producer = weir.Client().producer(sys.argv[1], delivery_timeout={patient(4)})
+        producer.put("0").result()
+        input("ready\\n")
+        producer.put("1")
+        {ending}
+        """
+    healthy, cut_off = program(source, stream), program(source, stream)
+    assert next_line(healthy) == next_line(cut_off) == "ready"
+    print(file=healthy.stdin, flush=True)
+    assert "may be lost" in finish(healthy, ENDINGS[ending])[1] or 1 in stored(client, stream)
+    with frozen_brokers(cluster):
+        print(file=cut_off.stdin, flush=True)
+        assert "may be lost" in finish(cut_off, ENDINGS[ending])[1]
+
+
+def test_a_fork_that_python_is_not_told_of(program, client, stream):
+    finish(program("""
+        import ctypes, os, sys, time, weir
+        client = weir.Client()
+        parents = client.producer(sys.argv[1], linger=60)
+        parents.put("1")
+        time.sleep(1)  # no thread may be waiting for the GIL
+        if ctypes.PyDLL(None).fork() == 0:
+            client.producer(sys.argv[1]).put("2").result()
+            os._exit(0)
+        assert os.wait()[1] == 0
+        """, stream))
+    assert stored(client, stream) == [2, 1]
 
 
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])

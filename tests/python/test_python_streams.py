@@ -8,6 +8,7 @@ import logging
 import os
 import pickle
 import sys
+import threading
 
 import pytest
 import weir
@@ -213,7 +214,7 @@ def test_closing_the_client_ends_all_that_use_it(client, stream):
         reading = pool.submit(list, reader)
         other.close()
         other.close()
-    for call in reading.result, other.list_streams, consumer.stats, lambda: consumer.run(print):
+    for call in reading.result, other.list_streams, consumer.pause, lambda: consumer.run(print):
         with pytest.raises(weir.ClosedError):
             call()
     assert stored(client, stream) == [1]
@@ -238,6 +239,59 @@ def test_nothing_leaks(stream):
     for _ in range(5):
         work()
     wait_for("all is freed", 10, lambda: usage()[0] <= descriptors + 3 and usage()[1] < blocks + 2000)
+
+
+@pytest.mark.parametrize("in_a_cycle", [False, True])
+def test_dropped_clients_flush_and_free_their_threads(client, stream, admin, in_a_cycle):
+    def usage():
+        gc.collect()
+        return len(os.listdir("/proc/self/task")), len(os.listdir("/proc/self/fd"))
+
+    key = weir.Credentials(*admin.user(policy(["kinesis:*", "weir:*"])).key)
+    before = usage()
+    for number in range(10):
+        own = weir.Client(credentials=lambda: key)
+        kept = [own.producer(stream, linger=60), own.consumer(stream, application=stream)]
+        kept.append(kept if in_a_cycle else None)
+        kept[0].put(str(number))
+    del own, kept
+    wait_for("all is freed", 30, lambda: all(now <= then for now, then in zip(usage(), before)))
+    assert sorted(stored(client, stream)) == list(range(10))
+
+
+def test_a_dropped_producer_reports_its_failures(stream, admin, caplog):
+    with pytest.raises(weir.DeliveryError), weir.Client(credentials=weir.Credentials(*admin.user(policy("kinesis:PutRecord")).key)) as client:
+        client.producer(stream).put("1")
+        wait_for("the error", 30, lambda: "which was dropped" in caplog.text and client._failure_of_dropped)
+
+
+def test_stats_outlive_the_close(client, stream):
+    with client.producer(stream, linger=60) as producer:
+        producer.put("1")
+    with client.consumer(stream, application=stream, follow=False) as consumer:
+        consumer.run(len)
+    assert (producer.stats().acknowledged, producer.stats().pending) == (1, 0)
+    assert (consumer.stats().records, consumer.stats().leases, consumer.stats().records_behind) == (1, 0, 0)
+
+
+def test_a_producer_follows_its_stream_when_that_is_created_again(client, stream):
+    producer = client.producer(stream, linger=60)
+    producer.put("1")
+    producer.flush()
+    lost = producer.put("2")
+    client.delete_stream(stream)
+    assert isinstance(lost.exception(patient(60)), weir.NotFoundError)
+    with pytest.raises(weir.NotFoundError):
+        producer.put("3")
+    client.create_stream(stream)
+    threads = [threading.Thread(target=producer.put, args=(str(number),)) for number in range(4, 8)]
+    for step in threading.Thread.start, threading.Thread.join:
+        for thread in threads:
+            step(thread)
+    with pytest.raises(weir.DeliveryError):
+        producer.flush()
+    producer.close()
+    assert sorted(stored(client, stream)) == [4, 5, 6, 7] and (producer.stats().acknowledged, producer.stats().failed) == (5, 1)
 
 
 def test_credentials_are_renewed(stream, admin, monkeypatch, caplog):

@@ -21,9 +21,15 @@ static PyObject *delivery_new(const char *stream, const struct weir_delivery *de
                          delivery->skipped, delivery->lost, delivery->behind_is_upper_bound);
 }
 
+static PyObject *offset_new(const struct weir_lease_start *start)
+{
+    return start->fresh ? none() : PyLong_FromUnsignedLongLong(start->offset);
+}
+
 /* Only a result of True counts as processed. An exception stays set, and poll() raises it. */
 static enum weir_processed notify(struct weir_lease *lease, const char *event,
-                                  const struct weir_delivery *delivery)
+                                  const struct weir_delivery *delivery,
+                                  const struct weir_lease_start *start)
 {
     PyObject *callback = polling, *result = NULL;
     if (callback == NULL) {
@@ -35,10 +41,12 @@ static enum weir_processed notify(struct weir_lease *lease, const char *event,
         weir_lease_set_data(lease, handle_new(&lease_kind, lease, NULL));
     }
     if (!PyErr_Occurred()) {
-        result = PyObject_CallFunction(
-            callback, "sOsIN", event, weir_lease_data(lease), weir_lease_stream(lease),
-            weir_lease_shard_number(lease),
-            delivery != NULL ? delivery_new(weir_lease_stream(lease), delivery) : none());
+        result = PyObject_CallFunction(callback, "sOsIN", event, weir_lease_data(lease),
+                                       weir_lease_stream(lease), weir_lease_shard_number(lease),
+                                       delivery != NULL
+                                           ? delivery_new(weir_lease_stream(lease), delivery)
+                                       : start != NULL ? offset_new(start)
+                                                       : none());
     }
     enum weir_processed processed = result == Py_True ? WEIR_PROCESSED : WEIR_FAILED;
     Py_DecRef(result);
@@ -48,33 +56,33 @@ static enum weir_processed notify(struct weir_lease *lease, const char *event,
 }
 
 static enum weir_processed on_initialised(struct weir_lease *lease,
-                                          const struct weir_lease_start *Py_UNUSED(start),
+                                          const struct weir_lease_start *start,
                                           void *Py_UNUSED(context))
 {
-    return notify(lease, "initialised", NULL);
+    return notify(lease, "initialised", NULL, start);
 }
 
 static enum weir_processed on_records(struct weir_lease *lease,
                                       const struct weir_delivery *delivery,
                                       void *Py_UNUSED(context))
 {
-    return notify(lease, "records", delivery);
+    return notify(lease, "records", delivery, NULL);
 }
 
 static enum weir_processed on_ended(struct weir_lease *lease, void *Py_UNUSED(context))
 {
-    return notify(lease, "ended", NULL);
+    return notify(lease, "ended", NULL, NULL);
 }
 
 static void on_shutdown(struct weir_lease *lease, enum weir_shutdown Py_UNUSED(why),
                         void *Py_UNUSED(context))
 {
-    (void)notify(lease, "shutdown", NULL);
+    (void)notify(lease, "shutdown", NULL, NULL);
 }
 
 static void on_closed(struct weir_lease *lease, void *Py_UNUSED(context))
 {
-    (void)notify(lease, "closed", NULL);
+    (void)notify(lease, "closed", NULL, NULL);
     PyObject *capsule = weir_lease_data(lease);
     if (capsule != NULL) {
         PyGILState_STATE gil = PyGILState_Ensure();
@@ -112,15 +120,15 @@ static const char **names_new(PyObject *tuple)
 static PyObject *consumer_open(PyObject *Py_UNUSED(module), PyObject *args)
 {
     PyObject *capsule, *streams, *result = NULL;
-    uint32_t timeout_ms;
+    uint32_t timeout_ms, gather_ms;
     int from, auto_checkpoint;
     unsigned long long timestamp_ms, prefetch_bytes;
     struct weir_consumer_options options = {.poll = true};
     struct handle *client =
-        PyArg_ParseTuple(args, "OIsO!z(iK)KIpI", &capsule, &timeout_ms, &options.application,
+        PyArg_ParseTuple(args, "OIsO!z(iK)KIpII", &capsule, &timeout_ms, &options.application,
                          &PyTuple_Type, &streams, &options.worker, &from, &timestamp_ms,
                          &prefetch_bytes, &options.records_max, &auto_checkpoint,
-                         &options.checkpoint_every_ms)
+                         &options.checkpoint_every_ms, &gather_ms)
             ? handle_acquire(capsule, &client_kind)
             : NULL;
     const char **names = client != NULL ? names_new(streams) : NULL;
@@ -137,6 +145,9 @@ static PyObject *consumer_open(PyObject *Py_UNUSED(module), PyObject *args)
         enum weir_status status =
             weir_consumer_open(client->object, &options, &processor, timeout_ms, &consumer, &error);
         PyEval_RestoreThread(thread);
+        if (status == WEIR_OK) {
+            weir_consumer_gather(consumer, gather_ms);
+        }
         result = status == WEIR_OK ? handle_new(&consumer_kind, consumer, client)
                                    : none_or_raise(status, error.text);
     }
@@ -184,6 +195,17 @@ static PyObject *consumer_stop(PyObject *Py_UNUSED(module), PyObject *args)
     return none();
 }
 
+static PyObject *consumer_stop_at_tip(PyObject *Py_UNUSED(module), PyObject *capsule)
+{
+    struct handle *consumer = handle_acquire(capsule, &consumer_kind);
+    if (consumer == NULL) {
+        return NULL;
+    }
+    weir_consumer_stop_at_tip(consumer->object);
+    handle_release(consumer);
+    return none();
+}
+
 static PyObject *consumer_pause(PyObject *Py_UNUSED(module), PyObject *args)
 {
     PyObject *capsule;
@@ -203,16 +225,20 @@ static PyObject *consumer_stats(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
     struct weir_consumer_counters counters;
     struct weir_error trouble;
+    struct weir_consumer_lag lag;
     struct handle *consumer = handle_acquire(capsule, &consumer_kind);
     if (consumer == NULL) {
         return NULL;
     }
     weir_consumer_counters(consumer->object, &counters);
     weir_consumer_trouble(consumer->object, &trouble);
+    weir_consumer_get_lag(consumer->object, &lag);
     handle_release(consumer);
-    return Py_BuildValue("nnnIIN", (Py_ssize_t)counters.records, (Py_ssize_t)counters.checkpoints,
-                         (Py_ssize_t)counters.failures, counters.leases, counters.leases_lost,
-                         error_new(trouble.status, trouble.text));
+    return Py_BuildValue("nnnIINndN", (Py_ssize_t)counters.records,
+                         (Py_ssize_t)counters.checkpoints, (Py_ssize_t)counters.failures,
+                         counters.leases, counters.leases_lost,
+                         error_new(trouble.status, trouble.text), (Py_ssize_t)lag.records,
+                         (double)lag.age_ms / 1000, PyBool_FromLong(lag.is_upper_bound));
 }
 
 /* ---- a lease: these keep the GIL, so on_closed() cannot come between ---- */
@@ -238,6 +264,22 @@ static PyObject *lease_checkpoint(PyObject *Py_UNUSED(module), PyObject *args)
             : NULL;
     handle_release(lease);
     return result;
+}
+
+static PyObject *lease_seek(PyObject *Py_UNUSED(module), PyObject *args)
+{
+    PyObject *capsule;
+    const char *after;
+    struct weir_error error = {0};
+    struct handle *lease = PyArg_ParseTuple(args, "Os", &capsule, &after)
+                               ? handle_acquire(capsule, &lease_kind)
+                               : NULL;
+    if (lease == NULL) {
+        return NULL;
+    }
+    enum weir_status status = weir_lease_seek(lease->object, after, &error);
+    handle_release(lease);
+    return none_or_raise(status, error.text);
 }
 
 static PyObject *lease_state(PyObject *Py_UNUSED(module), PyObject *capsule)
@@ -267,9 +309,11 @@ PyMethodDef consumer_functions[] = {
     {"consumer_open", consumer_open, METH_VARARGS, NULL},
     {"consumer_poll", consumer_poll, METH_VARARGS, NULL},
     {"consumer_stop", consumer_stop, METH_VARARGS, NULL},
+    {"consumer_stop_at_tip", consumer_stop_at_tip, METH_O, NULL},
     {"consumer_pause", consumer_pause, METH_VARARGS, NULL},
     {"consumer_stats", consumer_stats, METH_O, NULL},
     {"lease_checkpoint", lease_checkpoint, METH_VARARGS, NULL},
+    {"lease_seek", lease_seek, METH_VARARGS, NULL},
     {"lease_state", lease_state, METH_O, NULL},
     {"lease_pause", lease_pause, METH_VARARGS, NULL},
     {0},

@@ -24,6 +24,7 @@ static void after_fork_in_child(void)
 {
     fork_count++;
     events_reset();
+    host_reset();
 }
 
 /* NOLINTNEXTLINE(readability-identifier-naming): Python looks for this name */
@@ -33,9 +34,9 @@ PyMODINIT_FUNC PyInit__native(void)
     static PyMethodDef functions[] = {{"setup", setup, METH_VARARGS, NULL}, {0}};
     static PyModuleDef definition = {PyModuleDef_HEAD_INIT, .m_name = "weir._native", .m_size = -1,
                                      .m_methods = functions};
-    PyMethodDef *const parts[] = {
-        client_functions, producer_functions, reader_functions, consumer_functions,
-        handle_functions, event_functions,    value_functions,  NULL};
+    PyMethodDef *const parts[] = {client_functions,   producer_functions, reader_functions,
+                                  consumer_functions, handle_functions,   event_functions,
+                                  value_functions,    host_functions,     NULL};
     if (pthread_atfork(NULL, NULL, after_fork_in_child) != 0) {
         return PyErr_NoMemory();
     }

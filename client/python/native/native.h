@@ -27,7 +27,8 @@ struct package {
 extern struct package package;
 
 extern PyMethodDef client_functions[], producer_functions[], reader_functions[],
-    consumer_functions[], handle_functions[], event_functions[], value_functions[];
+    consumer_functions[], handle_functions[], event_functions[], value_functions[],
+    host_functions[];
 
 /* ---- values.c ---- */
 
@@ -86,6 +87,21 @@ void handle_release(struct handle *handle);
 void handle_close(PyObject *capsule);
 /* Raises the error for something that was made before a fork. */
 PyObject *raise_inherited(const char *what);
+
+/* ---- host.c ---- */
+
+struct host {
+    _Atomic size_t pending, failed; /* puts of this process */
+    _Atomic bool has_exited;        /* exit() has flushed all producers, and libweir stands still */
+};
+extern struct host host;
+
+/* The producer is flushed before the process ends. False: out of memory. */
+bool host_watch(struct weir_producer *producer);
+/* Without the GIL too. */
+void host_forget(struct weir_producer *producer);
+/* In the child of a fork: forgets the parent's producers. */
+void host_reset(void);
 
 /* ---- events.c ---- */
 

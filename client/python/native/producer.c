@@ -7,6 +7,7 @@
 
 static void close_producer(void *producer)
 {
+    host_forget(producer);
     weir_producer_close(producer);
 }
 
@@ -39,6 +40,10 @@ static PyObject *producer_open(PyObject *Py_UNUSED(module), PyObject *args)
     enum weir_status status =
         weir_producer_open(client->object, stream, &options, timeout_ms, &producer, &error);
     PyEval_RestoreThread(thread);
+    if (status == WEIR_OK && !host_watch(producer)) {
+        weir_producer_close(producer);
+        status = WEIR_NO_MEMORY;
+    }
     PyObject *result = status == WEIR_OK ? handle_new(&producer_kind, producer, client)
                                          : none_or_raise(status, error.text);
     handle_release(client);
@@ -83,6 +88,8 @@ static void on_ack(const struct weir_ack *ack, void *context)
     if (atomic_fetch_or(&put->flags, PUT_DONE) & PUT_WATCHED) {
         event_post(NULL, put->event);
     }
+    host.failed += ack->status != WEIR_OK;
+    host.pending--;
     put_release(put);
 }
 
@@ -97,13 +104,16 @@ static PyObject *start_put(struct weir_producer *producer, struct weir_record *r
     }
     *put = (struct put){.owners = 2, .forks = fork_count};
     record->context = put;
+    host.pending++;
     enum weir_status status = weir_put(producer, record, on_ack);
     if (status == WEIR_OK) {
         return capsule;
     }
+    host.pending--;
     put_release(put);
     Py_DecRef(capsule);
-    const char *text = status == WEIR_INVALID
+    const char *text = host.has_exited ? "the process is exiting"
+                       : status == WEIR_INVALID
                            ? "a key must not be empty, and a hash key must be in range(2**128)"
                        : status == WEIR_TOO_LARGE
                            ? "a key has at most 1,024 bytes, and key and data together 10 MiB"
@@ -228,10 +238,14 @@ static PyObject *flush(PyObject *Py_UNUSED(module), PyObject *args)
                                   ? handle_acquire(capsule, &producer_kind)
                                   : NULL;
     struct event *event = producer != NULL ? event_new(callback, take_counts) : NULL;
-    PyObject *result =
-        event != NULL ? event_started(event, weir_producer_flush_within_async(
-                                                 producer->object, timeout_ms, on_flushed, event))
-                      : NULL;
+    PyObject *result = NULL;
+    if (event != NULL && host.has_exited) {
+        event_post(NULL, event);
+        result = none();
+    } else if (event != NULL) {
+        result = event_started(event, weir_producer_flush_within_async(producer->object, timeout_ms,
+                                                                       on_flushed, event));
+    }
     handle_release(producer);
     return result;
 }

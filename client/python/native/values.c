@@ -87,6 +87,34 @@ static PyObject *sequence_number(PyObject *Py_UNUSED(module), PyObject *bytes)
     return text_new(text);
 }
 
+static PyObject *extended_sequence_number(PyObject *Py_UNUSED(module), PyObject *bytes)
+{
+    struct place place;
+    char text[WEIR_EXTENDED_SEQUENCE_NUMBER_BYTES];
+    if (!place_parse(bytes, &place)) {
+        return NULL;
+    }
+    weir_extended_sequence_number(&(struct weir_read_record){.position = place.position,
+                                                             .aggregated = place.is_aggregated,
+                                                             .sub_sequence = place.sub_sequence},
+                                  text);
+    return text_new(text);
+}
+
+static PyObject *make_place(PyObject *Py_UNUSED(module), PyObject *args)
+{
+    struct place place = {0};
+    unsigned long long offset, arrival_ms;
+    if (!PyArg_ParseTuple(args, "IKIK", &place.position.shard, &offset, &place.sub_sequence,
+                          &arrival_ms)) {
+        return NULL;
+    }
+    place.position.offset = offset;
+    place.position.arrival_ms = arrival_ms;
+    place.is_aggregated = place.sub_sequence > 0;
+    return place_new(&place);
+}
+
 static PyObject *shard_of(PyObject *Py_UNUSED(module), PyObject *args)
 {
     const char *text;
@@ -142,6 +170,8 @@ PyObject *records_new(const char *stream, const struct weir_read_record *records
 PyMethodDef value_functions[] = {
     {"place_numbers", place_numbers, METH_O, NULL},
     {"sequence_number", sequence_number, METH_O, NULL},
+    {"extended_sequence_number", extended_sequence_number, METH_O, NULL},
+    {"make_place", make_place, METH_VARARGS, NULL},
     {"shard_of", shard_of, METH_VARARGS, NULL},
     {0},
 };

@@ -5,13 +5,14 @@ import contextlib
 import functools
 import logging
 import os
+import queue
+import sys
 import threading
-import time
 import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, Protocol, TypeVar
 
 from . import _native, _threads
 from ._arguments import AFTER_SEQUENCE_NUMBER, MIB, Start, integer, milliseconds, starting_point
@@ -19,7 +20,7 @@ from ._consumer import Consumer
 from ._errors import ClosedError, Error, ExistsError, InvalidError, NotFoundError
 from ._producer import Producer
 from ._reader import Reader
-from ._resource import R, Resource
+from ._resource import R, Resource, unclosed
 from ._values import EPOCH, Shard, Stream
 
 T = TypeVar("T")
@@ -33,6 +34,19 @@ class Credentials:
     access_key: str
     secret_key: str = field(repr=False)
     token: str | None = field(default=None, repr=False)
+
+
+class AccessKey(Protocol):
+    """weir.Credentials, or botocore's."""
+
+    @property
+    def access_key(self) -> str | None: ...
+
+    @property
+    def secret_key(self) -> str | None: ...
+
+    @property
+    def token(self) -> str | None: ...
 
 
 def _setting(given: str | os.PathLike[str] | None, argument: str, variable: str) -> str:
@@ -52,14 +66,15 @@ class Client(Resource):
 
     def __init__(self, bootstrap: str | None = None, *, ca_file: str | os.PathLike[str] | None = None,
                  cert_file: str | os.PathLike[str] | None = None, key_file: str | os.PathLike[str] | None = None,
-                 credentials: Credentials | Callable[[], Credentials] | None = None, timeout: float = 30.0) -> None:
+                 credentials: AccessKey | Callable[[], AccessKey] | None = None, timeout: float = 30.0) -> None:
         self._bootstrap = _setting(bootstrap, "bootstrap", "WEIR_BOOTSTRAP")
         self._ca_file = os.path.abspath(_setting(ca_file, "ca_file", "WEIR_CA"))
         self._cert_file = self._key_file = None
         if cert_file or key_file or (credentials is None and os.environ.get("WEIR_CERT")):
             self._cert_file = os.path.abspath(_setting(cert_file, "cert_file", "WEIR_CERT"))
             self._key_file = os.path.abspath(_setting(key_file, "key_file", "WEIR_KEY"))
-        self._credentials, self._timeout_ms = credentials, milliseconds("timeout", timeout)
+        self._credentials = getattr(credentials, "get_frozen_credentials", credentials)  # botocore's renew themselves
+        self._timeout_ms = milliseconds("timeout", timeout)
         self._pid, self._is_closed = 0, False
         self._needs_credentials = True  # until the last flush of close() is over
         self._connection()
@@ -99,16 +114,17 @@ class Client(Resource):
 
     def producer(self, stream: str, *, delivery_timeout: float = 120.0, buffer_bytes: int = 64 * MIB, batch_bytes: int = MIB // 8,
                  linger: float = 0.0, compression: Literal["zstd", "lz4"] | None = None, aggregate: bool = False) -> Producer:
-        """Opens a producer, which stays open until it or the client is closed.
+        """Opens a producer, which stays open until it is closed or dropped, or the client is closed.
 
         A record is retried for `delivery_timeout` seconds. A batch waits up to `linger` seconds to reach `batch_bytes`; with 0,
         only while others are in flight. `aggregate` packs records as the Kinesis Producer Library does."""
         if compression not in _COMPRESSIONS:
             raise InvalidError(f'compression must be "zstd", "lz4" or None, not {compression!r}')
-        handle = self._call(_native.producer_open, stream, milliseconds("delivery_timeout", delivery_timeout),
-                            integer("buffer_bytes", buffer_bytes, high=2**48), integer("batch_bytes", batch_bytes, high=8 * MIB),
-                            milliseconds("linger", linger, 60) if linger else 0, _COMPRESSIONS.index(compression), aggregate)
-        return self._adopt(Producer(handle, stream, self))
+        open_handle: Callable[[], Any] = functools.partial(
+            self._call, _native.producer_open, stream, milliseconds("delivery_timeout", delivery_timeout),
+            integer("buffer_bytes", buffer_bytes, high=2**48), integer("batch_bytes", batch_bytes, high=8 * MIB),
+            milliseconds("linger", linger, 60) if linger else 0, _COMPRESSIONS.index(compression), aggregate)
+        return self._adopt(Producer(open_handle, stream, self))
 
     def reader(self, stream: str, *, start: Start = "trim-horizon", follow: bool = True, shard: int | None = None,
                after: str | None = None) -> Reader:
@@ -128,16 +144,21 @@ class Client(Resource):
 
     def consumer(self, streams: str | Iterable[str], *, application: str, start: Start = "trim-horizon", worker: str | None = None,
                  auto_checkpoint: bool = True, checkpoint_interval: float = 1.0, max_records: int | None = None,
-                 prefetch_bytes: int = 64 * MIB) -> Consumer:
+                 prefetch_bytes: int = 64 * MIB, linger: float = 0.0, follow: bool = True) -> Consumer:
         """Joins `application` as a worker, and creates the application if it is new. Call run() next.
 
         `start` applies only to streams that the application has never read. With `auto_checkpoint`, processed batches are
         checkpointed every `checkpoint_interval` seconds and at a hand-over. `max_records` limits a batch; by default it is what
-        the handler processes in about 5 seconds."""
+        the handler processes in about 5 seconds. A smaller batch waits up to `linger` seconds for more records of its shard.
+
+        Without `follow`, run() returns once this worker's shards are processed up to where they ended when it got them, and no
+        other shard is left without a worker."""
         handle = self._call(_native.consumer_open, application, (streams,) if isinstance(streams, str) else tuple(streams), worker,
                             starting_point(start), integer("prefetch_bytes", prefetch_bytes, high=2**48),
                             0 if max_records is None else integer("max_records", max_records), auto_checkpoint,
-                            milliseconds("checkpoint_interval", checkpoint_interval))
+                            milliseconds("checkpoint_interval", checkpoint_interval), milliseconds("linger", linger) if linger else 0)
+        if not follow:
+            _native.consumer_stop_at_tip(handle)
         return self._adopt(Consumer(handle, application, auto_checkpoint, self))
 
     def close(self) -> None:
@@ -151,12 +172,19 @@ class Client(Resource):
             else:
                 child._close_and_log(error)
 
+        def raise_failure_of_dropped(kind: object, error: BaseException | None, traceback: object) -> None:
+            failure, self._failure_of_dropped = self._failure_of_dropped, None
+            if failure and error is None and self._pid == os.getpid():
+                raise failure
+
         with contextlib.ExitStack() as stack:
+            stack.push(raise_failure_of_dropped)
             stack.callback(_native.close, self._handle)
             stack.callback(setattr, self, "_needs_credentials", False)
             with _threads.lock:
                 self._is_closed = True
-                for child in sorted(self._children, key=lambda child: -child._closing_order):
+                children = {*self._children, *(child for child in unclosed() if child._client is self)}  # the dropped ones too
+                for child in sorted(children, key=lambda child: -child._closing_order):
                     stack.push(functools.partial(close_child, child))
 
     def _adopt(self, child: R) -> R:
@@ -183,8 +211,11 @@ class Client(Resource):
                                                                    os.environ.get("WEIR_BROKERS"), key)
                 self._children: weakref.WeakSet[Resource] = weakref.WeakSet()
                 self._pid = os.getpid()
+                if getattr(sys.modules.get("uwsgi"), "worker_id", lambda: None)() == 0:  # it will fork the workers
+                    _native.yield_before_forks()
                 if callable(self._credentials):
-                    threading.Thread(target=_renew, args=(weakref.ref(self),), name="weir-credentials", daemon=True).start()
+                    dropped: queue.SimpleQueue[object] = queue.SimpleQueue()
+                    threading.Thread(target=_renew, args=(weakref.ref(self, dropped.put), dropped), name="weir-credentials", daemon=True).start()
 
     def _access_key(self) -> tuple[str | None, str | None, str | None]:
         if self._credentials is None:
@@ -202,9 +233,10 @@ class Client(Resource):
         return f"<weir.Client of {self._bootstrap}>"
 
 
-def _renew(reference: weakref.ref[Client]) -> None:
+def _renew(reference: weakref.ref[Client], dropped: queue.SimpleQueue[object]) -> None:
     while True:
-        time.sleep(_RENEW_SECONDS)
+        with contextlib.suppress(queue.Empty):
+            dropped.get(timeout=_RENEW_SECONDS)
         client = reference()
         if client is None or not client._needs_credentials:
             return

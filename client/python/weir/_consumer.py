@@ -7,7 +7,7 @@ import logging
 import os
 import threading
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Union
 
 from . import _native
@@ -15,7 +15,7 @@ from ._arguments import integer, milliseconds
 from ._errors import ClosedError, Error, FencedError, Redeliver
 from ._lease import Batch, Lease
 from ._producer import Work, closing_tasks, current_work
-from ._resource import Resource
+from ._resource import Child, Resource
 from ._threads import in_thread
 
 Exceptions = Union[type[Exception], tuple[type[Exception], ...]]
@@ -26,13 +26,19 @@ _STOP_SECONDS = 30.0
 
 @dataclass(frozen=True)
 class ConsumerStats:
-    """Totals since the consumer was opened. `leases` are held now, and `trouble` is the oldest error that is still being retried."""
+    """Totals since the consumer was opened. `leases` are held now, and `trouble` is the oldest error that is still being retried.
+
+    `records_behind` are not processed yet in this worker's shards, as of each shard's last read; `behind_is_upper_bound` is as in
+    a Batch. `seconds_behind` is the age of the oldest of them, and also rises while a handler blocks and nothing is read."""
     records: int
     checkpoints: int
     failures: int
     leases: int
     leases_lost: int
     trouble: Error | None
+    records_behind: int = 0
+    seconds_behind: float = 0.0
+    behind_is_upper_bound: bool = False
 
 
 def reject_unfinished(function: object, result: object) -> None:
@@ -58,7 +64,7 @@ class _Processor:
     def notify(self, event: str, handle: _native.Handle, stream: str, shard: int, delivery: Any) -> bool:
         """False makes the shard start again at its checkpoint."""
         if event == "initialised":
-            self.leases[handle] = Lease(handle, stream, shard)
+            self.leases[handle] = Lease(handle, stream, shard, delivery)
         lease = self.leases.get(handle)
         if lease is None:
             return False
@@ -117,23 +123,24 @@ class _Processor:
             reject_unfinished(function, function(argument))
 
 
-class Consumer(Resource):
+class Consumer(Child):
     """One worker of an application, whose workers share the shards of its streams. See Client.consumer()."""
 
-    def __init__(self, handle: _native.Handle, application: str, auto_checkpoint: bool, client: object) -> None:
+    def __init__(self, handle: _native.Handle, application: str, auto_checkpoint: bool, client: Resource) -> None:
         self.application = application
-        self._handle, self._auto_checkpoint, self._pid = handle, auto_checkpoint, os.getpid()
-        self._client = client  # which renews the credentials
+        self._handle, self._auto_checkpoint = handle, auto_checkpoint
+        self._last_stats: ConsumerStats | None = None
         self._threads: list[threading.Thread] = []  # those of run()
         self._tasks: dict[Any, bool] = {}  # of weir.aio, for which they wait. True: it is cancelled with run()
         self._has_finished = threading.Event()
         self._errors: list[BaseException] = []
-        self._keep_until_closed()
+        super().__init__(client)
 
     def run(self, handler: Callable[[Batch], object], *, threads: int = 1, retry_on: Exceptions = (),
             on_assign: Callable[[Lease], object] | None = None, on_release: Callable[[Lease], object] | None = None,
             on_lost: Callable[[Lease], object] | None = None) -> None:
-        """Calls `handler` with each batch until stop(). Then it hands the shards over, and closes the consumer.
+        """Calls `handler` with each batch until stop(), or without `follow` until the backlog is processed. Then it hands
+        the shards over, and closes the consumer.
 
         A batch is processed when its handler returns. An exception stops the worker and is raised here, unless it is one of
         `retry_on`: then it is logged, and the shard starts again at its checkpoint after a pause.
@@ -154,10 +161,10 @@ class Consumer(Resource):
             self._poll(processor)
             for thread in others:
                 thread.join()
-            _native.close(self._handle)
+            self._close_handle()
         except BaseException:
             self.stop()
-            in_thread(_native.close, self._handle)
+            in_thread(self._close_handle)
             raise
         finally:
             self._forget()
@@ -201,7 +208,18 @@ class Consumer(Resource):
         _native.consumer_pause(self._handle, False)
 
     def stats(self) -> ConsumerStats:
-        return ConsumerStats(*_native.consumer_stats(self._handle))
+        """Also after closing."""
+        try:
+            return ConsumerStats(*_native.consumer_stats(self._handle))
+        except ClosedError:
+            if self._last_stats is None:
+                raise
+            return self._last_stats
+
+    def _close_handle(self) -> None:
+        with contextlib.suppress(ClosedError):
+            self._last_stats = replace(self.stats(), leases=0)
+        _native.close(self._handle)
 
     def close(self) -> None:
         """Stops the worker. If another thread is in run(), it waits up to 30 seconds for that."""
@@ -214,7 +232,7 @@ class Consumer(Resource):
         self.stop(timeout)
         self._forget()
         if not self._threads:
-            in_thread(_native.close, self._handle).result()
+            in_thread(self._close_handle).result()
         elif threading.current_thread() not in self._threads and not any(task in self._tasks for task in closing_tasks.get()):
             self._has_finished.wait(timeout)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 import contextlib
 import enum
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, overload
 
 from . import _native
@@ -24,10 +24,14 @@ class LeaseState(enum.Enum):
 class Lease:
     """This worker's right to process a shard, from on_assign until on_release or on_lost. Any thread may use it.
 
-    `context` is the program's, for whatever belongs to the shard. It is None at first."""
+    `context` is the program's, for whatever belongs to the shard. It is None at first. `start_offset` is where the
+    application's checkpoint was at the assignment, or None if it had none.
 
-    def __init__(self, handle: _native.Handle, stream: str, shard: int) -> None:
-        self.stream, self.shard = stream, shard
+    For unit tests, `Lease(stream=..., shard=...)` needs no cluster. Look at `checkpointed` and `sought` afterwards."""
+
+    def __init__(self, handle: _native.Handle | None = None, stream: str = "stream", shard: int = 0, start_offset: int | None = None) -> None:
+        self.stream, self.shard, self.start_offset = stream, shard, start_offset
+        self.sought: str | None = None  # the argument of seek()
         self.context: Any = None
         self._handle = handle
         self._lock = threading.RLock()  # keeps checkpoints in order
@@ -39,10 +43,25 @@ class Lease:
     @property
     def state(self) -> LeaseState:
         """Cheap enough to ask before each record."""
+        if self._handle is None:
+            return LeaseState.HELD
         try:
             return LeaseState.GONE if self._is_gone else LeaseState(_native.lease_state(self._handle))
         except ClosedError:
             return LeaseState.GONE
+
+    @property
+    def checkpointed(self) -> Record | None:
+        """The furthest record for which the program has called checkpoint() during this lease."""
+        return self._requested
+
+    def seek(self, after: str) -> None:
+        """Only in on_assign: the shard begins after the record with this extended_sequence_number, wherever its checkpoint is."""
+        if self._is_gone:
+            raise FencedError(f"the lease of {self.stream}, shard {self.shard}, has ended")
+        if self._handle is not None:
+            _native.lease_seek(self._handle, after)
+        self.sought = after
 
     def checkpoint(self, record: Record | None = None) -> None:
         """Stores that the shard is processed up to and including `record`. The default is all batches whose handler has returned.
@@ -64,7 +83,7 @@ class Lease:
 
     def _set_paused(self, pauses: bool) -> None:
         with self._lock, contextlib.suppress(ClosedError):
-            if not self._is_gone:
+            if self._handle is not None and not self._is_gone:
                 _native.lease_pause(self._handle, pauses)
 
     def _end(self) -> None:
@@ -90,7 +109,9 @@ class Lease:
             try:
                 if self._is_gone:
                     raise ClosedError
-                if self._has_ended and self._is_complete():
+                if self._handle is None:
+                    finish(None, None)
+                elif self._has_ended and self._is_complete():
                     _native.lease_checkpoint(self._handle, None, finish)  # the shard's end, after which its children begin
                 elif record is not None:
                     _native.lease_checkpoint(self._handle, record._place, finish)
@@ -112,15 +133,34 @@ class Batch(Sequence[Record]):
 
     `records_behind` and `seconds_behind` tell how far its end is behind the shard's newest record. `skipped` means that records
     before it have expired unread, and `lost` that a forced recovery or a restore has lost some.
-    `behind_is_upper_bound` means that `records_behind` may be too high, because some of them are only in the archive."""
+    `behind_is_upper_bound` means that `records_behind` may be too high, because some of them are only in the archive.
 
+    A unit test builds one as `Batch([Record(...), ...])`. It gets a lease of its own, unless one is given."""
+
+    @overload
+    def __init__(self, records: Iterable[Record], *, lease: Lease | None = None, records_behind: int = 0, seconds_behind: float = 0.0,
+                 skipped: bool = False, lost: bool = False, behind_is_upper_bound: bool = False) -> None: ...
+
+    @overload
     def __init__(self, lease: Lease, records: list[Record], records_behind: int, seconds_behind: float, skipped: int, lost: int,
-                 behind_is_upper_bound: int = 0) -> None:
+                 behind_is_upper_bound: int = 0) -> None: ...
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        if len(args) == 1 and "records" not in options:
+            options["records"], args = args[0], ()
+        self._fill(*args, **options)
+
+    def _fill(self, lease: Lease | None = None, records: Iterable[Record] = (), records_behind: int = 0, seconds_behind: float = 0.0,
+              skipped: int = 0, lost: int = 0, behind_is_upper_bound: int = 0) -> None:
+        self._records = list(records)
+        if lease is None:
+            if len({(record.stream, record.shard) for record in self._records}) != 1:
+                raise InvalidError("a batch has one or more records, all of one shard")
+            lease = Lease(None, self._records[0].stream, self._records[0].shard)
         self.lease, self.stream, self.shard = lease, lease.stream, lease.shard
         self.records_behind, self.seconds_behind = records_behind, seconds_behind
         self.behind_is_upper_bound = bool(behind_is_upper_bound)
         self.skipped, self.lost = bool(skipped), bool(lost)
-        self._records = records
 
     def checkpoint(self) -> None:
         """Stores that this batch and all before it are processed."""

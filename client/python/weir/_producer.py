@@ -12,13 +12,13 @@ import weakref
 from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import Future
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Union
 
 from . import _native, _threads
 from ._arguments import milliseconds
-from ._errors import BufferFullError, ClosedError, DeadlineError, DeliveryError, Error
-from ._resource import Resource
+from ._errors import BufferFullError, ClosedError, DeadlineError, DeliveryError, Error, NotFoundError
+from ._resource import Child, Resource
 from ._values import Position
 
 Data = Union[bytes, bytearray, memoryview, str]
@@ -143,20 +143,22 @@ current_work: ContextVar[Work | None] = ContextVar("weir.work", default=None)
 closing_tasks: ContextVar[tuple[object, ...]] = ContextVar("weir.closing_tasks", default=())  # for which this thread closes something
 
 
-class Producer(Resource):
+class Producer(Child):
     """Stores each record once, and those of one key in order. Threads may share it. See Client.producer()."""
     _closing_order = 1
 
-    def __init__(self, handle: _native.Handle, stream: str, client: object) -> None:
+    def __init__(self, open_handle: Callable[[], _native.Handle], stream: str, client: Resource) -> None:
         self.stream = stream
-        self._handle, self._pid, self._is_closed = handle, os.getpid(), False
-        self._client = client  # which renews the credentials
+        self._open_handle, self._handle, self._is_closed = open_handle, open_handle(), False
+        self._reopening = threading.RLock()
+        self._earlier_stats = self._last_stats = ProducerStats(0, 0, 0, 0, 0, 0.0, 0.0)  # at the last reopening; at the close
+        self._future_class, self._reopens = PutFuture, True  # weir.aio has its own ways
         self._keys = itertools.count(int.from_bytes(os.urandom(4), "big"))
         self._unreported: list[DeliveryError] = []  # by flushes that were interrupted
         self._report_tick, self._last_report, self._thread = 0, DeliveryError(), _ThisThread()
         self._tasks: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary()  # of weir.aio
         self._turns: list[threading.Event] = []  # of the puts that wait for room, the oldest first
-        self._keep_until_closed()
+        super().__init__(client)
 
     def put(self, data: Data, key: str | bytes | None = None, *, hash_key: int | None = None, timeout: float | None = None) -> PutFuture:
         """Buffers a copy of the record. Text is encoded as UTF-8.
@@ -170,10 +172,38 @@ class Producer(Resource):
         if key is None:
             key = b"%x" % next(self._keys)
         decimal = None if hash_key is None else f"{operator.index(hash_key):d}"
-        put = None if self._turns and self._must_queue() else _native.put(self._handle, data, key, decimal)
-        future = _new(PutFuture)
+        put = None if self._turns and self._must_queue() else self._try_put(data, key, decimal)
+        future = _new(self._future_class)
         future._put = put or self._put_when_room(data, key, decimal, timeout)
         return future
+
+    def _try_put(self, data: Data, key: str | bytes, hash_key: str | None) -> _native.Put | None:
+        handle = self._handle
+        try:
+            return _native.put(handle, data, key, hash_key)
+        except NotFoundError:
+            if not self._reopens:
+                raise
+        self._reopen(handle)
+        return _native.put(self._handle, data, key, hash_key)
+
+    def _reopen(self, dead: _native.Handle) -> None:
+        """The stream was deleted. Raises NotFoundError unless there is a new one of its name."""
+        with self._reopening:
+            if dead is not self._handle:
+                return
+            fresh = self._open_handle()
+            flushed: _threads.Call[None] = _threads.Call()
+
+            def on_flushed(counts: tuple[int, int], error: Error | None) -> None:
+                self._keep_failure(self._outcome(counts, error, None))
+                flushed.set_result(None)
+
+            _native.flush(dead, 0, on_flushed)
+            flushed.result()
+            self._earlier_stats, self._handle = self.stats(), fresh
+            if self._is_closed:
+                _native.close(fresh)
 
     def _must_queue(self) -> bool:
         """The turn would never come for a signal handler that has interrupted a put, or in a forked child."""
@@ -192,7 +222,7 @@ class Producer(Resource):
             while not self._is_closed:
                 if must_queue and self._turns[0] is not turn:
                     turn.wait(next(pauses))
-                elif put := _native.put(self._handle, data, key, hash_key):
+                elif put := self._try_put(data, key, hash_key):
                     return put
                 else:
                     time.sleep(next(pauses))
@@ -223,28 +253,17 @@ class Producer(Resource):
 
         def on_flushed(counts: tuple[int, int], error: Error | None) -> None:
             nonlocal pending
-            failed, pending = counts
-            if error and failed:
-                code, error = error.code, DeliveryError(str(error))
-                error.code, error.failed = code, failed
-                self._last_report = copy.copy(error)
-                self._report_tick = next(_ticks)
-            elif error and pending:
-                error = DeadlineError(f"{pending} of the records had no acknowledgement after {timeout} s")
+            pending, error = counts[1], self._outcome(counts, error, timeout)
             if in_callback or pending:
                 call.set_result(error)
             else:
                 _threads.callbacks.submit(call.set_result, error)
 
-        def keep(_: object) -> None:
-            if isinstance(error := call.result(), DeliveryError):
-                self._unreported.append(error)
-
         try:
             _native.flush(self._handle, 0 if timeout is None else milliseconds("timeout", timeout), on_flushed)
             yield call
         except BaseException:
-            call.add_done_callback(keep)
+            call.add_done_callback(lambda _: self._keep_failure(call.result()))
             raise
         earlier, self._unreported = self._unreported, []
         tick, work = self._report_tick, current_work.get()
@@ -254,8 +273,32 @@ class Producer(Resource):
         if error := max([call.result(), *earlier], key=lambda error: getattr(error, "failed", 0)):
             raise error
 
+    def _outcome(self, counts: tuple[int, int], error: Error | None, timeout: float | None) -> Error | None:
+        """What a flush of libweir means here."""
+        failed, pending = counts
+        if error and failed:
+            code, error = error.code, DeliveryError(str(error))
+            error.code, error.failed = code, failed
+            self._last_report = copy.copy(error)
+            self._report_tick = next(_ticks)
+        elif error and pending:
+            error = DeadlineError(f"{pending} of the records had no acknowledgement after {timeout} s")
+        return error
+
+    def _keep_failure(self, error: Error | None) -> None:
+        if isinstance(error, DeliveryError):
+            self._unreported.append(error)
+
     def stats(self) -> ProducerStats:
-        return ProducerStats(*_native.producer_stats(self._handle))
+        """Also after closing."""
+        before = self._earlier_stats
+        try:
+            now = ProducerStats(*_native.producer_stats(self._handle))
+        except ClosedError:
+            if self._pid != os.getpid():
+                raise
+            return self._last_stats
+        return replace(now, **{name: getattr(before, name) + getattr(now, name) for name in ("acknowledged", "failed", "bytes_sent", "batches_resent")})
 
     def close(self, timeout: float | None = None) -> None:
         """Flushes, and raises what flush() raises. Records that are still pending after `timeout` seconds fail."""
@@ -272,6 +315,8 @@ class Producer(Resource):
             if not was_closed:
                 raise
         finally:
+            stats = self.stats()
+            self._last_stats = replace(stats, failed=stats.failed + stats.pending, pending=0)
             _native.close(self._handle)
             self._forget()
 

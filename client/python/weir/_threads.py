@@ -53,24 +53,24 @@ class Worker:
 
 callbacks, _logs = Worker(), Worker()
 lock = threading.RLock()  # for brief initialisations. A fork replaces it
-_has_started = False
+_started_in = 0  # a process. uWSGI forks without calling Python's hooks
 
 
 def start() -> None:
-    global _has_started
+    global _started_in
     with lock:
-        if not _has_started:
+        if _started_in != os.getpid():
             if in_thread(threading.get_native_id).result() == threading.get_native_id():  # dispatch() would block the whole program
                 raise RuntimeError("weir needs real threads, and cannot start one. With gevent or eventlet, use boto3 instead")
-            _has_started = True
+            _started_in = os.getpid()
             callbacks.start("weir-callbacks")
             _logs.start("weir-logs")
             _repeat("weir-events", _native.dispatch)
 
 
 def _after_fork() -> None:
-    global lock, _has_started
-    lock, _has_started = threading.RLock(), False
+    global lock
+    lock = threading.RLock()
 
 
 def _log(message: tuple[int, str]) -> None:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 
 from . import _native
+from ._errors import InvalidError
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 
@@ -32,6 +33,16 @@ class Position:
         return _native.place_numbers(self._place)[2]
 
     @property
+    def extended_sequence_number(self) -> str:
+        """The sequence number, and for an aggregated record also ":" and its subsequence number. Lease.seek() takes it."""
+        return _native.extended_sequence_number(self._place)
+
+    @property
+    def offset(self) -> int:
+        """The place in the shard, as `weirctl app describe` counts. It rises, with gaps."""
+        return _native.place_numbers(self._place)[1]
+
+    @property
     def timestamp(self) -> datetime:
         """When the shard's leader received the record, in UTC."""
         return EPOCH + timedelta(milliseconds=_native.place_numbers(self._place)[3])
@@ -52,11 +63,22 @@ class Position:
 
 
 class Record(Position):
-    """A record that was read. Bytes of a key that are not UTF-8 are kept, as with errors="surrogateescape"."""
+    """A record that was read. Bytes of a key that are not UTF-8 are kept, as with errors="surrogateescape".
+
+    The constructor is for unit tests. Text is encoded as UTF-8, and the default timestamp is now."""
     __slots__ = ("data", "key", "stream")
     data: bytes
     key: str
     stream: str
+
+    def __init__(self, data: bytes | str = b"", key: str = "key", *, stream: str = "stream", shard: int = 0, offset: int = 0,
+                 subsequence_number: int = 0, timestamp: datetime | None = None) -> None:
+        arrival_ms = ((timestamp or datetime.now(timezone.utc)).astimezone() - EPOCH) // timedelta(milliseconds=1)
+        if not (0 <= shard < 2**31 and 0 <= offset < 2**63 and 0 <= subsequence_number < 2**31 and arrival_ms >= 0):
+            raise InvalidError("shard, offset, subsequence_number or timestamp is out of range")
+        super().__init__(_native.make_place(shard, offset, subsequence_number, arrival_ms))
+        self.data = data.encode(errors="surrogateescape") if isinstance(data, str) else bytes(memoryview(data))
+        self.key, self.stream = key, stream
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Record):

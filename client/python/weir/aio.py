@@ -18,17 +18,22 @@ from concurrent.futures import CancelledError, Future
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _client, _consumer, _producer, _reader
-from ._errors import BufferFullError, Redeliver
+from ._errors import BufferFullError, NotFoundError, Redeliver
 from ._lease import Batch, Lease
 from ._resource import INTERRUPTED_SECONDS, R
 from ._threads import in_thread
-from ._values import Record
+from ._values import Position, Record
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
     P = ParamSpec("P")
 
-__all__ = ["Client", "Consumer", "Producer", "Reader"]
+    class _Waitable(_producer.PutFuture, asyncio.Future[Position]):  # type: ignore[misc]
+        """The annotations of asyncio.wait() ask for asyncio's class."""
+else:
+    _Waitable = _producer.PutFuture
+
+__all__ = ["Client", "Consumer", "Producer", "PutFuture", "Reader"]
 _PUTS_PER_TURN = 512  # then other tasks may run
 T = TypeVar("T")
 W = TypeVar("W", bound="_Wrapper[Any]")
@@ -61,11 +66,49 @@ class _Wrapper(Generic[R]):
         return repr(self._blocking).replace("weir.", "weir.aio.", 1)
 
 
+class PutFuture(_Waitable):
+    """A weir.PutFuture for asyncio.wait() and its relatives. A done callback runs on the event loop that has added it."""
+    __slots__ = ()
+
+    def add_done_callback(self, fn: Callable[[Any], object], *, context: contextvars.Context | None = None) -> None:
+        try:
+            loop = asyncio.get_running_loop()
+        except RuntimeError:
+            return super().add_done_callback(fn)
+        if self.done():
+            return super().add_done_callback(fn)
+        waiting, entry, context = self._waiting(), [fn], context or contextvars.copy_context()
+        waiting.append(entry)
+
+        def call() -> None:
+            if entry:
+                entry.pop()(self)
+
+        def on_done(_: object) -> None:
+            try:
+                loop.call_soon_threadsafe(call, context=context)
+            except RuntimeError:  # the loop is closed
+                call()
+
+        return super().add_done_callback(on_done)
+
+    def remove_done_callback(self, fn: Callable[[Any], object]) -> int:
+        waiting = self._waiting()
+        removed = [entry.pop() for entry in waiting if entry == [fn]]
+        waiting[:] = filter(None, waiting)
+        return len(removed)
+
+    def _waiting(self) -> list[list[Callable[[Any], object]]]:
+        """An entry becomes empty when its callback is called or removed."""
+        return vars(self).setdefault("_entries", [])
+
+
 class Producer(_Wrapper[_producer.Producer]):
     """See weir.Producer."""
 
     def __init__(self, blocking: _producer.Producer) -> None:
         super().__init__(blocking)
+        blocking._future_class, blocking._reopens = PutFuture, False
         self._puts = 0
         self._turns: collections.OrderedDict[asyncio.Future[None], None] = collections.OrderedDict()  # of puts that wait for room
 
@@ -74,20 +117,21 @@ class Producer(_Wrapper[_producer.Producer]):
         return self._blocking.stream
 
     def put(self, data: _producer.Data, key: str | bytes | None = None, *, hash_key: int | None = None,
-            timeout: float | None = None) -> Coroutine[Any, Any, _producer.PutFuture]:
+            timeout: float | None = None) -> Coroutine[Any, Any, PutFuture]:
         """Waits only for room in the buffer, behind earlier puts. Await its result too, for the acknowledgement."""
         caller = self._caller()  # now, because gather() runs the coroutine in another task
         if caller.since is None:
             caller.since = self._blocking._report_tick
         return self._put(data, key, hash_key, timeout)
 
-    async def _put(self, data: _producer.Data, key: str | bytes | None, hash_key: int | None, timeout: float | None) -> _producer.PutFuture:
+    async def _put(self, data: _producer.Data, key: str | bytes | None, hash_key: int | None, timeout: float | None) -> PutFuture:
+        put: Callable[..., Any] = self._blocking.put
         try:
-            future = None if self._turns else self._blocking.put(data, key, hash_key=hash_key, timeout=0)
-        except BufferFullError:
+            future = None if self._turns else put(data, key, hash_key=hash_key, timeout=0)
+        except (BufferFullError, NotFoundError):
             future = None
         if future is None:
-            return await self._put_in_turn(functools.partial(self._blocking.put, data, key, hash_key=hash_key, timeout=0), timeout)
+            return await self._put_in_turn(functools.partial(put, data, key, hash_key=hash_key, timeout=0), timeout)
         self._puts += 1
         if self._puts % _PUTS_PER_TURN == 0:
             await asyncio.sleep(0)
@@ -102,9 +146,12 @@ class Producer(_Wrapper[_producer.Producer]):
                 raise BufferFullError("the producer's buffer is full")
             pauses = _producer.pauses_for_room(None if timeout is None else begin + timeout - loop.time())
             while True:
-                with contextlib.suppress(BufferFullError):
+                try:
                     return put()
-                await asyncio.sleep(next(pauses))
+                except BufferFullError:
+                    await asyncio.sleep(next(pauses))
+                except NotFoundError:
+                    await asyncio.wrap_future(in_thread(self._blocking._reopen, self._blocking._handle))
         finally:
             del self._turns[turn]
             if (first := next(iter(self._turns), None)) and not first.done():
@@ -305,7 +352,7 @@ class Client(_Wrapper[_client.Client]):
 
     def __init__(self, bootstrap: str | None = None, *, ca_file: str | os.PathLike[str] | None = None,
                  cert_file: str | os.PathLike[str] | None = None, key_file: str | os.PathLike[str] | None = None,
-                 credentials: _client.Credentials | Callable[[], _client.Credentials] | None = None, timeout: float = 30.0) -> None:
+                 credentials: _client.AccessKey | Callable[[], _client.AccessKey] | None = None, timeout: float = 30.0) -> None:
         super().__init__(_client.Client(bootstrap, ca_file=ca_file, cert_file=cert_file, key_file=key_file, credentials=credentials, timeout=timeout))
 
     create_stream = _awaited(_client.Client.create_stream)

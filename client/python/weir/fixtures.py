@@ -1,9 +1,20 @@
 """The pytest plugin of the wheel (docs/using/dev.md)."""
+import importlib
 from collections.abc import Iterator
+from typing import Any
 
 import pytest  # type: ignore[import]
 
 from . import Cluster, dev
+
+
+class _ClusterAndPackage(Cluster):
+    """In a test, the fixture hides the package of the same name. So it stands for that too, as in weir.Client()."""
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") and name != "__version__":
+            raise AttributeError(name)
+        return importlib.import_module("weir.aio") if name == "aio" else getattr(importlib.import_module("weir"), name)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -20,7 +31,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def weir(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """An empty Weir cluster for this test. AWS_ENDPOINT_URL and test keys are set while it runs."""
     with dev(*(str(option) for marker in request.node.iter_markers("weir") for option in marker.args)) as cluster:
-        yield cluster
+        yield _ClusterAndPackage(*cluster)
 
 
 @pytest.fixture(scope="session")
