@@ -20,13 +20,13 @@ bool page_takes(struct list_page *page, const char *name);
 /* The members of Paged. */
 void page_write(const struct list_page *page, struct call *call);
 
-enum { COLUMNS_MAX = 12 };
+enum { ROW_FIGURES_MAX = 12 };
 
 /* An item of a list that can be sorted by its name or by a figure. */
 struct list_row {
     const char *name;
     const void *item;
-    double figures[COLUMNS_MAX];
+    double figures[ROW_FIGURES_MAX];
 };
 
 /* `columns` names the name, then the figures, and ends with NULL. `by` is one of them, with '-' for
