@@ -150,7 +150,7 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
-          *(f"apps/delivery/iceberg/{name}.h" for name in ("create", "list", "metadata", "writer")),
+          *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",

@@ -1,4 +1,4 @@
-"""Iceberg's REST server over MinIO, three independent readers, and another writer. scripts/setup --full installs them.
+"""Iceberg's REST server over MinIO, four independent readers, and another writer. scripts/setup --full installs them.
 
 A table is "NAMESPACE.TABLE" of the catalog, or the absolute path of a table in a directory. Rows are dicts of JSON values: a timestamp
 is "2026-01-02T03:04:05.000000" in UTC, a decimal is a string, and bytes are hexadecimal."""
@@ -158,7 +158,7 @@ class Lakehouse(contextlib.ExitStack):
     # ---- readers ----
 
     def rows(self, table, reader="java"):
-        """By "java", "clickhouse" or "pyiceberg", which rejects equality deletes. in_order(); empty if there is no such table."""
+        """By "java", "clickhouse", "duckdb" or "pyiceberg", which rejects equality deletes. in_order(); empty if there is no such table."""
         loaded = self.load(table)
         if loaded is None:
             return []
@@ -167,10 +167,13 @@ class Lakehouse(contextlib.ExitStack):
         return in_order(self.python.call(reader, metadata=loaded["metadata-location"], s3=self.s3_properties))
 
     def agreed_rows(self, table):
-        """Of a table at rest, by both readers that apply equality deletes."""
-        java, clickhouse = self.rows(table), self.rows(table, "clickhouse")
-        expect(java == clickhouse, f"Java reads {len(java)} rows and ClickHouse {len(clickhouse)}; the first difference: "
-                                   f"{next((pair for pair in zip(java, clickhouse) if pair[0] != pair[1]), None)}")
+        """Of a table at rest, by all readers that apply its kind of deletes."""
+        java = self.rows(table)
+        by_position = (self.load(table) or {}).get("metadata", {}).get("properties", {}).get("weir.delete-files") == "position"
+        for reader in ("clickhouse", "duckdb", "pyiceberg") if by_position else ("clickhouse",):
+            rows = self.rows(table, reader)
+            expect(java == rows, f"Java reads {len(java)} rows and {reader} {len(rows)}; the first difference: "
+                                 f"{next((pair for pair in zip(java, rows) if pair[0] != pair[1]), None)}")
         return java
 
     def audit(self, table):
@@ -182,13 +185,17 @@ class Lakehouse(contextlib.ExitStack):
     def append(self, table, rows):
         return self.python.call("append", url=self.url, table=table, rows=rows, s3=self.s3_properties)
 
+    def add_file(self, table, rows, has_ids=True, **options):
+        """A Parquet file that pyarrow writes with these options."""
+        return self.python.call("add_file", url=self.url, table=table, rows=rows, has_ids=has_ids, options=options, s3=self.s3_properties)
+
     def compact(self, table):
-        """False after a conflict. When Iceberg 1.10 retries a commit, it requires the obsolete delete files that its first attempt
-        dropped, but does not look for them in manifests that were merged meanwhile."""
+        """False after a conflict: Weir has deleted rows of its files, or replaced the files. Also, when Iceberg 1.10 retries a commit,
+        it requires the obsolete delete files that its first attempt dropped, but does not look for them in manifests that were merged."""
         try:
             return self.java.call("compact", table=str(table))
         except Failed as problem:
-            if not re.search(r"Missing required files to delete: ([^,\s]+-deletes\.parquet,?)+\n", str(problem)):
+            if not re.search("Missing required files to delete|found new position delete for replaced data file", str(problem)):
                 raise
             return False
 

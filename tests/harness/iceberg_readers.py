@@ -1,11 +1,16 @@
-"""ClickHouse and pyiceberg for iceberg.py, which runs this file with the Python of build/tools/iceberg. One JSON request a line."""
+"""ClickHouse, DuckDB and pyiceberg for iceberg.py, which runs this file with the Python of build/tools/iceberg. One JSON request a line."""
 import datetime
 import decimal
 import functools
 import json
 import os
+import pathlib
 import sys
+import time
 import traceback
+import uuid
+
+PATH_ID = 2147483546  # of the column file_path in position deletes
 
 
 def plain(value):
@@ -29,7 +34,33 @@ def clickhouse(request):
 
 def pyiceberg(request):
     from pyiceberg.table import StaticTable
-    return StaticTable.from_metadata(request["metadata"], request["s3"]).scan().to_arrow().to_pylist(maps_as_pydicts="strict")
+    scan = StaticTable.from_metadata(request["metadata"], request["s3"]).scan(snapshot_id=request.get("snapshot"))
+    return scan.to_arrow().to_pylist(maps_as_pydicts="strict")
+
+
+def connect_duckdb(s3):
+    from duckdb import __file__, connect
+    database = connect(config={"autoinstall_known_extensions": False, "threads": 1})
+    for name in ("httpfs", "avro", "iceberg"):
+        (path,) = pathlib.Path(__file__).parents[1].glob(f"duckdb_extension_{name}/**/*.duckdb_extension")
+        database.load_extension(str(path))
+    if s3:
+        database.execute(f"CREATE SECRET (TYPE s3, ENDPOINT '{s3['s3.endpoint'].removeprefix('http://')}', USE_SSL false, URL_STYLE 'path', "
+                         f"KEY_ID '{s3['s3.access-key-id']}', SECRET '{s3['s3.secret-access-key']}')")
+    return database
+
+
+def duckdb(request):
+    snapshot = f", snapshot_from_id => {request['snapshot']}" if "snapshot" in request else ""
+    with connect_duckdb(request["s3"]) as database:
+        return database.sql(f"FROM iceberg_scan('{request['metadata']}'{snapshot})").to_arrow_table().to_pylist(maps_as_pydicts="strict")
+
+
+def duckdb_seconds(request):
+    """The result of the aggregates in `select`, and their CPU time."""
+    with connect_duckdb(request["s3"]) as database:
+        before = time.process_time()
+        return database.sql(f"SELECT {request['select']} FROM iceberg_scan('{request['metadata']}')").fetchone(), time.process_time() - before
 
 
 def audit(request):
@@ -37,9 +68,10 @@ def audit(request):
     import pyarrow
     import pyarrow.parquet
     from pyiceberg.conversions import from_bytes
+    from pyiceberg.manifest import DataFileContent
     from pyiceberg.table import StaticTable
     table = StaticTable.from_metadata(request["metadata"], request["s3"])
-    schema, manifests, files = table.schema(), table.current_snapshot().manifests(table.io), 0
+    schema, manifests, files, deleted = table.schema(), table.current_snapshot().manifests(table.io), 0, set()
 
     def values_of(rows, field_id):
         column = rows[schema.find_column_name(field_id)]
@@ -60,6 +92,13 @@ def audit(request):
                 rows = pyarrow.parquet.ParquetFile(stream).read().flatten().flatten()
                 assert (file.record_count, file.file_size_in_bytes) == (len(rows), stream.size())
             assert file.lower_bounds and file.upper_bounds
+            if file.content == DataFileContent.POSITION_DELETES:
+                pairs = list(zip(rows["file_path"].to_pylist(), rows["pos"].to_pylist()))
+                assert pairs == sorted(set(pairs)) and deleted.isdisjoint(pairs)
+                assert (file.lower_bounds[PATH_ID].decode(), file.upper_bounds[PATH_ID].decode()) == (pairs[0][0], pairs[-1][0])
+                deleted.update(pairs)
+                files += 1
+                continue
             for field_id, nulls in file.null_value_counts.items():
                 values = values_of(rows, field_id)
                 assert (nulls, file.value_counts[field_id]) == (values.count(None), len(values))
@@ -100,9 +139,23 @@ def append(request):
     return True
 
 
+def add_file(request):
+    import pyarrow
+    import pyarrow.parquet
+    from pyiceberg.catalog.rest import RestCatalog
+    from pyiceberg.io.pyarrow import schema_to_pyarrow
+    table = RestCatalog("test", uri=request["url"], **request["s3"]).load_table(request["table"])
+    rows = pyarrow.Table.from_pylist(request["rows"]).cast(schema_to_pyarrow(table.schema(), include_field_ids=request["has_ids"]))
+    path = f"{table.location()}/data/{uuid.uuid4()}.parquet"
+    with table.io.new_output(path).create() as file:
+        pyarrow.parquet.write_table(rows, file, **request["options"])
+    table.add_files([path], check_duplicate_files=False)
+    return True
+
+
 def main():
     os.chdir("/")  # ClickHouse reads only below its working directory
-    actions = {action.__name__: action for action in (clickhouse, pyiceberg, appended, audit, append)}
+    actions = {action.__name__: action for action in (clickhouse, duckdb, duckdb_seconds, pyiceberg, appended, audit, append, add_file)}
     for request in map(json.loads, sys.stdin):
         try:
             response = {"result": actions[request["do"]](request)}

@@ -151,8 +151,7 @@ def test_shards_commit_together_and_keys_stay_unique(delivery, kind, partitions)
     assert len(delivery.metadata()["snapshots"]) < 8
     delivery.put({"n": 0, "__deleted": True}, {"n": 1, "region": "b"})
     delivery.settles(402)
-    read = delivery.lake.rows if partitions else delivery.lake.agreed_rows  # ClickHouse applies no deletions across partitions
-    assert read(delivery.table) == [{"n": n, "region": "b" if n == 1 else "a"} for n in range(1, 5)]
+    assert delivery.lake.agreed_rows(delivery.table) == [{"n": n, "region": "b" if n == 1 else "a"} for n in range(1, 5)]
 
 
 def test_columns_come_from_more_than_the_first_window(delivery):

@@ -29,6 +29,7 @@ SCALARS = {  # a column's type, and values as the readers return them
     "blob": ("binary", ["", "80" * 50, "01" + "ff" * 300]),
 }
 TYPES = {name: kind for name, (kind, _) in SCALARS.items()}
+EQUALITY = {"weir.delete-files": "equality"}  # test_iceberg_keys.py has position deletes
 
 
 class Table:
@@ -42,8 +43,8 @@ class Table:
         if columns:
             lakehouse.create(self.name, columns, partition_spec={"spec-id": 0, "fields": fields}, **more)
         cluster.create(self.stream, 1)
-        self.warnings = cluster.run("weirctl", "delivery", "create", self.stream, "--stream", self.stream, "--target", "catalog",
-                                    "--table", self.name, "--interval", "100ms", *options).stderr
+        cluster.run("weirctl", "delivery", "create", self.stream, "--stream", self.stream, "--target", "catalog", "--table", self.name,
+                    "--interval", "100ms", *options)
 
     def put(self, rows):
         """Returns when they are committed. No key may repeat, and the last row may not be a deletion."""
@@ -107,7 +108,7 @@ def test_every_transform(new_table, transform, sources):
 
 @pytest.mark.parametrize("keys", ["text,instant,local,clock,day,wide,cents,large,small,flag", "uid,small", "blob,small"])
 def test_keys_of_every_type(new_table, keys):
-    table = new_table(TYPES, "--unique-keys", keys)
+    table = new_table(TYPES, "--unique-keys", keys, properties=EQUALITY)
     rows = list({tuple(row[key] for key in keys.split(",")): row for row in scalar_rows(20, ())}.values())
     changed = [row | {"real": 0.1} for row in rows[1:]]
     table.put(rows)
@@ -117,7 +118,8 @@ def test_keys_of_every_type(new_table, keys):
 
 @pytest.mark.parametrize("partition, readers", [(("identity", "round"), ["java"]), (("bucket[2]", "id"), ["java", "clickhouse"])])
 def test_changes_in_partitions_while_manifests_merge(new_table, partition, readers):
-    table, rng, wanted = new_table({"round": "int", "id": "long"}, "--unique-keys", "id", partitions=[partition]), random.Random(1), {}
+    table = new_table({"round": "int", "id": "long"}, "--unique-keys", "id", partitions=[partition], properties=EQUALITY)
+    rng, wanted = random.Random(1), {}
     for number in range(12):  # Java reads every delete file again for each data file
         deleted, *keys = rng.sample(range(30), 4)
         changes = {key: {"round": number, "id": key} for key in keys}
@@ -131,7 +133,7 @@ def test_changes_in_partitions_while_manifests_merge(new_table, partition, reade
 
 
 def test_a_key_is_replaced_after_the_schema_and_the_partitions_changed(new_table, lakehouse):
-    table = new_table({"id": "int", "old": "string"}, "--unique-keys", "id", partitions=[("bucket[2]", "id")])
+    table = new_table({"id": "int", "old": "string"}, "--unique-keys", "id", partitions=[("bucket[2]", "id")], properties=EQUALITY)
     table.put([{"id": key, "old": "first"} for key in range(10)])
     fields = [{"id": 2, "name": "new", "type": "string", "required": False}, {"id": 1, "name": "id", "type": "long", "required": False}]
     lakehouse.rest("POST", f"namespaces/files/tables/{table.stream}", {"requirements": [], "updates": [
@@ -140,12 +142,6 @@ def test_a_key_is_replaced_after_the_schema_and_the_partitions_changed(new_table
         {"action": "set-default-spec", "spec-id": -1}]})
     table.put([{"id": key, "new": "second"} for key in range(5)])
     assert table.rows() == in_order({"id": key, "new": "second" if key < 5 else "first"} for key in range(10))
-
-
-@pytest.mark.parametrize("partitions, warns", [("bucket(4, ID), at", False), ("day(at), n", True)])
-def test_global_deletes_are_warned_of(new_table, partitions, warns):
-    table = new_table({}, "--columns", "id int, at date, n int", "--unique-keys", "id,at", "--partition-by", partitions)
-    assert ("global delete files" in table.warnings) == warns
 
 
 def test_partitions_by_a_fixed_column(new_table):

@@ -152,9 +152,7 @@ class Pipeline:
         for name, expected in tables.items():
             self.check_table(name, expected)
         for name, expected in tables.items():
-            # ClickHouse ignores the deletes of a table whose rows can move between partitions.
-            read = self.lakehouse.rows if TABLES[name].partitions else self.lakehouse.agreed_rows
-            assert read(f"{self.namespace}.{name}") == expected, name
+            assert self.lakehouse.agreed_rows(f"{self.namespace}.{name}") == expected, name
         print(time.strftime("%X"), f"right after {len(self.sent)} changes:", {name: len(rows) for name, rows in tables.items()}, flush=True)
 
 

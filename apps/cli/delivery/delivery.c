@@ -15,8 +15,6 @@
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/usable.h"
-#include "lib/record/names.h"
-#include "lib/record/scalar.h"
 #include "lib/record/time_pattern.h"
 
 /* ---- options ---- */
@@ -331,25 +329,6 @@ static int check_backup(struct program *program, const struct spec *spec)
                : code;
 }
 
-/* Whether every column in --partition-by is a unique key, or there are no keys. */
-static bool keys_determine_partitions(const struct spec *spec)
-{
-    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
-    size_t count = spec_unique_keys(spec, keys);
-    for (const char *at = spec->partition_by; count > 0 && *at != '\0'; at += *at != '\0') {
-        size_t size = strcspn(at, "(,)");
-        bool fits = at[size] == '(' || strspn(at, " 0123456789") == size;
-        for (size_t i = 0; i < count && !fits; i++) {
-            fits = names_match(scalar_trimmed(bytes_of(at, size)), keys[i]);
-        }
-        if (!fits) {
-            return false;
-        }
-        at += size;
-    }
-    return true;
-}
-
 /* Only an update of the columns alters a table that exists, and only the one that it names. */
 static void choose_evolution(const struct program *program, bool is_new, enum target_type type,
                              struct spec *spec)
@@ -390,12 +369,6 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
                ? check_store(program, spec->target, &target, spec->bucket, "--bucket")
                : code;
     code = code == EXIT_CODE_OK ? check_backup(program, spec) : code;
-    if (code == EXIT_CODE_OK && !keys_determine_partitions(spec)) {
-        (void)fputs("weirctl: a partition column is not a unique key, so the table gets global "
-                    "delete files. ClickHouse ignores them, and Spark's option "
-                    "remove-dangling-deletes removes them: both bring old rows back\n",
-                    stderr);
-    }
     if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
         code = delivery_find_target(program, spec->function, &function);
         if (code == EXIT_CODE_OK && function.type != TARGET_FUNCTION) {

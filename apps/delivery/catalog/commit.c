@@ -7,7 +7,11 @@
 #include "base/random.h"
 #include "base/trace.h"
 
-enum { COMMIT_ATTEMPTS = 20, CONFLICT_PAUSE_MS_MAX = 1000 };
+enum {
+    COMMIT_ATTEMPTS = 20,
+    REWRITING_ATTEMPTS = 3, /* later ones must be quick, to get in between other commits */
+    CONFLICT_PAUSE_MS_MAX = 1000,
+};
 
 #define STATUS_UNDECIDED STATUS_MORE
 
@@ -16,8 +20,8 @@ struct commit_attempt {
     struct iceberg_metadata table;
     struct commit_window **windows; /* that the table lacks */
     size_t count;
-    bool adds_mark;
-    struct buf written; /* the URIs of its manifests and its list */
+    bool adds_mark, may_rewrite;
+    struct buf written; /* the URIs of the files that only it needs */
     bool is_sent;
 };
 
@@ -69,7 +73,7 @@ static enum status change_marks(const struct commit_attempt *a, struct arena *ar
     size_t most = a->count + (a->table.properties == NULL ? 0 : a->table.properties->count),
            count = 0;
     struct table_mark *marks = arena_take(arena, most * sizeof(*marks));
-    struct table_property *properties = arena_take(arena, most * sizeof(*properties));
+    struct table_property *properties = arena_take(arena, (most + 1) * sizeof(*properties));
     if (marks == NULL || properties == NULL) {
         return STATUS_NO_MEMORY;
     }
@@ -99,13 +103,17 @@ static enum status change_marks(const struct commit_attempt *a, struct arena *ar
         mark_write_value(&marks[i], value);
         properties[i] = (struct table_property){name, i < a->count ? value : NULL};
     }
+    if (iceberg_writer_has_position_deletes(a->windows[0]->writer) &&
+        iceberg_text(a->table.properties, ICEBERG_DELETES_PROPERTY).size == 0) {
+        properties[count++] = (struct table_property){ICEBERG_DELETES_PROPERTY, "position"};
+    }
     change->properties = properties;
     change->property_count = count;
     return STATUS_OK;
 }
 
-/* A deletion reaches only rows with a lower sequence number, and two shards may have the same key. So
- * with unique keys each window gets a number of its own, and the snapshot the last of them. */
+/* An equality delete reaches only rows with a lower sequence number, and two shards may have the same
+ * key. So each window then gets a number of its own, and the snapshot the last of them. */
 static enum status write_manifests(struct commit_attempt *a,
                                    const struct iceberg_files *const *files,
                                    struct iceberg_list *list, struct iceberg_snapshot *snapshot,
@@ -116,10 +124,25 @@ static enum status write_manifests(struct commit_attempt *a,
     const struct iceberg_io io = storage_io(&storage);
     const struct iceberg_writer *writer = a->windows[0]->writer;
     size_t step = a->commit->has_unique_keys ? 1 : a->count;
-    enum status status = a->table.current == NULL
-                             ? STATUS_OK
-                             : iceberg_list_read(list, a->table.current->manifest_list, &io, error);
-    for (size_t i = 0; i < a->count && status == STATUS_OK; i += step) {
+    const struct iceberg_snapshot *head = a->table.current;
+    enum status status = STATUS_OK;
+    if (head != NULL) {
+        status = iceberg_list_read(list, head->manifest_list, &io, error);
+        status = status == STATUS_OK ? iceberg_list_count(list, head, &io, error) : status;
+    }
+    bool by_position = iceberg_writer_has_position_deletes(writer);
+    if (status == STATUS_OK && by_position) {
+        const struct iceberg_upsert upsert = {.table = &a->table,
+                                              .snapshot = snapshot,
+                                              .files = files,
+                                              .count = a->count,
+                                              .cache = a->commit->cache,
+                                              .may_rewrite = a->may_rewrite,
+                                              .io = &io};
+        snapshot->sequence_number++;
+        status = iceberg_list_upsert(list, writer, &upsert, error);
+    }
+    for (size_t i = 0; !by_position && i < a->count && status == STATUS_OK; i += step) {
         snapshot->sequence_number++;
         status = i == 0 ? iceberg_list_merge(list, writer, snapshot, &io, error) : STATUS_OK;
         status = status == STATUS_OK
@@ -154,7 +177,7 @@ static enum status commit_chosen(struct commit_attempt *a, struct iceberg_metada
         return status;
     }
     json_object_begin(&summary, NULL);
-    iceberg_list_summarize(&list, files, a->count, &summary);
+    iceberg_list_summarize(&list, a->windows[0]->writer, &snapshot, &summary);
     json_string(&summary, "engine-name", "weir");
     json_object_end(&summary);
     struct table_change change = {.snapshot = &snapshot, .summary = buf_bytes(&summary.out)};
@@ -219,6 +242,9 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
         }
         uint64_t took_ms = clock_steady_ms() - started_ms;
         bool is_conflict = review_failure(a, status) || status == STATUS_STALE;
+        /* A file that cannot be rewritten may stay as it is. */
+        is_conflict |= status == STATUS_UNSUPPORTED && a->may_rewrite;
+        a->may_rewrite &= status != STATUS_UNSUPPORTED && attempts < REWRITING_ATTEMPTS;
         if (!is_conflict || a->count == 0 || attempts == COMMIT_ATTEMPTS ||
             status == STATUS_DENIED) {
             return status == STATUS_STALE ? STATUS_BUSY : status;
@@ -229,7 +255,8 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
 
 void commit_run(struct commit *commit)
 {
-    AUTO(commit_attempt_release) struct commit_attempt a = {.commit = commit};
+    AUTO(commit_attempt_release)
+    struct commit_attempt a = {.commit = commit, .may_rewrite = commit->has_unique_keys};
     struct error error = {0};
     size_t count = 0;
     for (struct commit_window *w = commit->windows; w != NULL; w = w->next) {

@@ -10,6 +10,7 @@
 
 #include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/catalog/marks.h"
+#include "apps/delivery/iceberg/cache.h"
 
 struct commit_window {
     struct commit_window *next;
@@ -28,6 +29,7 @@ struct commit {
     const struct catalog *catalog;
     struct commit_window *windows;  /* of different shards */
     struct expire_backlog *backlog; /* is kept from one commit to the next */
+    struct iceberg_cache *cache;    /* ditto */
     bool has_unique_keys;
     /* Called between steps 2 and 3 if the table is to get a further mark. Moves the marks that no window
      * can need again to the front, and returns their count. */

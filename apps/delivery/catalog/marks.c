@@ -3,11 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define MARK_PREFIX "weir.mark."
-
 void mark_write_name(const struct table_mark *mark, char out[MARK_TEXT_BYTES])
 {
-    (void)snprintf(out, MARK_TEXT_BYTES, MARK_PREFIX "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRIu64,
+    (void)snprintf(out, MARK_TEXT_BYTES,
+                   ICEBERG_MARK_PREFIX "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRIu64,
                    mark->cluster, mark->delivery, mark->shard, mark->source);
 }
 
@@ -34,7 +33,8 @@ static uint64_t next_number(struct reader *in)
 bool mark_read(const struct node *property, struct table_mark *out)
 {
     struct reader name = reader_of(property->name), value = reader_of(property->text);
-    if (!bytes_equal(reader_take(&name, strlen(MARK_PREFIX)), bytes_of_string(MARK_PREFIX))) {
+    if (!bytes_equal(reader_take(&name, strlen(ICEBERG_MARK_PREFIX)),
+                     bytes_of_string(ICEBERG_MARK_PREFIX))) {
         return false;
     }
     out->cluster = next_number(&name);

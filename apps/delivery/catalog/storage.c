@@ -94,6 +94,18 @@ static enum status get_uri(void *context, const char *uri, struct buf *out, stru
                                : status;
 }
 
+static enum status get_uri_range(void *context, const char *uri, uint64_t from, size_t size,
+                                 struct buf *out, struct error *error)
+{
+    const struct storage *storage = context;
+    char bucket[SPEC_BUCKET_BYTES];
+    struct object object;
+    enum status status = storage_locate(storage->store, uri, bucket, &object, error);
+    return status == STATUS_OK ? objects_get_range(storage->objects, storage->store, &object,
+                                                   (struct objects_range){from, size}, out, error)
+                               : status;
+}
+
 static void fill_name(void *context, void *out, size_t size)
 {
     (void)context;
@@ -102,8 +114,11 @@ static void fill_name(void *context, void *out, size_t size)
 
 struct iceberg_io storage_io(struct storage *storage)
 {
-    return (struct iceberg_io){
-        .context = storage, .put = put_uri, .get = get_uri, .random = fill_name};
+    return (struct iceberg_io){.context = storage,
+                               .put = put_uri,
+                               .get = get_uri,
+                               .get_range = get_uri_range,
+                               .random = fill_name};
 }
 
 bool storage_delete(const struct storage *storage, const char *uri)

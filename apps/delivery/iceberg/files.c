@@ -1,7 +1,7 @@
 /* Records into data files and delete files. With unique keys the records are read from the last to
  * the first, so the first change that is seen of a key is the one that counts. */
+#include "apps/delivery/iceberg/keys.h"
 #include "apps/delivery/iceberg/manifest.h"
-#include "apps/delivery/iceberg/value.h"
 #include "apps/delivery/parquet/words.h"
 #include "apps/delivery/record/convert.h"
 #include "base/array.h"
@@ -23,6 +23,7 @@ struct objects {
 struct partition_rows {
     struct parquet *files[ICEBERG_CONTENTS];
     struct objects deferred;
+    struct buf keys; /* of the data file's rows, for position deletes */
 };
 
 struct filing {
@@ -30,13 +31,15 @@ struct filing {
     const struct iceberg_io *io;
     struct iceberg_files *out;
     struct row_reader reader, rereader; /* only the first counts unmatched members */
-    struct words partitions, keys;      /* tuples */
-    struct partition_rows *rows;        /* by the number in `partitions` */
+    struct key_set keys;
+    struct words partitions;     /* tuples */
+    struct partition_rows *rows; /* by the number in `partitions` */
     size_t count, capacity;
     struct parquet *global_deletes;
-    struct buf partition, key; /* of the current row */
-    struct objects earlier;    /* in the current record */
-    struct error why;          /* the current row is rejected */
+    struct buf partition;   /* of the current row */
+    struct row_key key;     /* ditto */
+    struct objects earlier; /* in the current record */
+    struct error why;       /* the current row is rejected */
 };
 
 static void filing_release(struct filing *f)
@@ -45,6 +48,7 @@ static void filing_release(struct filing *f)
         parquet_free(f->rows[i].files[ICEBERG_DATA]);
         parquet_free(f->rows[i].files[ICEBERG_DELETES]);
         free(f->rows[i].deferred.at);
+        buf_release(&f->rows[i].keys);
     }
     free(f->rows);
     free(f->earlier.at);
@@ -52,9 +56,8 @@ static void filing_release(struct filing *f)
     row_reader_release(&f->reader);
     row_reader_release(&f->rereader);
     words_release(&f->partitions);
-    words_release(&f->keys);
+    key_set_release(&f->keys);
     buf_release(&f->partition);
-    buf_release(&f->key);
 }
 
 static enum status remember(struct objects *objects, struct bytes object)
@@ -66,9 +69,8 @@ static enum status remember(struct objects *objects, struct bytes object)
     return STATUS_OK;
 }
 
-/* Opens the file with its first row. */
-static enum status add_to_file(const struct iceberg_writer *w, enum iceberg_content content,
-                               struct parquet **file, const struct cell *cells)
+enum status files_add_row(const struct iceberg_writer *w, enum iceberg_content content,
+                          struct parquet **file, const struct cell *cells)
 {
     if (*file == NULL) {
         *file = parquet_new(&w->of[content].columns, (struct parquet_options){.codec = w->codec});
@@ -76,14 +78,19 @@ static enum status add_to_file(const struct iceberg_writer *w, enum iceberg_cont
     return *file == NULL ? STATUS_NO_MEMORY : parquet_add(*file, cells);
 }
 
+static void pick_key(const struct iceberg_writer *w, const struct row *row, struct cell *out)
+{
+    for (size_t i = 0; i < w->keys.count; i++) {
+        out[i] = row->cells[w->keys.at[i]];
+    }
+}
+
 static enum status add_deletion(const struct iceberg_writer *w, struct parquet **file,
                                 const struct row *row)
 {
     struct cell key[SPEC_UNIQUE_KEYS_MAX];
-    for (size_t i = 0; i < w->keys.count; i++) {
-        key[i] = row->cells[w->keys.at[i]];
-    }
-    return add_to_file(w, ICEBERG_DELETES, file, key);
+    pick_key(w, row, key);
+    return files_add_row(w, ICEBERG_DELETES, file, key);
 }
 
 static enum status add_to_files(const struct iceberg_writer *w, struct partition_rows *rows,
@@ -94,7 +101,7 @@ static enum status add_to_files(const struct iceberg_writer *w, struct partition
                              : STATUS_OK;
     return status != STATUS_OK || row->is_deletion
                ? status
-               : add_to_file(w, ICEBERG_DATA, &rows->files[ICEBERG_DATA], row->cells);
+               : files_add_row(w, ICEBERG_DATA, &rows->files[ICEBERG_DATA], row->cells);
 }
 
 /* ---- one row: INVALID and VALIDATION reject it ---- */
@@ -127,22 +134,30 @@ static enum status check_required(const struct column *column, const struct cell
     return status;
 }
 
+enum status files_check_required(const struct iceberg_writer *w, const struct cell *cells,
+                                 struct error *why)
+{
+    const struct columns *columns = &w->of[ICEBERG_DATA].columns;
+    enum status status = STATUS_OK;
+    for (size_t i = 0; w->has_required && i < columns->count && status == STATUS_OK; i++) {
+        status = check_required(&columns->column[i], &cells[i], why);
+    }
+    return status;
+}
+
 /* EXISTS: a later change has the key. */
 static enum status claim_key(struct filing *f, const struct row *row)
 {
     const struct iceberg_writer *w = f->writer;
-    uint32_t known = f->keys.count, number = 0;
-    f->key.size = 0;
-    for (size_t i = 0; i < w->keys.count; i++) {
-        size_t at = w->keys.at[i];
-        if (value_add_to_tuple(&w->input.column[at], &row->cells[at], &f->key) != STATUS_OK) {
-            return STATUS_NO_MEMORY;
-        }
+    struct cell key[SPEC_UNIQUE_KEYS_MAX];
+    pick_key(w, row, key);
+    f->key = row_key_of(&w->key_columns, key);
+    enum status status = key_set_put(&f->keys, f->key, 0);
+    for (size_t i = 0;
+         w->deletes == DELETES_BY_POSITION && i < w->keys.count && status == STATUS_OK; i++) {
+        status = extremes_add(&f->out->key_bounds[i], w->key_columns.column[i].type, &key[i]);
     }
-    if (words_add(&f->keys, buf_bytes(&f->key), &number) != STATUS_OK) {
-        return STATUS_NO_MEMORY;
-    }
-    return number < known ? STATUS_EXISTS : STATUS_OK;
+    return status;
 }
 
 static enum status add_to_partition(struct filing *f, const struct row *row)
@@ -158,6 +173,11 @@ static enum status add_to_partition(struct filing *f, const struct row *row)
         f->rows[f->count++] = (struct partition_rows){0};
     }
     struct partition_rows *rows = &f->rows[number];
+    if (f->writer->deletes == DELETES_BY_POSITION &&
+        buf_append(row->is_deletion ? &f->out->deleted_keys : &rows->keys, &f->key,
+                   sizeof(f->key)) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
     return number * f->writer->input.total < OPEN_COLUMNS_MAX
                ? add_to_files(f->writer, rows, row)
                : remember(&rows->deferred, row->source);
@@ -168,9 +188,8 @@ static enum status add_change(struct filing *f, const struct row *row)
     const struct iceberg_writer *w = f->writer;
     const struct iceberg_layout *data = &w->of[ICEBERG_DATA];
     enum status status = partition_of_row(&data->spec, row->cells, &f->partition, &f->why);
-    size_t checked = w->has_required && !row->is_deletion ? data->columns.count : 0;
-    for (size_t i = 0; i < checked && status == STATUS_OK; i++) {
-        status = check_required(&data->columns.column[i], &row->cells[i], &f->why);
+    if (status == STATUS_OK && !row->is_deletion) {
+        status = files_check_required(w, row->cells, &f->why);
     }
     if (status == STATUS_OK && w->keys.count > 0) {
         status = claim_key(f, row);
@@ -271,30 +290,39 @@ static enum status reverse_lines(struct buf *lines)
 
 /* ---- files ---- */
 
-static enum status store_file(struct filing *f, enum iceberg_content content,
-                              struct parquet *parquet, struct bytes partition, struct error *error)
+enum status files_store(const struct iceberg_writer *writer, const struct iceberg_layout *layout,
+                        struct manifest_file file, const struct iceberg_io *io,
+                        struct iceberg_entries *to, struct error *error)
 {
     AUTO(buf_release) struct buf body = {0};
     AUTO(arena_release) struct arena arena = {0};
     char uuid[UUID_TEXT_BYTES];
-    iceberg_random_uuid(f->io, uuid);
-    struct bytes uri = arena_format(&arena, "%s/%s%s.parquet", f->writer->data_path, uuid,
-                                    content == ICEBERG_DELETES ? "-deletes" : "");
-    enum status status = arena.failed ? STATUS_NO_MEMORY : parquet_finish(parquet, &body);
-    const struct manifest_file file = {
-        .uri = uri, .partition = partition, .bytes = body.size, .parquet = parquet};
-    status = status == STATUS_OK
-                 ? manifest_add_entry(&f->writer->of[content], &file, &f->out->of[content])
-                 : status;
+    iceberg_random_uuid(io, uuid);
+    file.uri = arena_format(&arena, "%s/%s%s.parquet", writer->data_path, uuid,
+                            layout->content == ICEBERG_DELETES ? "-deletes"
+                            : file.suffix != NULL              ? file.suffix
+                                                               : "");
+    enum status status = arena.failed ? STATUS_NO_MEMORY : parquet_finish(file.parquet, &body);
+    file.bytes = body.size;
+    status = status == STATUS_OK ? manifest_add_entry(layout, &file, to) : status;
     return status == STATUS_OK
-               ? f->io->put(f->io->context, (const char *)uri.data, buf_bytes(&body), error)
+               ? io->put(io->context, (const char *)file.uri.data, buf_bytes(&body), error)
                : status;
+}
+
+static enum status store_file(struct filing *f, enum iceberg_content content,
+                              struct parquet *parquet, struct bytes partition, struct error *error)
+{
+    const struct manifest_file file = {.partition = partition, .parquet = parquet};
+    return files_store(f->writer, &f->writer->of[content], file, f->io, &f->out->of[content],
+                       error);
 }
 
 static enum status store_partition(struct filing *f, uint32_t number, struct error *error)
 {
     struct partition_rows *rows = &f->rows[number];
-    enum status status = STATUS_OK;
+    enum status status = buf_append(&f->out->written_keys, rows->keys.data, rows->keys.size);
+    buf_release(&rows->keys);
     for (size_t i = 0; i < rows->deferred.count && status == STATUS_OK; i++) {
         struct row row;
         status = row_read(&f->rereader, &rows->deferred.at[i], &row, &f->why);
@@ -332,7 +360,7 @@ enum status iceberg_files_write(const struct iceberg_writer *writer,
                           : apply_forwards(&f, groups[i]);
     }
     status = status == STATUS_OK && has_keys ? reverse_lines(&out->failed) : status;
-    words_release(&f.keys);
+    key_set_release(&f.keys);
     if (status == STATUS_OK && f.global_deletes != NULL) {
         status = store_file(&f, ICEBERG_DELETES, f.global_deletes, (struct bytes){0}, error);
     }
@@ -342,12 +370,21 @@ enum status iceberg_files_write(const struct iceberg_writer *writer,
     return iceberg_result(status, error);
 }
 
+bool iceberg_files_are_empty(const struct iceberg_files *files)
+{
+    return files->of[ICEBERG_DATA].files + files->of[ICEBERG_DELETES].files == 0 &&
+           files->deleted_keys.size == 0;
+}
+
 void iceberg_files_release(struct iceberg_files *files)
 {
-    for (size_t i = 0; i < ICEBERG_CONTENTS; i++) {
-        buf_release(&files->of[i].encoded);
-        buf_release(&files->of[i].partitions);
+    iceberg_entries_release(&files->of[ICEBERG_DATA]);
+    iceberg_entries_release(&files->of[ICEBERG_DELETES]);
+    for (size_t i = 0; i < SPEC_UNIQUE_KEYS_MAX; i++) {
+        extremes_release(&files->key_bounds[i]);
     }
+    buf_release(&files->written_keys);
+    buf_release(&files->deleted_keys);
     buf_release(&files->failed);
     *files = (struct iceberg_files){0};
 }

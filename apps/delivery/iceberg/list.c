@@ -1,7 +1,6 @@
 #include "apps/delivery/iceberg/list.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "apps/delivery/iceberg/manifest.h"
 #include "apps/delivery/iceberg/value.h"
@@ -127,20 +126,7 @@ enum status iceberg_list_read(struct iceberg_list *list, const char *uri,
 
 /* ---- adding ---- */
 
-/* Only the counts. */
-static struct iceberg_entries sum_entries(const struct iceberg_files *const *files, size_t count,
-                                          enum iceberg_content content)
-{
-    struct iceberg_entries sum = {0};
-    for (size_t i = 0; i < count; i++) {
-        sum.files += files[i]->of[content].files;
-        sum.rows += files[i]->of[content].rows;
-        sum.bytes += files[i]->of[content].bytes;
-    }
-    return sum;
-}
-
-static void add_entries(struct manifest_draft *draft, const struct iceberg_entries *entries)
+void manifest_add_entries(struct manifest_draft *draft, const struct iceberg_entries *entries)
 {
     const struct partition_spec *spec = &draft->layout->spec;
     struct reader tuples = reader_of(buf_bytes(&entries->partitions));
@@ -148,6 +134,7 @@ static void add_entries(struct manifest_draft *draft, const struct iceberg_entri
     avro_writer_count(&draft->avro, entries->files);
     draft->listed.files[ICEBERG_ADDED] += (int64_t)entries->files;
     draft->listed.rows[ICEBERG_ADDED] += (int64_t)entries->rows;
+    draft->added_bytes += entries->bytes;
     for (uint64_t file = 0; file < entries->files; file++) {
         for (size_t i = 0; i < spec->count; i++) {
             value_widen(&spec->fields[i].result, value_take(&tuples), &draft->ranges[i]);
@@ -161,19 +148,23 @@ enum status iceberg_list_add(struct iceberg_list *list, const struct iceberg_wri
                              const struct iceberg_files *const *files, size_t count,
                              const struct iceberg_io *io, struct error *error)
 {
-    CHECK(writer->keys.count == 0 || count <= 1);
+    CHECK(writer->deletes <= DELETES_BY_POSITION || count <= 1);
     enum status status = STATUS_OK;
     for (enum iceberg_content content = 0; content < ICEBERG_CONTENTS && status == STATUS_OK;
          content++) {
         AUTO(manifest_draft_release)
         struct manifest_draft draft = {.writer = writer, .layout = &writer->of[content], .io = io};
-        if (sum_entries(files, count, content).files == 0) {
+        uint64_t added = 0;
+        for (size_t i = 0; i < count; i++) {
+            added += files[i]->of[content].files;
+        }
+        if (added == 0) {
             continue;
         }
         CHECK(draft.layout->content == content);
         manifest_begin(&draft, snapshot);
         for (size_t i = 0; i < count; i++) {
-            add_entries(&draft, &files[i]->of[content]);
+            manifest_add_entries(&draft, &files[i]->of[content]);
         }
         status = manifest_finish(&draft, list, error);
     }
@@ -258,47 +249,4 @@ enum status iceberg_list_write(struct iceberg_list *list, const struct iceberg_w
         return iceberg_result(STATUS_NO_MEMORY, error);
     }
     return io->put(io->context, snapshot->manifest_list, buf_bytes(&avro.file), error);
-}
-
-/* ---- the summary ---- */
-
-static void write_count(struct json *summary, const char *key, uint64_t count)
-{
-    char text[24];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, count);
-    json_string(summary, key, text);
-}
-
-void iceberg_list_summarize(const struct iceberg_list *list,
-                            const struct iceberg_files *const *files, size_t count,
-                            struct json *summary)
-{
-    struct iceberg_entries data = sum_entries(files, count, ICEBERG_DATA);
-    struct iceberg_entries deletes = sum_entries(files, count, ICEBERG_DELETES);
-    struct iceberg_entries total[ICEBERG_CONTENTS] = {0};
-    for (size_t i = 0; i < list->count; i++) {
-        const struct iceberg_manifest *m = &list->manifests[i];
-        total[m->content].files += (uint64_t)(m->files[ICEBERG_ADDED] + m->files[ICEBERG_EXISTING]);
-        total[m->content].rows +=
-            (uint64_t)m->rows[ICEBERG_ADDED] + (uint64_t)m->rows[ICEBERG_EXISTING];
-    }
-    json_string(summary, "operation",
-                deletes.files == 0 ? "append"
-                : data.files == 0  ? "delete"
-                                   : "overwrite");
-    write_count(summary, "added-data-files", data.files);
-    write_count(summary, "added-records", data.rows);
-    write_count(summary, "added-files-size", data.bytes + deletes.bytes);
-    if (deletes.files > 0) {
-        write_count(summary, "added-delete-files", deletes.files);
-        write_count(summary, "added-equality-delete-files", deletes.files);
-        write_count(summary, "added-equality-deletes", deletes.rows);
-    }
-    write_count(summary, "total-data-files", total[ICEBERG_DATA].files);
-    write_count(summary, "total-records", total[ICEBERG_DATA].rows);
-    write_count(summary, "total-delete-files", total[ICEBERG_DELETES].files);
-    if (total[ICEBERG_DELETES].files == 0) { /* a list does not tell the two kinds apart */
-        write_count(summary, "total-equality-deletes", 0);
-        write_count(summary, "total-position-deletes", 0);
-    }
 }

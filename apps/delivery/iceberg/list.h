@@ -1,15 +1,17 @@
 /* The manifest list of an Iceberg snapshot. One attempt at a commit is:
  *
  *     iceberg_list_read()     the current snapshot's, if there is one
- *     iceberg_list_merge()
+ *     iceberg_list_count()    ditto
+ *     iceberg_list_merge()    or for position deletes iceberg_list_upsert() in place of these two
  *     iceberg_list_add()
  *     iceberg_list_write()
  *
- * The last two may be repeated for further snapshots. After a failure the list is only fit to be
+ * After a failure the list is only fit to be
  * released. All fail with a reason: CORRUPT, UNSUPPORTED, NO_MEMORY, or what `io` says. Pure but for
  * `io`; one thread at a time. */
 #pragma once
 
+#include "apps/delivery/iceberg/cache.h"
 #include "apps/delivery/iceberg/writer.h"
 
 /* The values that one partition field has in a manifest. */
@@ -33,6 +35,8 @@ struct iceberg_manifest {
 struct iceberg_list {
     struct iceberg_manifest *manifests;
     size_t count, capacity;
+    uint64_t equality_deletes; /* rows, in the files that it had */
+    uint64_t added_bytes;
     struct arena arena;
 };
 void iceberg_list_release(struct iceberg_list *list);
@@ -40,6 +44,11 @@ void iceberg_list_release(struct iceberg_list *list);
 /* Into an empty list, whoever wrote the file. */
 NODISCARD enum status iceberg_list_read(struct iceberg_list *list, const char *uri,
                                         const struct iceberg_io *io, struct error *error);
+
+/* Sets equality_deletes, by the snapshot's summary if that has them, or else by its manifests. */
+NODISCARD enum status iceberg_list_count(struct iceberg_list *list,
+                                         const struct iceberg_snapshot *current,
+                                         const struct iceberg_io *io, struct error *error);
 
 /* Below, `snapshot` is the new one, with its id, parent_id and sequence_number. */
 
@@ -53,12 +62,29 @@ NODISCARD enum status iceberg_list_merge(struct iceberg_list *list,
 /* Stores and adds a manifest of the data files and one of the delete files, where there are any.
  * `files` come from this writer, or from one that fits the same metadata.
  *
- * With unique keys `count` is 1: deletions reach only rows with a lower sequence number. */
+ * With equality deletes `count` is 1: they reach only rows with a lower sequence number. */
 NODISCARD enum status iceberg_list_add(struct iceberg_list *list,
                                        const struct iceberg_writer *writer,
                                        const struct iceberg_snapshot *snapshot,
                                        const struct iceberg_files *const *files, size_t count,
                                        const struct iceberg_io *io, struct error *error);
+
+/* All is borrowed. */
+struct iceberg_upsert {
+    const struct iceberg_metadata *table;
+    const struct iceberg_snapshot *snapshot;
+    const struct iceberg_files *const *files; /* of windows; a key's row is that of its last one */
+    size_t count;
+    struct iceberg_cache *cache;
+    bool may_rewrite; /* small and mostly deleted data files */
+    const struct iceberg_io *io;
+};
+
+/* Adds the data files, and deletes the other rows of the windows' keys. It reads the keys of the table's
+ * data files for that. The delete files that it stores are valid only on top of this list. */
+NODISCARD enum status iceberg_list_upsert(struct iceberg_list *list,
+                                          const struct iceberg_writer *writer,
+                                          const struct iceberg_upsert *upsert, struct error *error);
 
 /* Stores the list, and sets snapshot->manifest_list to a text that the list owns. */
 NODISCARD enum status iceberg_list_write(struct iceberg_list *list,
@@ -66,7 +92,6 @@ NODISCARD enum status iceberg_list_write(struct iceberg_list *list,
                                          struct iceberg_snapshot *snapshot,
                                          const struct iceberg_io *io, struct error *error);
 
-/* After iceberg_list_add(): writes "operation" and the counts into the snapshot's open "summary". */
-void iceberg_list_summarize(const struct iceberg_list *list,
-                            const struct iceberg_files *const *files, size_t count,
-                            struct json *summary);
+/* At the end: writes "operation" and the counts into the snapshot's open "summary". */
+void iceberg_list_summarize(const struct iceberg_list *list, const struct iceberg_writer *writer,
+                            const struct iceberg_snapshot *snapshot, struct json *summary);

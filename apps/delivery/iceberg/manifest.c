@@ -13,6 +13,7 @@
 enum {
     METRICS_COLUMNS_MAX = 100, /* as Iceberg's own writers have it */
     TEXT_BOUND_BYTES = 40,
+    POSITION_DELETES = 1,
     EQUALITY_DELETES = 2,
 };
 
@@ -161,7 +162,9 @@ static struct bytes bound_of(const struct column *column, const struct extremes 
     }
     struct cell cell = extremes_cell(e, column->type, is_upper);
     cell.text = buf_bytes(is_upper ? &e->most_text : &e->least_text);
-    if (cell.text.size <= TEXT_BOUND_BYTES) {
+    /* Whole URIs tell readers which data files a delete file is for. */
+    if (cell.text.size <=
+        (column->field_id == POSITION_URI ? EXTREMES_TEXT_MAX : TEXT_BOUND_BYTES)) {
         return value_serialize(column, &cell, room);
     }
     if (!is_upper) {
@@ -231,9 +234,10 @@ enum status manifest_add_entry(const struct iceberg_layout *layout,
     struct avro_encoder to = {.out = &entries->encoded};
     struct reader tuple = reader_of(file->partition);
     bool deletes = layout->content == ICEBERG_DELETES;
+    bool has_keys = deletes && layout->columns.column[0].field_id != POSITION_URI;
     avro_put_long(&to, ICEBERG_ADDED);
     avro_put_raw(&to, bytes_of("\0\0\0", 3)); /* inherits the snapshot and sequence numbers */
-    avro_put_long(&to, deletes ? EQUALITY_DELETES : 0);
+    avro_put_long(&to, has_keys ? EQUALITY_DELETES : deletes ? POSITION_DELETES : 0);
     avro_put_bytes(&to, file->uri);
     avro_put_bytes(&to, bytes_of_string("PARQUET"));
     for (size_t i = 0; i < layout->spec.count; i++) {
@@ -244,8 +248,8 @@ enum status manifest_add_entry(const struct iceberg_layout *layout,
     for (enum file_metric metric = 0; metric < FILE_METRICS; metric++) {
         put_metrics(&to, metric, &layout->columns, file->parquet);
     }
-    avro_put_long(&to, deletes);
-    if (deletes) {
+    avro_put_long(&to, has_keys);
+    if (has_keys) {
         avro_put_long(&to, (int64_t)layout->columns.count);
         for (size_t i = 0; i < layout->columns.count; i++) {
             avro_put_long(&to, layout->columns.column[i].field_id);
@@ -259,7 +263,26 @@ enum status manifest_add_entry(const struct iceberg_layout *layout,
                      : buf_append(&entries->partitions, file->partition.data, file->partition.size);
 }
 
+void iceberg_entries_release(struct iceberg_entries *entries)
+{
+    buf_release(&entries->encoded);
+    buf_release(&entries->partitions);
+}
+
+bool manifest_has_equality_deletes(const struct avro_value *entry)
+{
+    return avro_number(avro_field(entry, ENTRY_FILE), FILE_CONTENT, 0) == EQUALITY_DELETES;
+}
+
 /* ---- the file ---- */
+
+bool manifest_has_tag(const struct iceberg_layout *layout, const struct iceberg_manifest *m)
+{
+    const char *slash = strrchr(m->uri, '/');
+    return m->content == layout->content && m->spec_id == layout->spec.id &&
+           m->files[ICEBERG_DELETED] == 0 && slash != NULL &&
+           strncmp(slash + 1, layout->tag, strlen(layout->tag)) == 0;
+}
 
 void manifest_begin(struct manifest_draft *draft, const struct iceberg_snapshot *snapshot)
 {
@@ -322,6 +345,7 @@ enum status manifest_finish(struct manifest_draft *draft, struct iceberg_list *l
     }
     draft->listed.bytes = (int64_t)draft->avro.file.size;
     list->manifests[list->count++] = draft->listed;
+    list->added_bytes += draft->added_bytes;
     return draft->io->put(draft->io->context, draft->listed.uri, buf_bytes(&draft->avro.file),
                           error);
 }

@@ -7,11 +7,8 @@
 enum {
     MERGE_FACTOR = 10,
     MERGE_TIERS = 5,
-    LARGE_MANIFEST_BYTES = 1024 * 1024,
     MERGE_BYTES_MAX = MERGE_FACTOR * LARGE_MANIFEST_BYTES,
 };
-
-enum { ENTRY_SNAPSHOT = 1, ENTRY_FILE, ENTRY_SEQUENCE, ENTRY_FILE_SEQUENCE, FILE_ROWS = 103 };
 
 static int64_t live_files(const struct iceberg_manifest *m)
 {
@@ -19,12 +16,11 @@ static int64_t live_files(const struct iceberg_manifest *m)
 }
 
 /* -1: it stays as it is. */
-static int tier_of(const struct iceberg_layout *layout, const struct iceberg_manifest *m)
+static int tier_of(const struct iceberg_layout *layout, const struct iceberg_snapshot *snapshot,
+                   const struct iceberg_manifest *m)
 {
-    const char *slash = strrchr(m->uri, '/');
-    if (m->content != layout->content || m->spec_id != layout->spec.id ||
-        m->bytes >= LARGE_MANIFEST_BYTES || m->files[ICEBERG_DELETED] > 0 || slash == NULL ||
-        strncmp(slash + 1, layout->tag, strlen(layout->tag)) != 0) {
+    if (!manifest_has_tag(layout, m) || m->bytes >= LARGE_MANIFEST_BYTES ||
+        m->snapshot_id == snapshot->id) {
         return -1;
     }
     int tier = 0;
@@ -34,7 +30,7 @@ static int tier_of(const struct iceberg_layout *layout, const struct iceberg_man
     return tier;
 }
 
-static void merge_ranges(struct manifest_draft *draft, const struct iceberg_manifest *m)
+void manifest_merge_ranges(struct manifest_draft *draft, const struct iceberg_manifest *m)
 {
     const struct partition_spec *spec = &draft->layout->spec;
     draft->lacks_ranges |= m->range_count != spec->count;
@@ -51,25 +47,27 @@ static void merge_ranges(struct manifest_draft *draft, const struct iceberg_mani
 }
 
 /* What the entry inherited is written out: its sequence number decides which deletions apply. */
-static void copy_entry(struct manifest_draft *draft, const struct iceberg_manifest *from,
-                       const struct avro_value *entry)
+void manifest_copy_entry(struct manifest_draft *draft, const struct iceberg_manifest *from,
+                         const struct avro_value *entry, bool is_removed)
 {
     struct avro_encoder *to = &draft->avro.records;
     struct iceberg_manifest *listed = &draft->listed;
     const struct avro_value *file = avro_field(entry, ENTRY_FILE);
     int64_t sequence = avro_number(entry, ENTRY_SEQUENCE, from->sequence_number);
-    const int64_t numbers[] = {avro_number(entry, ENTRY_SNAPSHOT, from->snapshot_id), sequence,
-                               avro_number(entry, ENTRY_FILE_SEQUENCE, from->sequence_number)};
-    avro_put_long(to, ICEBERG_EXISTING);
+    enum iceberg_entry_status status = is_removed ? ICEBERG_DELETED : ICEBERG_EXISTING;
+    const int64_t numbers[] = {
+        is_removed ? listed->snapshot_id : avro_number(entry, ENTRY_SNAPSHOT, from->snapshot_id),
+        sequence, avro_number(entry, ENTRY_FILE_SEQUENCE, from->sequence_number)};
+    avro_put_long(to, status);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         avro_put_long(to, 1);
         avro_put_long(to, numbers[i]);
     }
     avro_put_raw(to, file->encoded);
     avro_writer_count(&draft->avro, 1);
-    listed->files[ICEBERG_EXISTING]++;
-    listed->rows[ICEBERG_EXISTING] += (uint32_t)avro_number(file, FILE_ROWS, 0);
-    if (sequence < listed->min_sequence_number) {
+    listed->files[status]++;
+    listed->rows[status] += (uint32_t)avro_number(file, FILE_ROWS, 0);
+    if (!is_removed && sequence < listed->min_sequence_number) {
         listed->min_sequence_number = sequence;
     }
 }
@@ -91,14 +89,14 @@ static enum status copy_manifest(struct manifest_draft *draft, const struct iceb
         return STATUS_OK;
     }
     while (status == STATUS_OK && (status = avro_reader_next(&reader, &entry)) == STATUS_OK) {
-        copy_entry(draft, m, &entry);
+        manifest_copy_entry(draft, m, &entry, false);
         status = --left < 0 ? STATUS_CORRUPT : STATUS_OK;
     }
     if (status != STATUS_NOT_FOUND || left > 0) {
         return manifest_unreadable(status == STATUS_NOT_FOUND ? STATUS_CORRUPT : status, m->uri,
                                    &reader, error);
     }
-    merge_ranges(draft, m);
+    manifest_merge_ranges(draft, m);
     *out_is_copied = true;
     return STATUS_OK;
 }
@@ -110,7 +108,7 @@ static enum status merge_tier(struct iceberg_list *list, struct manifest_draft *
     size_t members = 0, kept = 0;
     int64_t bytes = 0;
     for (size_t i = 0; i < list->count; i++) {
-        members += tier_of(draft->layout, &list->manifests[i]) == tier;
+        members += tier_of(draft->layout, snapshot, &list->manifests[i]) == tier;
     }
     if (members < MERGE_FACTOR) {
         return STATUS_OK;
@@ -120,7 +118,7 @@ static enum status merge_tier(struct iceberg_list *list, struct manifest_draft *
     for (size_t i = 0; i < list->count && status == STATUS_OK; i++) {
         const struct iceberg_manifest m = list->manifests[i];
         bool is_copied = false;
-        if (bytes < MERGE_BYTES_MAX && tier_of(draft->layout, &m) == tier) {
+        if (bytes < MERGE_BYTES_MAX && tier_of(draft->layout, snapshot, &m) == tier) {
             status = copy_manifest(draft, &m, &is_copied, error);
             bytes += m.bytes;
         }
@@ -135,12 +133,12 @@ static enum status merge_tier(struct iceberg_list *list, struct manifest_draft *
 }
 
 /* A compaction leaves manifests that only record what it removed. Later snapshots do not need them. */
-static void drop_empty_manifests(struct iceberg_list *list)
+static void drop_empty_manifests(struct iceberg_list *list, const struct iceberg_snapshot *snapshot)
 {
     size_t kept = 0;
     for (size_t i = 0; i < list->count; i++) {
         const struct iceberg_manifest m = list->manifests[i];
-        if (live_files(&m) > 0 || m.files[ICEBERG_DELETED] == 0) {
+        if (live_files(&m) > 0 || m.files[ICEBERG_DELETED] == 0 || m.snapshot_id == snapshot->id) {
             list->manifests[kept++] = m;
         }
     }
@@ -152,7 +150,7 @@ enum status iceberg_list_merge(struct iceberg_list *list, const struct iceberg_w
                                struct error *error)
 {
     enum status status = STATUS_OK;
-    drop_empty_manifests(list);
+    drop_empty_manifests(list, snapshot);
     for (size_t i = 0; i < (writer->keys.count > 0 ? ICEBERG_CONTENTS : 1); i++) {
         /* Downwards, so that no manifest is written and replaced at once. */
         for (int tier = MERGE_TIERS - 1; tier >= 0 && status == STATUS_OK; tier--) {

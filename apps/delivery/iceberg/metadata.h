@@ -6,6 +6,8 @@
 
 enum { ICEBERG_NONE = -1 }; /* in place of the ID of a snapshot or a partition spec */
 
+#define ICEBERG_MARK_PREFIX "weir.mark." /* of the properties that catalog/marks.h describes */
+
 struct iceberg_snapshot {
     int64_t id, parent_id, sequence_number, timestamp_ms;
     const char *manifest_list; /* a URI; "": it has none, as format version 1 allowed */

@@ -52,7 +52,7 @@ int128 value_to_integer(const struct column *column, struct bytes value)
     return (int128)bits;
 }
 
-static double to_real(struct bytes value)
+double value_to_real(struct bytes value)
 {
     float single = 0;
     double real = 0;
@@ -65,14 +65,14 @@ static double to_real(struct bytes value)
     return real;
 }
 
-static bool precedes(const struct column *column, struct bytes a, struct bytes b)
+bool value_precedes(const struct column *column, struct bytes a, struct bytes b)
 {
     if (value_is_text(column)) {
         int order = memcmp(a.data, b.data, min_u64(a.size, b.size));
         return order < 0 || (order == 0 && a.size < b.size);
     }
     if (value_is_real(column)) {
-        double x = to_real(a), y = to_real(b);
+        double x = value_to_real(a), y = value_to_real(b);
         return x < y || (signbit(x) && !signbit(y));
     }
     return value_to_integer(column, a) < value_to_integer(column, b);
@@ -82,13 +82,13 @@ void value_widen(const struct column *column, struct bytes value, struct iceberg
 {
     if (value.data == NULL) {
         range->has_null = true;
-    } else if (value_is_real(column) && isnan(to_real(value))) {
+    } else if (value_is_real(column) && isnan(value_to_real(value))) {
         range->has_nan = true;
     } else if (range->lower.data == NULL) {
         range->lower = range->upper = value;
-    } else if (precedes(column, value, range->lower)) {
+    } else if (value_precedes(column, value, range->lower)) {
         range->lower = value;
-    } else if (precedes(column, range->upper, value)) {
+    } else if (value_precedes(column, range->upper, value)) {
         range->upper = value;
     }
 }

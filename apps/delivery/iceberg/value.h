@@ -21,6 +21,8 @@ struct bytes value_serialize(const struct column *column, const struct cell *cel
                              uint8_t room[ICEBERG_VALUE_BYTES]);
 /* Of any type but texts and reals. */
 int128 value_to_integer(const struct column *column, struct bytes value);
+double value_to_real(struct bytes value);
+bool value_precedes(const struct column *column, struct bytes a, struct bytes b);
 
 /* The range borrows the value. */
 void value_widen(const struct column *column, struct bytes value, struct iceberg_range *range);

@@ -1,3 +1,4 @@
-# The Parquet writer, and what the ORC writer shares with it.
+# The Parquet writer and reader, and what the ORC writer shares with it.
 weir_library(delivery_parquet SOURCES parquet.c pages.c physical.c extremes.c thrift.c words.c
-    LINK delivery_format delivery_name base PkgConfig::SNAPPY m)
+    reader.c decode.c thrift_read.c
+    LINK delivery_format delivery_name gzip base PkgConfig::SNAPPY PkgConfig::ZSTD PkgConfig::LZ4 m)

@@ -133,6 +133,17 @@ uint64_t parquet_rows(const struct parquet *p)
     return p->rows;
 }
 
+uint64_t parquet_held_bytes(const struct parquet *p)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < p->columns->total; i++) {
+        const struct column_data *d = &p->data[i];
+        bytes += d->definitions.size + d->repetitions.size + d->values.size + d->codes.size +
+                 d->words.text.size;
+    }
+    return bytes;
+}
+
 const struct extremes *parquet_extremes(const struct parquet *p, const struct column *column)
 {
     return &p->data[column->number].extremes;

@@ -26,6 +26,8 @@ void parquet_free(struct parquet *parquet); /* NULL is fine */
  * NO_MEMORY: the file is of no use any more. */
 NODISCARD enum status parquet_add(struct parquet *parquet, const struct cell *cells);
 uint64_t parquet_rows(const struct parquet *parquet);
+/* The memory that its rows take, before parquet_finish(). It looks at every column. */
+uint64_t parquet_held_bytes(const struct parquet *parquet);
 /* Of a column that is not nested; also after parquet_finish(). */
 const struct extremes *parquet_extremes(const struct parquet *parquet, const struct column *column);
 

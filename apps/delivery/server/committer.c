@@ -16,6 +16,7 @@ enum {
     GATHER_STEP_MS = 10,
     STOP_CHECK_MS = 100,
     REDRIVE_MARKS_KEPT = 100,
+    CACHE_PART = 4, /* of the worker's memory, which the caches of all tables take beside it */
 };
 
 /* ---- marks ---- */
@@ -213,6 +214,8 @@ static void commit_for_all(struct transfer *t, const struct submission *own, str
     struct delivery *delivery = t->lane->delivery;
     struct committer *c = &delivery->committer;
     c->is_busy = true;
+    c->cache.taken = &t->worker->cached;
+    c->cache.limit = t->worker->memory / CACHE_PART;
     while (clock_steady_ms() < c->gather_until_ms && !atomic_load(t->stop) &&
            expects_more(delivery)) {
         (void)clock_wait(&c->changed, &delivery->lock, clock_after_ms(GATHER_STEP_MS));
@@ -254,13 +257,15 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
 {
     struct transfer *t = s->transfer;
     AUTO(expire_backlog_release) struct expire_backlog of_redrive = {0};
-    struct commit commit = {.catalog = catalog,
-                            .backlog = t->lane == NULL ? &of_redrive
-                                                       : &t->lane->delivery->committer.backlog,
-                            .windows = window,
-                            .has_unique_keys = s->plan->spec.unique_keys[0] != '\0',
-                            .find_obsolete = find_obsolete_marks,
-                            .context = t};
+    struct iceberg_cache no_cache = {0};
+    struct commit commit = {
+        .catalog = catalog,
+        .backlog = t->lane == NULL ? &of_redrive : &t->lane->delivery->committer.backlog,
+        .cache = t->lane == NULL ? &no_cache : &t->lane->delivery->committer.cache,
+        .windows = window,
+        .has_unique_keys = s->plan->spec.unique_keys[0] != '\0',
+        .find_obsolete = find_obsolete_marks,
+        .context = t};
     if (t->lane == NULL) {
         commit_run(&commit);
         return;

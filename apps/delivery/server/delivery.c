@@ -340,6 +340,7 @@ static void *end(void *context)
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
     expire_backlog_release(&delivery->committer.backlog);
+    iceberg_cache_release(&delivery->committer.cache);
     (void)pthread_cond_destroy(&delivery->committer.changed);
     (void)pthread_mutex_destroy(&delivery->lock);
     free(delivery);

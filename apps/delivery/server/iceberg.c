@@ -296,7 +296,7 @@ static enum status fill_receipt(struct progress *p, struct error *error)
     }
     p->receipt.refused = files->rejected;
     p->receipt.unmatched = files->unmatched;
-    p->receipt.is_open = files->of[ICEBERG_DATA].files + files->of[ICEBERG_DELETES].files > 0;
+    p->receipt.is_open = !iceberg_files_are_empty(files);
     receipt_settle(&p->receipt, 0, p->group->records, RECORD_DELIVERED);
     return STATUS_OK;
 }

@@ -28,7 +28,7 @@ struct delivery_config {
 
 static const struct config_key keys[] = {
     KEY("memory", CONFIG_BYTES, memory, "512MiB",
-        "buffer memory for all deliveries; when it is full, objects are written early. Topics may use as much again"),
+        "buffer memory for all deliveries; when it is full, objects are written early. Topics may use as much again, and the keys of Iceberg tables a quarter"),
     KEY("credentials-file", CONFIG_STRING, credentials_file, "",
         "where the credentials of targets with --worker-credentials come from"),
     KEY("allow", CONFIG_STRING, allow, "",

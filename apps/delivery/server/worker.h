@@ -49,6 +49,7 @@ struct worker {
     struct guard guard;
     uint64_t memory;
     atomic_ullong gathered; /* bytes in open and sent windows */
+    atomic_ullong cached;   /* bytes in the caches of keyed Iceberg tables */
     atomic_ullong records, bytes, objects, object_bytes, failures, early_cuts, again, errors;
     atomic_uint deliveries, lanes;
     atomic_bool is_stopping;
@@ -124,6 +125,7 @@ struct committer {
     uint64_t cut_ms, gather_until_ms;
     uint64_t snapshots, manifests; /* of the table, at the last commit */
     struct expire_backlog backlog; /* belongs to the lane that commits */
+    struct iceberg_cache cache;    /* ditto */
 };
 
 struct delivery {

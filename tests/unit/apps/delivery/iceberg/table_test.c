@@ -129,7 +129,8 @@ static enum status create(const char *text, const char *keys, const char *partit
     assert_int_equal(columns_parse(text, &columns, NULL), STATUS_OK);
     enum status status = iceberg_creation_make(&columns, keys, partitions, &made, &error);
     return status == STATUS_OK
-               ? open_table("", buf_bytes(&made.schema.out), buf_bytes(&made.spec.out), keys)
+               ? open_table("'properties': {'weir.delete-files': 'equality'},",
+                            buf_bytes(&made.schema.out), buf_bytes(&made.spec.out), keys)
                : status;
 }
 
@@ -286,8 +287,31 @@ TEST_IN(NULL, clear, the_last_valid_change_of_a_key_wins)
     assert_true(find(data, "one") && find(data, "two") && !find(data, "old"));
     assert_true(find(failed, "Column id") && find(failed, "Column id") < find(failed, "'bad'"));
     assert_int_equal(commit(), STATUS_OK);
-    iceberg_list_summarize(&lake.list, &files, 1, &summary);
+    iceberg_list_summarize(&lake.list, lake.writer, &lake.snapshot, &summary);
     assert_non_null(find(buf_bytes(&summary.out), "\"operation\":\"overwrite\""));
+    assert_non_null(find(buf_bytes(&summary.out), "\"total-equality-deletes\":\"3\""));
+}
+
+TEST_IN(NULL, clear, only_a_table_that_is_new_to_weir_gets_position_deletes)
+{
+    static const struct {
+        const char *members;
+        bool by_position;
+    } cases[] = {
+        {"", true},
+        {"'properties': {'weir.mark.1.2.3.4': '1.2.3.4.5'},", false},
+        {"'properties': {'weir.mark.1.2.3.4': '1.2.3.4.5', 'weir.delete-files': 'position'},",
+         true},
+        {"'properties': {'write.format.default': 'orc'},", false},
+        {"'current-snapshot-id': 1, 'snapshots': [{'snapshot-id': 1, 'summary': {'total-records': '100000001'}}],",
+         false},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(open_simple(cases[i].members, "'int'", "void", "v"), STATUS_OK);
+        assert_int_equal(iceberg_writer_has_position_deletes(lake.writer), cases[i].by_position);
+    }
+    expect_error(open_simple("'properties': {'weir.delete-files': 'both'},", "'int'", "void", "v"),
+                 STATUS_INVALID, "position or equality");
 }
 
 TEST_IN(NULL, clear, rows_that_the_table_cannot_hold_are_rejected)
