@@ -114,6 +114,9 @@ uint32_t moves_choose_disk(const struct controller *c, uint64_t shard, uint32_t 
 void moves_propose(struct controller *c, const struct plan_output *plan);
 /* What a leader says of its shards' sizes. */
 void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad *in);
+/* Asks the broker to make the learner `to`; or, as the leader, to feed it, or with NULL none. */
+void moves_send_learn(const struct controller *c, uint32_t broker, const struct db_shard *row,
+                      const struct db_replica *to, bool make);
 /* Asks the shard's leader to let that voter lead; whether it was sent. */
 bool moves_send_handover(const struct controller *c, const struct db_shard *row, uint32_t heir);
 /* A leader has opened its epoch. */

@@ -7,16 +7,20 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
 #include "controller/core/moves/plan.h"
 #include "controller/state/row.h"
+#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 200,
     PLAN_SHARDS_PER_MS = 50, /* a plan reads all shards, so a large cluster makes fewer */
+    SOON_MS = 5,             /* after a change; by then a learner exists when its leader asks */
+    CHANGED_MAX = 64,
     WAIT_TEXT_BYTES = 160,
     SETTLE_MS =
         10 * 1000, /* until a copy has left the journal, and heartbeats show its space as used */
@@ -35,6 +39,15 @@ struct moves {
     uint32_t missing; /* replicas that should move and do not yet */
     bool may_spread;  /* replicas may share a zone that need not */
     char waits_for[WAIT_TEXT_BYTES];
+    /* Small replicas would spend most of their moves waiting for the next tick. */
+    uint64_t tick_ms, soon_ms;     /* the next regular look, and an earlier one; 0: none */
+    uint64_t replan_ms;            /* an earlier one makes no plan before */
+    uint64_t changed[CHANGED_MAX]; /* shards whose leaders it tells of their learners */
+    size_t changed_count;
+    size_t moving;    /* rows, after the last entry */
+    bool has_ended;   /* a move, since the last plan */
+    bool is_proposed; /* that plan, and not applied yet */
+
     struct arrival *arrivals;
     size_t arrival_count, arrival_capacity;
 };
@@ -100,69 +113,6 @@ uint32_t moves_choose_disk(const struct controller *c, uint64_t shard, uint32_t 
     return disk == NULL ? 0 : disk->disk_gen;
 }
 
-/* ---- what brokers are asked to do ---- */
-
-struct learn_message {
-    Weir__Learn message;
-    Weir__LearnShard shard, *shards[1];
-    Weir__ReplicaId id, *ids[1];
-};
-
-static void send_learn(const struct controller *c, uint32_t broker, const struct db_shard *row,
-                       const struct db_replica *to, bool make)
-{
-    const struct client *client = brokers_client(c, broker);
-    if (client == NULL) {
-        return;
-    }
-    struct learn_message m;
-    weir__learn__init(&m.message);
-    weir__learn_shard__init(&m.shard);
-    weir__replica_id__init(&m.id);
-    m.shard.shard = row->id;
-    m.shard.epoch = row->epoch;
-    m.ids[0] = &m.id;
-    m.shards[0] = &m.shard;
-    m.message.shards = m.shards;
-    m.message.n_shards = 1;
-    if (to != NULL) {
-        m.id.broker = to->broker;
-        m.id.disk_gen = to->disk_gen;
-        m.shard.make = make ? &m.id : NULL;
-        m.shard.learners = m.ids;
-        m.shard.n_learners = make ? 0 : 1;
-    }
-    status_ignore(
-        session_send(client->session, RPC_LEARN, (struct session_payload){.body = &m.message.base}),
-        "it is said again");
-}
-
-bool moves_send_handover(const struct controller *c, const struct db_shard *row, uint32_t heir)
-{
-    const struct client *client = brokers_client(c, row->leader.broker);
-    for (uint32_t v = 0; client != NULL && v < row->cfg.voter_count; v++) {
-        if (row->cfg.voter[v].broker != heir) {
-            continue;
-        }
-        Weir__Handover message;
-        Weir__HandoverShard shard, *shards[1] = {&shard};
-        Weir__ReplicaId id;
-        weir__handover__init(&message);
-        weir__handover_shard__init(&shard);
-        weir__replica_id__init(&id);
-        id.broker = heir;
-        id.disk_gen = row->cfg.voter[v].disk_gen;
-        shard.shard = row->id;
-        shard.epoch = row->epoch;
-        shard.heir = &id;
-        message.shards = shards;
-        message.n_shards = 1;
-        return session_send(client->session, RPC_HANDOVER,
-                            (struct session_payload){.body = &message.base}) == STATUS_OK;
-    }
-    return false;
-}
-
 /* ---- commands ---- */
 
 void moves_propose(struct controller *c, const struct plan_output *plan)
@@ -200,6 +150,7 @@ void moves_propose(struct controller *c, const struct plan_output *plan)
     weir__cmd_move_begin__init(&begin);
     begin.n_items = plan->count;
     begin.items = pointers;
+    begin.by_bytes = plan->is_weighed;
     command_of_ours(c, &COMMAND(MOVE_BEGIN, move_begin, &begin), (uint32_t)plan->count);
 }
 
@@ -213,7 +164,7 @@ static void propose_end(struct controller *c, const struct db_shard *row, const 
     end.n_shards = 1;
     end.shards = &shard;
     command_of_ours(c, &COMMAND(MOVE_END, move_end, &end), 1);
-    send_learn(c, row->leader.broker, row, NULL, false);
+    moves_send_learn(c, row->leader.broker, row, NULL, false);
 }
 
 static void propose_join(struct controller *c, const struct db_shard *row)
@@ -288,8 +239,8 @@ static void feed_one(struct controller *c, const struct db_shard *row)
     } else if (move_next(&move, &seen) != MOVE_COPY) {
         propose_end(c, row, "there is nothing left to replace");
     } else {
-        send_learn(c, move.to.broker, row, &row->move.to, true);
-        send_learn(c, row->leader.broker, row, &row->move.to, false);
+        moves_send_learn(c, move.to.broker, row, &row->move.to, true);
+        moves_send_learn(c, row->leader.broker, row, &row->move.to, false);
     }
 }
 
@@ -367,6 +318,7 @@ static bool fill_shards(const struct controller *c, struct plan_input *in,
             struct plan_broker *to = find(in, move.to.broker);
             if (to != NULL) {
                 to->learners++;
+                to->learning_bytes += bytes;
             }
             in->under_way++;
         }
@@ -411,6 +363,7 @@ static void make_plan(struct controller *c)
     struct plan_input in = {.brokers = broker,
                             .replace_after_ms = c->options.replace_after_ms,
                             .rebalance = db_rebalancing(c->db),
+                            .takes_many = command_version_is_known(c, COMMAND_VERSION_7),
                             .spread = own(c)->may_spread,
                             .at_once = at_once};
     fill_brokers(c, &in);
@@ -428,6 +381,8 @@ static void make_plan(struct controller *c)
     bool has_sizes = fill_shards(c, &in, shard);
     plan_moves(&in, &out);
     own(c)->from_ms = controller_now(c) + shards / PLAN_SHARDS_PER_MS;
+    own(c)->replan_ms = controller_now(c) + shards / PLAN_SHARDS_PER_MS / 4;
+    own(c)->is_proposed = out.count > 0;
     own(c)->under_way = in.under_way + out.count;
     own(c)->missing = out.missing;
     own(c)->may_spread = out.can_spread;
@@ -441,7 +396,7 @@ static void make_plan(struct controller *c)
     }
 }
 
-static uint64_t tick(struct controller *c)
+static void look_at_all(struct controller *c)
 {
     size_t count = 0;
     const struct db_shard *const *rows = watch_shards_in(c->watch, WATCH_MOVING, &count);
@@ -451,17 +406,46 @@ static uint64_t tick(struct controller *c)
     }
     if (controller_now(c) >= own(c)->from_ms || count < own(c)->under_way) {
         own(c)->under_way = 0;
+        own(c)->has_ended = own(c)->is_proposed = false;
         make_plan(c);
     }
-    return controller_now(c) + EVERY_MS;
+}
+
+static void look_at_changes(struct controller *c)
+{
+    struct moves *m = own(c);
+    for (size_t i = 0; i < m->changed_count; i++) {
+        const struct db_shard *row = watch_shard(c->watch, m->changed[i]);
+        if (row != NULL) {
+            feed_one(c, row);
+        }
+    }
+    if (m->has_ended && !m->is_proposed && controller_now(c) >= m->replan_ms) {
+        m->has_ended = false;
+        make_plan(c);
+    }
+}
+
+static uint64_t tick(struct controller *c)
+{
+    struct moves *m = own(c);
+    if (controller_now(c) >= m->tick_ms) {
+        look_at_all(c);
+        m->tick_ms = controller_now(c) + EVERY_MS;
+    } else {
+        look_at_changes(c);
+    }
+    m->changed_count = m->soon_ms = 0;
+    return m->has_ended && !m->is_proposed ? min_u64(m->replan_ms, m->tick_ms) : m->tick_ms;
 }
 
 /* A controller that has just become active lets the brokers come first. */
 static uint64_t begin(struct controller *c)
 {
-    own(c)->under_way = 0;
+    own(c)->under_way = own(c)->moving = own(c)->tick_ms = 0;
+    own(c)->has_ended = false;
     own(c)->may_spread = true;
-    own(c)->from_ms = controller_now(c) + DUTY_PATIENCE_MS;
+    own(c)->from_ms = own(c)->replan_ms = controller_now(c) + DUTY_PATIENCE_MS;
     return tick(c);
 }
 
@@ -475,8 +459,31 @@ static bool shares_a_zone(const struct controller *c, const struct db_config *co
     return plan_zones(zones, config->voter_count) < config->voter_count;
 }
 
+static void follow_moves(struct controller *c, const struct db_changes *changes)
+{
+    struct moves *m = own(c);
+    size_t moving = 0;
+    (void)watch_shards_in(c->watch, WATCH_MOVING, &moving);
+    m->has_ended |= moving < m->moving;
+    m->is_proposed &= moving <= m->moving;
+    m->moving = moving;
+    for (size_t i = 0; moving > 0 && i < changes->shards.count; i++) {
+        const struct db_shard *row = watch_shard(c->watch, changes->shards.id[i]);
+        if (row != NULL && row->move.state == MOVE_COPYING && row->phase == DB_SHARD_ACTIVE &&
+            m->changed_count < CHANGED_MAX) {
+            moves_send_learn(c, row->move.to.broker, row, &row->move.to, true);
+            m->changed[m->changed_count++] = row->id;
+        }
+    }
+    if ((m->changed_count > 0 || m->has_ended) && m->soon_ms == 0) {
+        m->soon_ms = min_u64(controller_now(c) + SOON_MS, m->tick_ms);
+        duty_at(c, DUTY_MOVES, m->soon_ms);
+    }
+}
+
 static void applied(struct controller *c, const struct db_changes *changes)
 {
+    follow_moves(c, changes);
     own(c)->may_spread |= changes->brokers.count > 0;
     for (size_t i = 0; i < changes->shards.count && !own(c)->may_spread; i++) {
         const struct db_shard *row = watch_shard(c->watch, changes->shards.id[i]);

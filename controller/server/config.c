@@ -81,7 +81,7 @@ static const struct config_key keys[] = {
         "maximum open shards of an on-demand stream; 0: no automatic scaling"),
     KEY("replace-after", CONFIG_DURATION, replace_after_ms, "15m",
         "how long a broker must be dead before its replicas are rebuilt on others"),
-    KEY("moves-at-once", CONFIG_U32, moves_at_once, "8", "maximum concurrent replica moves"),
+    KEY("moves-at-once", CONFIG_U32, moves_at_once, "32", "maximum concurrent replica moves"),
     KEY("table-items-max", CONFIG_U32, table_items_max, "100000",
         "maximum items in a DynamoDB table"),
     KEY("tables-bytes", CONFIG_BYTES, tables_bytes, "256MiB",

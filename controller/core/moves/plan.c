@@ -112,6 +112,14 @@ static bool fits(struct plan_broker *to, const struct plan_shard *shard)
            placement_choose_disk(&to->disks, PLACEMENT_ANY_INDEX, shard->bytes) != NULL;
 }
 
+/* Whether a replica of that size has to wait for those that are on their way to the broker. */
+static bool has_hands_full(const struct plan_input *in, const struct plan_broker *to,
+                           uint64_t bytes)
+{
+    return to->learners >= PLAN_LEARNERS_MAX &&
+           (!in->takes_many || to->learning_bytes + bytes > PLAN_LEARNING_BYTES);
+}
+
 static struct placement_disk *choose_disk(const struct plan_input *in,
                                           const struct plan_shard *shard, struct replica_id from,
                                           struct plan_broker *to)
@@ -172,7 +180,7 @@ static struct plan_broker *choose_target(const struct plan_input *in,
     struct plan_broker *best = NULL;
     struct plan_broker *own = find_broker(in, shard->cfg.voter[at].broker);
     if (why == DISK_LEAVES && own != NULL && fits(own, shard)) { /* no hurry: brokers stay even */
-        out->is_busy = own->learners >= PLAN_LEARNERS_MAX;
+        out->is_busy = has_hands_full(in, own, shard->bytes);
         return out->is_busy ? NULL : own;
     }
     const struct zones barred = barred_zones(in, shard, at);
@@ -187,7 +195,7 @@ static struct plan_broker *choose_target(const struct plan_input *in,
         }
         if (!fits(b, shard)) {
             out->lacks_space = b->id;
-        } else if (b->learners >= PLAN_LEARNERS_MAX) {
+        } else if (has_hands_full(in, b, shard->bytes)) {
             out->is_busy = true;
         } else if (best != own && (here || best == NULL || b->replicas < best->replicas)) {
             best = b;
@@ -215,6 +223,7 @@ static void add_move(const struct plan_input *in, struct plan_output *out, uint6
     CHECK(to != NULL);
     out->moves[out->count++] = *move;
     to->learners++;
+    to->learning_bytes += bytes;
     placement_use_room(&to->disks, move->to_disk_gen, bytes + placement_margin(bytes));
     plan_count(in, (struct replica_id){.broker = move->to, .disk_gen = move->to_disk_gen}, 1);
     plan_count(in, move->from, -1);
@@ -320,7 +329,7 @@ static void find_wider(const struct plan_input *in, const struct plan_shard *sha
     }
     const struct zones barred = barred_zones(in, shard, at);
     for (struct plan_broker *to = in->brokers; to < in->brokers + in->broker_count; to++) {
-        if (gap_of(from, to) > best->gap && to->learners < PLAN_LEARNERS_MAX &&
+        if (gap_of(from, to) > best->gap && !has_hands_full(in, to, shard->bytes) &&
             !zones_have(&barred, to->zone_number) && !is_voter(shard, to->id) && fits(to, shard)) {
             *best = (struct evening){shard, to, at, gap_of(from, to)};
         }
@@ -336,9 +345,8 @@ static bool even_out(const struct plan_input *in, struct plan_output *out)
     for (size_t i = 0; i < in->broker_count; i++) {
         for (size_t j = 0; j < in->broker_count; j++) {
             uint32_t gap = gap_of(&in->brokers[i], &in->brokers[j]);
-            if (in->brokers[j].learners >= PLAN_LEARNERS_MAX) {
-                blocked = blocked || gap > 0;
-            } else if (gap > widest) {
+            blocked = blocked || (gap > 0 && in->brokers[j].learners >= PLAN_LEARNERS_MAX);
+            if (gap > widest && !has_hands_full(in, &in->brokers[j], 0)) {
                 widest = gap;
                 least = in->brokers[j].replicas;
             }
@@ -398,15 +406,16 @@ static bool move_between_disks(const struct plan_input *in, struct plan_output *
             best_score = score;
         }
     }
-    if (best != NULL) {
-        add_move(in, out, best->bytes,
-                 &(struct plan_move){.shard = best->shard,
-                                     .from = id,
-                                     .to = b->id,
-                                     .to_disk_gen = b->disks.disk[to].disk_gen,
-                                     .reason = "to even out its disks"});
+    if (best == NULL || has_hands_full(in, b, best->bytes)) {
+        return false;
     }
-    return best != NULL;
+    add_move(in, out, best->bytes,
+             &(struct plan_move){.shard = best->shard,
+                                 .from = id,
+                                 .to = b->id,
+                                 .to_disk_gen = b->disks.disk[to].disk_gen,
+                                 .reason = "to even out its disks"});
+    return true;
 }
 
 /* A full disk takes nothing, but it may give. */
@@ -419,7 +428,7 @@ static bool even_out_disks(const struct plan_input *in, struct plan_output *out,
     for (uint32_t i = 1; i < b->disks.count; i++) {
         most = disk[i].replicas > disk[most].replicas ? i : most;
     }
-    return b->alive && b->takes && b->learners < PLAN_LEARNERS_MAX && least != NULL &&
+    return b->alive && b->takes && !has_hands_full(in, b, 0) && least != NULL &&
            disk[most].replicas >= least->replicas + 2 &&
            move_between_disks(in, out, b, most, (uint32_t)(least - disk));
 }
@@ -441,7 +450,7 @@ static void plan_missing(const struct plan_input *in, struct plan_output *out)
         for (size_t i = 0; i < in->broker_count && shard->free; i++) {
             struct plan_broker *b = &in->brokers[i];
             if (!b->alive || !b->takes || is_voter(shard, b->id) ||
-                b->learners >= PLAN_LEARNERS_MAX) {
+                has_hands_full(in, b, shard->bytes)) {
                 continue;
             }
             if (!fits(b, shard)) {
@@ -502,7 +511,7 @@ static void spread(const struct plan_input *in, const struct plan_shard *shard,
         out->can_spread = true;
         if (!fits(b, shard)) {
             lacks_space = b->id;
-        } else if (b->learners < PLAN_LEARNERS_MAX &&
+        } else if (!has_hands_full(in, b, shard->bytes) &&
                    (best == NULL || b->replicas < best->replicas)) {
             best = b;
         }
@@ -536,6 +545,7 @@ void plan_moves(const struct plan_input *in, struct plan_output *out)
 {
     out->count = 0;
     out->missing = 0;
+    out->is_weighed = in->takes_many;
     out->even = out->can_spread = false;
     out->waits_for[0] = '\0';
     number_zones(in);

@@ -3,9 +3,9 @@
  * In this order: replicas whose disk is gone from a broker that is back; those of brokers that have
  * been dead for too long, or are to be replaced; those of drained brokers and disks; those that
  * share a zone with another of their shard; and, when it was asked for, those that make brokers,
- * then their disks, carry uneven numbers. A shard has one move at a time, a broker takes
- * PLAN_LEARNERS_MAX at a time, and a move never leaves a shard's replicas in fewer zones or goes to
- * a disk without room for it.
+ * then their disks, carry uneven numbers. A shard has one move at a time. A broker takes
+ * PLAN_LEARNERS_MAX of any size at a time, and more while all of them fit in PLAN_LEARNING_BYTES.
+ * A move never leaves a shard's replicas in fewer zones or goes to a disk without room for it.
  *
  * Pure: no I/O, no clock; what it returns are proposals, which the rows judge once more. */
 #pragma once
@@ -19,6 +19,7 @@
 
 enum {
     PLAN_LEARNERS_MAX = 2, /* on their way to one broker */
+    PLAN_LEARNING_BYTES = 32 << 20,
     PLAN_TEXT_BYTES = 160,
 };
 
@@ -27,12 +28,13 @@ struct plan_broker {
     const char *zone;     /* borrowed */
     uint32_t zone_number; /* private */
     bool alive;
-    bool is_unreported; /* no heartbeat has described its disks */
-    bool takes;         /* replicas: it stays, and one of its disks takes them */
-    bool leaves;        /* its replicas are to go, now */
-    uint64_t dead_ms;   /* for so long; 0: it is alive */
-    uint32_t replicas;  /* placed on it, those on their way included; plan_moves() counts on */
-    uint32_t learners;  /* on their way to it; ditto */
+    bool is_unreported;      /* no heartbeat has described its disks */
+    bool takes;              /* replicas: it stays, and one of its disks takes them */
+    bool leaves;             /* its replicas are to go, now */
+    uint64_t dead_ms;        /* for so long; 0: it is alive */
+    uint32_t replicas;       /* placed on it, those on their way included; plan_moves() counts on */
+    uint32_t learners;       /* on their way to it; ditto */
+    uint64_t learning_bytes; /* of those; ditto */
     struct placement_disks disks; /* ditto, their replicas and room */
 };
 
@@ -57,6 +59,7 @@ struct plan_input {
     size_t shard_count;
     uint64_t replace_after_ms;
     bool rebalance;
+    bool takes_many;             /* the rows accept more than PLAN_LEARNERS_MAX */
     bool spread;                 /* look for replicas that share a zone */
     uint32_t under_way, at_once; /* moves, and how many there may be */
 };
@@ -65,6 +68,7 @@ struct plan_output {
     struct plan_move *moves; /* the caller's, room for input.at_once */
     size_t count;
     uint32_t missing;                /* replicas that should move and are not on their way */
+    bool is_weighed;                 /* input.takes_many; else the rows count learners */
     bool even;                       /* rebalancing has nothing left to do */
     bool can_spread;                 /* some do, and another zone has a broker */
     char waits_for[PLAN_TEXT_BYTES]; /* why a missing one, or rebalancing, waits; or "" */

@@ -36,7 +36,7 @@ static bool owes_drop(struct db *db, const struct db_broker *broker, uint32_t di
            next == shard;
 }
 
-static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
+static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in, bool by_bytes)
 {
     struct db_shard row;
     struct db_broker to;
@@ -57,7 +57,7 @@ static void begin(struct db *db, const Weir__CmdMoveBegin__Item *in)
     /* Another voter's broker is no place for it; its own one is, with another disk. */
     bool fits = there == row.cfg.voter_count ||
                 (!adds && there == at && row.cfg.voter[at].disk_gen != disk_gen);
-    if (!good || !fits || db_moves_to(db, to.id) >= PLAN_LEARNERS_MAX ||
+    if (!good || !fits || (!by_bytes && db_moves_to(db, to.id) >= PLAN_LEARNERS_MAX) ||
         owes_drop(db, &to, disk_gen, row.id) || !zones_are_kept(db, &row.cfg, at, &to)) {
         return;
     }
@@ -75,7 +75,7 @@ void command_move_begin(struct db *db, const Weir__Command *command, struct db_r
 {
     (void)result;
     for (size_t i = 0; i < command->move_begin->n_items; i++) {
-        begin(db, command->move_begin->items[i]);
+        begin(db, command->move_begin->items[i], command->move_begin->by_bytes);
     }
 }
 

@@ -90,6 +90,7 @@ static const struct since {
     {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
     {&weir__cmd_create_stream__descriptor, 161 /* allow_dead_broker */, 6},
     {&weir__flow_increment__descriptor, 750 /* flaws */, 7},
+    {&weir__cmd_move_begin__descriptor, 710 /* by_bytes */, 7},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)
