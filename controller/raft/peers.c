@@ -251,6 +251,7 @@ bool raft_peer_is_connected(const struct raft_peer *peer)
 /* Loses what cannot go out now: Raft sends again. */
 void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_packet *packet)
 {
+    enum { SENDING_MS = 1000 };
     if (packet->type == RAFT_REQUEST_VOTE && node->options.handlers->may_campaign != NULL &&
         !node->options.handlers->may_campaign(node->options.data, raft_core_last(&node->core))) {
         return;
@@ -261,6 +262,10 @@ void raft_peers_send(struct raft_node *node, uint32_t to, const struct raft_pack
     }
     if (session == NULL || session_queued(session) > RAFT_PEER_QUEUE_MAX ||
         (packet->type == RAFT_REACH && session_standing(session) == NULL)) {
+        return;
+    }
+    /* On a slow link, copies of a chunk would pile up ahead of heartbeats and votes. */
+    if (packet->type == RAFT_INSTALL_SNAPSHOT && session_is_sending(session, SENDING_MS)) {
         return;
     }
     raft_frame_fill(&node->frame, packet);
