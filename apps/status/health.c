@@ -16,6 +16,7 @@
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "client/admin/admin.h"
 
 /* Each step ends after so many percent of the total time, and may use what those before it have left. */
 enum {
@@ -26,16 +27,22 @@ enum {
     STEP_MIN_PERCENT = 20,
 };
 
+enum { DEFAULT_MS = 2700 };
 enum { AWS_PORTS_MS = 1500 }; /* enough for one lost packet */
+
+enum { ROUND_TRIPS = 32 }; /* twice what a check needs, with its handshakes */
 
 struct budget {
     uint64_t begin_ms, total_ms; /* clock_steady_ms() */
+    const struct net_loop *loop; /* whose round trips come on top; or NULL */
 };
 
 static uint32_t time_for_step(const struct budget *budget, uint32_t percent)
 {
-    uint64_t end_ms = budget->begin_ms + budget->total_ms * percent / 100;
-    uint64_t least_ms = budget->total_ms * STEP_MIN_PERCENT / 100 + 1, now_ms = clock_steady_ms();
+    uint64_t round_trip_ms = budget->loop == NULL ? 0 : net_loop_round_trip_ms(budget->loop);
+    uint64_t total_ms = budget->total_ms + ROUND_TRIPS * round_trip_ms;
+    uint64_t end_ms = budget->begin_ms + total_ms * percent / 100;
+    uint64_t least_ms = total_ms * STEP_MIN_PERCENT / 100 + 1, now_ms = clock_steady_ms();
     return (uint32_t)(end_ms > now_ms + least_ms ? end_ms - now_ms : least_ms);
 }
 
@@ -131,6 +138,7 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
             judge_identity(judge, ask->name, answer->text);
         }
     }
+    judge_links(judge, processes->asks, processes->answers, processes->count);
     judge_trust(judge, processes->asks, processes->answers, processes->count);
     judge_filesystems(judge, processes->asks, processes->answers, processes->count);
 }
@@ -259,8 +267,6 @@ static void check_flows(const struct health_options *options, const struct budge
 
 /* ---- finding the controllers ---- */
 
-enum { BOOTSTRAP_MAX = 16 }; /* the client takes no longer list */
-
 /* What each address of the bootstrap list answers by itself. */
 struct probes {
     size_t count;
@@ -331,7 +337,10 @@ static enum weir_status get_status(const struct health_options *options,
 enum weir_status health_check(const struct health_options *options, struct health *out,
                               struct weir_error *error)
 {
-    const struct budget budget = {.begin_ms = clock_steady_ms(), .total_ms = options->total_ms};
+    bool is_given = options->total_ms != 0;
+    const struct budget budget = {.begin_ms = clock_steady_ms(),
+                                  .total_ms = is_given ? options->total_ms : DEFAULT_MS,
+                                  .loop = is_given ? NULL : options->client->loop};
     struct judge *judge = &out->judge;
     struct weir_cluster *cluster = NULL;
     memset(out, 0, sizeof(*out));

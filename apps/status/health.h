@@ -5,13 +5,11 @@
 #include "apps/status/judge.h"
 #include "apps/status/processes.h"
 
-enum { HEALTH_DEFAULT_MS = 2700 };
-
 struct health_options {
     struct weir_client *client;
     const char *bootstrap, *cert_file; /* that the client was opened with; or NULL */
-    uint32_t total_ms;
-    struct arena *arena; /* for health.unhealthy. NULL: flows are not checked */
+    uint32_t total_ms;                 /* 0: under 3 s, and more for a cluster that is far away */
+    struct arena *arena;               /* for health.unhealthy. NULL: flows are not checked */
     bool tries_aws_ports;
 };
 

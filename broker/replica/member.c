@@ -68,14 +68,19 @@ void member_wake_all(struct replica *r, struct replica_effects *out)
     }
 }
 
-/* Nothing that is in flight counts any more. */
-static void probe_from(struct member *m, uint64_t next, bool bare)
+static void begin_probe(struct member *m, uint64_t next, bool bare)
 {
     m->state = MEMBER_PROBE;
     m->next = next;
     m->bare = bare;
     m->probing = m->offered = false;
     m->waiting_ms = REPLICA_NEVER;
+}
+
+/* Nothing that is in flight counts any more. */
+static void probe_from(struct member *m, uint64_t next, bool bare)
+{
+    begin_probe(m, next, bare);
     m->bytes_sent = m->bytes_acked = m->mark_bytes = 0;
     m->mark = next;
 }
@@ -126,10 +131,10 @@ void member_down(struct replica *r, struct replica_id peer)
 }
 
 /* Asks, without batches, whether what was sent has arrived: a follower with a slow disk has it all
- * and need not get it twice. */
+ * and need not get it twice. Nor does it get more, so what was sent stays in the window. */
 void member_timeout(struct replica *r, struct member *m, struct replica_effects *out)
 {
-    probe_from(m, m->next, true);
+    begin_probe(m, m->probing ? m->probe_end : m->next, true);
     m->woken = false;
     member_wake(r, m, out);
 }
@@ -279,6 +284,12 @@ enum status replica_next_append(struct replica *r, struct replica_id to, uint64_
     };
     *end = m->bare || m->needs_copy || !window_is_open(m) ? prev.end : r->last.end;
     return STATUS_OK;
+}
+
+uint64_t replica_unacknowledged(struct replica *r, struct replica_id to)
+{
+    const struct member *m = r->role == REPLICA_LEADING ? member_find(r, to) : NULL;
+    return m == NULL ? 0 : m->bytes_sent - m->bytes_acked;
 }
 
 void replica_sent(struct replica *r, struct replica_id to, uint64_t upto, uint64_t bytes,

@@ -290,6 +290,9 @@ NODISCARD enum status replica_next_append(struct replica *r, struct replica_id t
 void replica_sent(struct replica *r, struct replica_id to, uint64_t upto, uint64_t bytes,
                   uint64_t now_ms);
 
+/* At most so many bytes are on their way to `to`, or wait for its disk. */
+uint64_t replica_unacknowledged(struct replica *r, struct replica_id to);
+
 /* When to feed TICK, on the clock of now_ms; UINT64_MAX for never. */
 uint64_t replica_deadline(const struct replica *r);
 

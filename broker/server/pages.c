@@ -228,6 +228,20 @@ static void write_aws_ports(const struct server *s, struct metrics *m)
     }
 }
 
+static void write_round_trips(const struct server *s, struct metrics *m)
+{
+    const struct route *route = s->control->view.route;
+    metrics_family(m, "weir_peer_round_trip_seconds", METRIC_GAUGE,
+                   "Shortest round trip of the pings to that broker in the last three seconds.");
+    for (uint32_t i = 0; i < route_broker_count(route); i++) {
+        const struct route_broker *broker = route_broker_at(route, i);
+        uint32_t round_trip_us = presence_link(s->presence, broker->id).round_trip_us;
+        if (round_trip_us != 0) {
+            metrics_put(m, round_trip_us / 1e6, "peer", broker->name, NULL);
+        }
+    }
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
     struct server *s = context;
@@ -235,6 +249,7 @@ static void write_metrics(void *context, struct metrics *m)
     metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
                 "Times that an event loop found a shared lock taken.", (double)lock_waits());
     write_aws_ports(s, m);
+    write_round_trips(s, m);
     net_pool_metrics(s->control->net, m);
     write_loops(s, write_loop_metrics, m);
 }
@@ -242,6 +257,7 @@ static void write_metrics(void *context, struct metrics *m)
 static void write_summary(void *context, struct metrics *m)
 {
     write_aws_ports(context, m);
+    write_round_trips(context, m);
     write_loops(context, write_loop_summary, m);
 }
 

@@ -43,10 +43,11 @@ const struct route_exit *routing_find_exit(void *context, uint64_t shard, uint32
     return &(g != NULL ? g : counterpart(l, replica_on(l, shard, broker)))->exit;
 }
 
-struct session *routing_link(void *context, uint64_t shard, uint32_t broker)
+struct session *routing_link(void *context, uint64_t shard, uint32_t broker, enum rpc_method method)
 {
     const struct group *g = context;
-    return g->loop->closing ? NULL : peers_link(g->peers, replica_on(g->loop, shard, broker));
+    return g->loop->closing ? NULL
+                            : peers_link_for(g->peers, replica_on(g->loop, shard, broker), method);
 }
 
 bool routing_is_silent(void *context, uint32_t broker)

@@ -258,7 +258,8 @@ const struct route_exit *routing_find_exit(void *context, uint64_t shard, uint32
 bool routing_is_silent(void *context, uint32_t broker);
 bool routing_is_cut_off(void *context);
 /* As struct route_exit has it, of a group. */
-struct session *routing_link(void *context, uint64_t shard, uint32_t broker);
+struct session *routing_link(void *context, uint64_t shard, uint32_t broker,
+                             enum rpc_method method);
 
 /* ---- sessions.c and gather.c: the native protocol. The first loop opens before the others ---- */
 

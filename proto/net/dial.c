@@ -51,6 +51,20 @@ static void name_socket(const struct sockaddr *address, char out[CONN_ADDRESS_BY
     }
 }
 
+static void note_round_trip(struct net_loop *loop, int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) {
+        loop->round_trip_ms = info.tcpi_rtt / 1000;
+    }
+}
+
+uint32_t net_loop_round_trip_ms(const struct net_loop *loop)
+{
+    return loop->round_trip_ms;
+}
+
 static void on_connected(void *context, const struct connector_result *result)
 {
     struct conn *conn = context;
@@ -68,6 +82,7 @@ static void on_connected(void *context, const struct connector_result *result)
                   uv_strerror(rc));
         return;
     }
+    note_round_trip(conn->loop, result->fd);
     start(conn);
     if (conn->tls == NULL && !conn->is_closing) {
         conn->events->established(conn);

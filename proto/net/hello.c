@@ -158,9 +158,16 @@ static void limit_silence(struct session *session)
 {
     enum { RAFT_SILENCE_MS = 10000, CLIENT_SILENCE_MS = 20000 };
     enum rpc_role role = net_tls_identity(session->options.tls)->role;
-    const unsigned silence_ms = role == RPC_ROLE_CONTROLLER ? RAFT_SILENCE_MS : CLIENT_SILENCE_MS;
+    if (role != RPC_ROLE_BROKER) {
+        session_limit_silence(session,
+                              role == RPC_ROLE_CONTROLLER ? RAFT_SILENCE_MS : CLIENT_SILENCE_MS);
+    }
+}
+
+void session_limit_silence(struct session *session, uint32_t silence_ms)
+{
     uv_os_fd_t fd;
-    if (role != RPC_ROLE_BROKER && uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
+    if (uv_fileno((uv_handle_t *)&session->conn.tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof(silence_ms));
     }
 }

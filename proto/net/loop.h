@@ -44,6 +44,7 @@ struct net_loop {
     bool is_own, is_idle_on;
     int stopping;     /* atomic */
     uint64_t process; /* random; for HELLOs */
+    _Atomic uint32_t round_trip_ms;
     uint32_t handles; /* of the loop itself that are not closed yet */
     uint32_t objects; /* sessions, watches, ... not closed yet */
 

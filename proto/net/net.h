@@ -31,6 +31,8 @@ struct net_loop *net_loop_new(struct uv_loop_s *borrowed);
 struct uv_loop_s *net_loop_uv(struct net_loop *loop);
 /* The random number by which peers tell this loop's sessions from those of another process. */
 uint64_t net_loop_process(const struct net_loop *loop);
+/* Of TCP's handshake, on the connection that was dialled last; 0 before the first. Any thread. */
+uint32_t net_loop_round_trip_ms(const struct net_loop *loop);
 /* Around a request to libuv: the loop is not freed before it has ended. */
 void net_loop_hold(struct net_loop *loop);
 void net_loop_release(struct net_loop *loop);
@@ -223,6 +225,9 @@ struct session *session_dial(const struct session_options *options, const char *
 
 /* Ends it: what is queued is dropped, `closed` follows from the loop. Harmless twice. */
 void session_close(struct session *session, enum status status, const char *why);
+
+/* The kernel ends it when the other machine has acknowledged nothing for so long. Not for pipes. */
+void session_limit_silence(struct session *session, uint32_t silence_ms);
 
 /* Bytes that the network has not taken yet. */
 size_t session_queued(const struct session *session);

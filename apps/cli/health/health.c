@@ -168,7 +168,7 @@ static int check(const struct program *program, uint64_t *shown)
         .tries_aws_ports = true,
         .bootstrap = given->bootstrap != NULL ? given->bootstrap : getenv("WEIR_BOOTSTRAP"),
         .cert_file = given->cert_file != NULL ? given->cert_file : getenv("WEIR_CERT"),
-        .total_ms = program->timeout != NULL ? program->timeout_ms : HEALTH_DEFAULT_MS};
+        .total_ms = program->timeout != NULL ? program->timeout_ms : 0};
     struct weir_error error = {0};
     if (health_check(&options, &health, &error) != WEIR_OK) {
         if (shown != NULL) {

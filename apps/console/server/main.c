@@ -164,8 +164,7 @@ static enum status serve(struct program *p, struct error *error)
     struct console *console = &p->console;
     const struct health_options health = {.client = p->client,
                                           .bootstrap = console->config.controllers,
-                                          .cert_file = console->config.cert_file,
-                                          .total_ms = HEALTH_DEFAULT_MS};
+                                          .cert_file = console->config.cert_file};
     pthread_t sweeper;
     if (!collector_start(&console->collector, &health) ||
         pthread_create(&sweeper, NULL, sweep, console) != 0) {

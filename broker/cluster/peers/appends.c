@@ -1,6 +1,7 @@
 /* Leader to follower: the appends of many shards in one frame. A shard is on its peer's `ready`
  * list from the core's WAKE until replica_next_append() has nothing more. What the tail ring no
- * longer has is read from segments first, a few reads at a time. */
+ * longer has is read from segments first, a few reads at a time. A follower that catches up gets
+ * copies, on their own lane (broker/stream/shard/feed.h). */
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -9,7 +10,12 @@
 #include "base/trace.h"
 #include "broker/cluster/peers/internal.h"
 
-enum { COMPLAIN_EVERY_MS = 10000 };
+enum {
+    COMPLAIN_EVERY_MS = 10000,
+    COPY_BYTES_MIN = 8 * 1024, /* so little holds up nobody, and is common after an election */
+    COPY_QUEUE_BYTES = 1024 * 1024,
+    COPY_COUNTS_MS = 10000, /* a replica that acknowledges nothing leaves the window to others */
+};
 
 /* A read from segments for one shard and one peer. */
 struct catch_up {
@@ -30,6 +36,19 @@ static void ready(struct peer *peer, struct shard_peer *to)
     to->queued = true;
     list_push(&peer->ready, &to->node);
     peer->peers->options.schedule(peer->peers->options.context);
+}
+
+static void wait_behind(struct peer *peer, struct shard_peer *to)
+{
+    to->queued = true;
+    list_push(&peer->behind, &to->node);
+}
+
+static void wait_for_lane(struct peer *peer, struct shard_peer *to)
+{
+    to->queued = true;
+    list_push(&peer->copies, &to->node);
+    peer_note_use(peer);
 }
 
 void peers_wake(struct peers *peers, struct shard_peer *to)
@@ -55,8 +74,8 @@ void peers_forget(struct peers *peers, struct shard_peer *to)
 
 void peer_drop_ready(struct peer *peer)
 {
-    struct list *lists[2] = {&peer->ready, &peer->behind};
-    for (int i = 0; i < 2; i++) {
+    struct list *lists[3] = {&peer->ready, &peer->behind, &peer->copies};
+    for (int i = 0; i < 3; i++) {
         while (!list_empty(lists[i])) {
             CONTAINER_OF(list_pop(lists[i]), struct shard_peer, node)->queued = false;
         }
@@ -102,7 +121,8 @@ static void frame_add(struct append_frame *frame, struct shard_peer *to,
 }
 
 /* Sends it, and tells the cores. The shards may have more to say: back to `ready`. */
-NODISCARD static enum status frame_send(struct append_frame *frame, struct peer *peer)
+NODISCARD static enum status frame_send(struct append_frame *frame, struct peer *peer,
+                                        struct session *session)
 {
     Weir__Append message = WEIR__APPEND__INIT;
     message.n_shards = frame->shard_count;
@@ -111,7 +131,7 @@ NODISCARD static enum status frame_send(struct append_frame *frame, struct peer 
     struct session_payload payload = peers_pack(peer->peers, &message.base);
     payload.pieces = frame->pieces;
     payload.piece_count = frame->piece_count;
-    enum status status = session_send(peer->session, RPC_APPEND, payload);
+    enum status status = session_send(session, RPC_APPEND, payload);
     for (uint32_t i = 0; i < frame->shard_count; i++) {
         if (status == STATUS_OK) {
             shard_sent(frame->to[i], frame->upto[i], frame->shard[i].bytes);
@@ -119,9 +139,91 @@ NODISCARD static enum status frame_send(struct append_frame *frame, struct peer 
         if (status == STATUS_OK && frame->shard[i].header_only) {
             frame->to[i]->spared_end = frame->upto[i];
         }
-        ready(peer, frame->to[i]);
+        if (status != STATUS_OK && frame == &peer->peers->single) {
+            wait_behind(peer, frame->to[i]); /* else this turn would try for ever */
+        } else if (frame->to[i]->feed.state == FEED_COPYING && frame->bytes > 0) {
+            wait_for_lane(peer, frame->to[i]); /* shards take turns */
+            peer->peers->options.schedule(peer->peers->options.context);
+        } else {
+            ready(peer, frame->to[i]);
+        }
     }
     return status;
+}
+
+/* ---- copies ---- */
+
+static bool window_has_room(const struct copy_window *window)
+{
+    return window->bytes < COPY_WINDOW_BYTES && window->count < COPY_SHARDS_MAX;
+}
+
+/* The cores know what is acknowledged or lost. */
+static void recount_window(struct peer *peer)
+{
+    struct copy_window *window = &peer->window;
+    window->bytes = 0;
+    window->is_stale = false;
+    for (uint32_t i = window->count; i-- > 0;) {
+        const struct copied_shard *one = &window->shards[i];
+        struct shard *shard = shards_find(peer->peers->options.shards, one->shard);
+        bool counts = shard != NULL && now(peer->peers) < one->sent_ms + COPY_COUNTS_MS;
+        uint64_t bytes = counts ? replica_unacknowledged(shard->replica, one->to) : 0;
+        window->bytes += bytes;
+        if (bytes == 0) {
+            window->shards[i] = window->shards[--window->count];
+        }
+    }
+}
+
+/* The window keeps copies from filling the follower's journal and backlog, where live appends would
+ * wait behind them. */
+static bool may_copy(struct peer *peer)
+{
+    if (!window_has_room(&peer->window) && peer->window.is_stale) {
+        recount_window(peer);
+    }
+    const struct session *lane = peer_lane(peer, LANE_COPIES);
+    return window_has_room(&peer->window) && lane != NULL &&
+           session_queued(lane) < COPY_QUEUE_BYTES;
+}
+
+static void note_copy(struct peer *peer, const struct shard_peer *to, size_t bytes)
+{
+    struct copy_window *window = &peer->window;
+    uint32_t at = 0;
+    while (at < window->count && (window->shards[at].shard != to->shard->id ||
+                                  !replica_id_equal(window->shards[at].to, to->id))) {
+        at++;
+    }
+    if (at < COPY_SHARDS_MAX) { /* reads that were under way may exceed it */
+        window->shards[at] = (struct copied_shard){to->shard->id, now(peer->peers), to->id};
+        window->count += at == window->count;
+    }
+    window->bytes += bytes;
+}
+
+void peer_resume_copies(struct peer *peer)
+{
+    peer->window.is_stale = true;
+    if (!list_empty(&peer->copies) && !peer->peers->closing) {
+        peer->peers->options.schedule(peer->peers->options.context);
+    }
+}
+
+/* The frame `single`, on the way that its shard has taken. */
+static void send_single(struct peer *peer)
+{
+    struct append_frame *frame = &peer->peers->single;
+    struct shard_peer *to = frame->to[0];
+    bool is_copy = to->feed.state != FEED_LIVE;
+    struct session *session = is_copy ? peer_lane(peer, LANE_COPIES) : peer->session;
+    if (session == NULL) {
+        wait_for_lane(peer, to);
+    } else if (frame_send(frame, peer, session) == STATUS_OK && is_copy && frame->bytes > 0) {
+        note_copy(peer, to, frame->bytes);
+        feed_copied(&to->feed, frame->upto[0], frame->shard[0].leader_end);
+    }
 }
 
 /* ---- catching up from segments ---- */
@@ -149,12 +251,6 @@ static void catch_up_free(struct catch_up *c)
     list_remove(&c->node);
     buf_release(&c->read.data);
     free(c);
-}
-
-static void wait_behind(struct peer *peer, struct shard_peer *to)
-{
-    to->queued = true;
-    list_push(&peer->behind, &to->node);
 }
 
 static void copy_again(struct net_timer *timer)
@@ -229,11 +325,11 @@ static void send_read(struct catch_up *c)
         ready(peer, to); /* it has moved: ask anew */
         return;
     }
-    struct append_frame *frame = &peer->peers->frame;
+    struct append_frame *frame = &peer->peers->single;
     frame_begin(frame);
     frame->pieces[frame->piece_count++] = buf_bytes(&c->read.data);
     frame_add(frame, to, &append, c->read.next, c->read.data.size);
-    status_ignore(frame_send(frame, peer), "BUSY: it is on `ready` again and is read again");
+    send_single(peer);
 }
 
 /* When a read has ended; and with every ping, for what found no memory. */
@@ -305,13 +401,13 @@ static void send_install(struct peer *peer, struct shard_peer *to,
     if (status != STATUS_OK) {
         table.size = 0; /* whoever wrote last before it begins anew */
     }
-    struct append_frame *frame = &peer->peers->install;
+    struct append_frame *frame = &peer->peers->single;
     frame_begin(frame);
     if (table.size > 0) {
         frame->pieces[frame->piece_count++] = buf_bytes(&table);
     }
     frame_add(frame, to, append, append->prev.end, table.size);
-    status_ignore(frame_send(frame, peer), "BUSY: it is on `ready` again");
+    status_ignore(frame_send(frame, peer, peer->session), "it is tried again");
 }
 
 /* ---- gathering ---- */
@@ -338,10 +434,61 @@ static uint32_t spare(const struct peer *peer, const struct shard_peer *to, stru
     return count;
 }
 
-/* What `to` has to say into the frame. */
+/* `batch` has the first `count` batches that the follower lacks, as far as they are in memory. */
+static enum feed_way choose_way(struct shard_peer *to, const struct replica_append *append,
+                                const struct log_batch *batch, uint32_t count)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += batch[i].bytes.size;
+    }
+    uint64_t upto = count == 0 ? 0 : batch[count - 1].base + batch[count - 1].count;
+    const struct feed_offer offer = {
+        .from = append->prev.end,
+        .commit = append->commit,
+        .end = append->leader_end,
+        .is_first = append->to_boot == 0,
+        .is_in_memory = count > 0,
+        .is_small = upto == append->leader_end &&
+                    bytes<COPY_BYTES_MIN,
+                          .is_awaited = replica_unacknowledged(to->shard->replica, to->id)> 0};
+    return feed_choose(&to->feed, &offer);
+}
+
+static void add_batches(struct append_frame *frame, const struct peer *peer, struct shard_peer *to,
+                        const struct replica_append *append, struct log_batch *batch,
+                        uint32_t count)
+{
+    CHECK(batch[0].base == append->prev.end);
+    bool header_only;
+    count = spare(peer, to, batch, count, &header_only);
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        frame->pieces[frame->piece_count++] = batch[i].bytes;
+        bytes += batch[i].bytes.size;
+    }
+    frame_add(frame, to, append, batch[count - 1].base + batch[count - 1].count, bytes);
+    frame->shard[frame->shard_count - 1].header_only = header_only;
+}
+
+/* An append without batches must not overtake copies either. */
+static void gather_bare(struct peer *peer, struct shard_peer *to,
+                        const struct replica_append *append)
+{
+    struct append_frame *single = &peer->peers->single;
+    if (to->feed.state == FEED_LIVE || replica_unacknowledged(to->shard->replica, to->id) == 0) {
+        frame_add(&peer->peers->frame, to, append, append->prev.end, 0);
+        return;
+    }
+    frame_begin(single);
+    frame_add(single, to, append, append->prev.end, 0);
+    send_single(peer);
+}
+
+/* What `to` has to say: into the frame, or as a copy. */
 static void gather(struct peer *peer, struct shard_peer *to)
 {
-    struct append_frame *frame = &peer->peers->frame;
+    struct append_frame *frame = &peer->peers->frame, *single = &peer->peers->single;
     struct shard *shard = to->shard;
     struct replica_append append;
     uint64_t end;
@@ -353,41 +500,54 @@ static void gather(struct peer *peer, struct shard_peer *to)
         return;
     }
     if (end == append.prev.end) {
-        frame_add(frame, to, &append, end, 0);
+        gather_bare(peer, to, &append);
         return;
     }
-    size_t room = frame->bytes < FRAME_BYTES ? FRAME_BYTES - frame->bytes : 0;
+    size_t room =
+        frame->bytes + COPY_BYTES_MIN < FRAME_BYTES ? FRAME_BYTES - frame->bytes : COPY_BYTES_MIN;
     struct log_batch *batch = frame->batches;
     uint32_t count = shard_log_tail(shard->log, append.prev.end, end, room, batch,
                                     FRAME_PIECES_MAX - frame->piece_count);
-    if (count == 0) {
-        catch_up(peer, to, append.prev.end, end);
+    enum feed_way way = choose_way(to, &append, batch, count);
+    if (way == FEED_WAIT) {
         return;
     }
-    CHECK(batch[0].base == append.prev.end);
-    bool header_only;
-    count = spare(peer, to, batch, count, &header_only);
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        frame->pieces[frame->piece_count++] = batch[i].bytes;
-        bytes += batch[i].bytes.size;
+    if (way == FEED_SEND_COPY && !may_copy(peer)) {
+        wait_for_lane(peer, to);
+    } else if (count == 0) {
+        catch_up(peer, to, append.prev.end, end);
+    } else if (way == FEED_SEND_LIVE) {
+        add_batches(frame, peer, to, &append, batch, count);
+    } else {
+        frame_begin(single);
+        add_batches(single, peer, to, &append, batch, count);
+        send_single(peer);
     }
-    frame_add(frame, to, &append, batch[count - 1].base + batch[count - 1].count, bytes);
-    frame->shard[frame->shard_count - 1].header_only = header_only;
+}
+
+/* The list whose first shard is next, or NULL. */
+static struct list *next_list(struct peer *peer)
+{
+    if (!list_empty(&peer->ready)) {
+        return &peer->ready;
+    }
+    return !list_empty(&peer->copies) && may_copy(peer) ? &peer->copies : NULL;
 }
 
 void peer_send_appends(struct peer *peer)
 {
     struct append_frame *frame = &peer->peers->frame;
-    while (peer->session != NULL && !list_empty(&peer->ready) &&
+    while (peer->session != NULL && next_list(peer) != NULL &&
            session_queued(peer->session) < PEER_QUEUE_BYTES) {
         frame_begin(frame);
-        while (!list_empty(&peer->ready) && !frame_is_full(frame)) {
-            struct shard_peer *to = CONTAINER_OF(list_pop(&peer->ready), struct shard_peer, node);
+        struct list *list = next_list(peer); /* live appends leave before copies are encrypted */
+        while (!list_empty(list) && !frame_is_full(frame) &&
+               (list == &peer->ready || may_copy(peer))) {
+            struct shard_peer *to = CONTAINER_OF(list_pop(list), struct shard_peer, node);
             to->queued = false;
             gather(peer, to);
         }
-        if (frame->shard_count > 0 && frame_send(frame, peer) != STATUS_OK) {
+        if (frame->shard_count > 0 && frame_send(frame, peer, peer->session) != STATUS_OK) {
             return; /* `writable`, an answer or the next ping's turn goes on */
         }
     }

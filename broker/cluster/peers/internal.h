@@ -21,6 +21,26 @@ struct answer_frame {
     Weir__HistoryPair pair[REPLICA_HISTORY_SENT], *pairs[REPLICA_HISTORY_SENT];
 };
 
+/* Queues have their own, so that a backlog of a stream delays no receive. */
+enum lane_id { LANE_READS, LANE_RECEIVES, LANE_COPIES, LANES };
+
+struct lane {
+    struct peer *peer;
+    struct net_link *link; /* from its first use until the peer's session ends */
+    uint64_t awaited_ms;   /* users wait for it until then; UINT64_MAX while it is open */
+};
+
+/* The shards whose copies a follower has not acknowledged yet. */
+struct copy_window {
+    struct copied_shard {
+        uint64_t shard, sent_ms;
+        struct replica_id to;
+    } shards[COPY_SHARDS_MAX];
+    uint32_t count;
+    uint64_t bytes;
+    bool is_stale; /* answers or time may have freed some */
+};
+
 /* A link that we dial. */
 struct peer {
     struct peers *peers;
@@ -30,6 +50,7 @@ struct peer {
     uint16_t port;
     struct session *session; /* while it is open */
     bool carries_appends;    /* false: a broker link that is only for pings */
+    struct lane lanes[LANES];
 
     /* Liveness. */
     struct pings pings;
@@ -43,6 +64,8 @@ struct peer {
     /* Leader to follower. */
     struct list ready;  /* shard_peer.node: may have something to send */
     struct list behind; /* ditto: must be read from segments first */
+    struct list copies; /* ditto: waits for the lane for copies, or for room in its window */
+    struct copy_window window;
     uint32_t reads;
     uint64_t complain_ms; /* when a read that failed may be told again */
 };
@@ -85,7 +108,7 @@ struct peers {
     struct net_timer timer;
     bool is_idle; /* the timer skips ticks */
     bool closing;
-    struct append_frame frame, install;
+    struct append_frame frame, single; /* for many shards; for an install or a copy */
     struct answer_frame answers;
     struct arena packed;  /* of the frame that is being sent */
     struct arena message; /* the one that is being received */
@@ -106,6 +129,19 @@ struct peer *peers_find(const struct peers *peers, struct replica_id disk);
 /* The link with exactly this id, not dialled yet if it is new. NULL: out of memory. */
 struct peer *peers_find_or_add(struct peers *peers, struct replica_id id);
 
+/* What peers_link() goes by, dialled if it is new; or NULL. */
+struct peer *peers_use(struct peers *peers, struct replica_id to);
+/* One more connection to the peer's address. NULL: out of memory. */
+struct net_link *peer_dial(const struct peer *peer, const struct session_handlers *handlers,
+                           void *data);
+void peer_refuse_call(struct session *session, struct session_call *call);
+
+/* lanes.c */
+void peer_open_lane(struct peer *peer, enum lane_id id);
+/* NULL while it opens. If it does not, the peer's own session. */
+struct session *peer_lane(struct peer *peer, enum lane_id id);
+void peer_close_lanes(struct peer *peer);
+
 /* pings.c */
 NODISCARD enum status peers_start_pings(struct peers *peers);
 void peer_note_use(struct peer *peer); /* it is checked at the next tick */
@@ -125,6 +161,7 @@ void peers_find_alone(struct peers *peers);
 /* appends.c */
 void peer_send_appends(struct peer *peer);
 void peer_next_behind(struct peer *peer);
+void peer_resume_copies(struct peer *peer); /* there may be room for them now */
 void peers_copy_stop(struct peers *peers);
 void peer_drop_ready(struct peer *peer); /* its session is gone */
 

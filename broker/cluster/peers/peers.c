@@ -48,6 +48,7 @@ struct peer *peers_find_or_add(struct peers *peers, struct replica_id id)
     peer->id = id;
     list_init(&peer->ready);
     list_init(&peer->behind);
+    list_init(&peer->copies);
     ARRAY_SEARCH(uint32_t, at, peers->count, is_before(peers->peer[at]->id, id));
     memmove(peers->peer + at + 1, peers->peer + at, (peers->count++ - at) * sizeof(struct peer *));
     peers->peer[at] = peer;
@@ -69,6 +70,9 @@ static void set_reset(struct peer *peer, bool is_reset)
 static void start_appends(struct peer *peer)
 {
     if (peer->carries_appends && peer->session != NULL) {
+        if (peer->id.broker != peer->peers->options.broker) {
+            peer_open_lane(peer, LANE_READS); /* a read that finds none would go to a follower */
+        }
         shards_peer_up(peer->peers->options.shards, peer->id, session_peer(peer->session)->boot);
     }
 }
@@ -126,6 +130,7 @@ static void link_closed(struct session *session, const struct error *why)
     bool was_open = peer->session == session;
     if (was_open) {
         peer->session = NULL;
+        peer_close_lanes(peer);
         peer_publish(peer);
         peer_note_use(peer);
         stop_appends(peer);
@@ -159,12 +164,13 @@ static void link_messaged(struct session *session, enum rpc_method method, struc
         peer_on_pong(peer, body);
     } else if (method == RPC_APPEND_ANSWERS) {
         peers_receive_answers(peer->peers, peer->id.broker, session_peer(session)->boot, body);
+        peer_resume_copies(peer);
     } else {
         session_close(session, STATUS_INVALID, "this message has no meaning on this connection");
     }
 }
 
-static void link_called(struct session *session, struct session_call *call)
+void peer_refuse_call(struct session *session, struct session_call *call)
 {
     (void)session;
     session_reply_error(call, STATUS_UNSUPPORTED, NULL, "call on a connection of your own");
@@ -178,7 +184,7 @@ static void link_writable(struct session *session)
 
 static const struct session_handlers link_handlers = {
     .opened = link_opened,
-    .called = link_called,
+    .called = peer_refuse_call,
     .messaged = link_messaged,
     .writable = link_writable,
     .closed = link_closed,
@@ -194,9 +200,21 @@ static void hang_up(struct peer *peer)
     }
 }
 
+struct net_link *peer_dial(const struct peer *peer, const struct session_handlers *handlers,
+                           void *data)
+{
+    const struct peers_options *own = &peer->peers->options;
+    const struct session_options options = {.loop = own->loop,
+                                            .tls = own->tls,
+                                            .boot = own->boot,
+                                            .disk_gen = peer->id.disk_gen,
+                                            .handlers = handlers,
+                                            .data = data};
+    return net_link_open(&options, peer->host, peer->port, RPC_ROLE_BROKER, peer->id.broker);
+}
+
 static void dial(struct peer *peer, const struct route_broker *row)
 {
-    struct peers *peers = peer->peers;
     if (peer->link != NULL && peer->port == row->port && strcmp(peer->host, row->host) == 0) {
         return;
     }
@@ -206,13 +224,7 @@ static void dial(struct peer *peer, const struct route_broker *row)
         net_link_move(peer->link, peer->host, peer->port);
         return;
     }
-    const struct session_options options = {.loop = peers->options.loop,
-                                            .tls = peers->options.tls,
-                                            .boot = peers->options.boot,
-                                            .disk_gen = peer->id.disk_gen,
-                                            .handlers = &link_handlers,
-                                            .data = peer};
-    peer->link = net_link_open(&options, peer->host, peer->port, RPC_ROLE_BROKER, peer->id.broker);
+    peer->link = peer_dial(peer, &link_handlers, peer);
     if (peer->link == NULL) {
         trace(TRACE_ERROR, "peers", "broker-%u: out of memory", peer->id.broker);
     }
@@ -249,7 +261,7 @@ static void follow_route(struct peer *peer)
     }
 }
 
-struct session *peers_link(struct peers *peers, struct replica_id to)
+struct peer *peers_use(struct peers *peers, struct replica_id to)
 {
     if (to.disk_gen == 0 && peers->options.group != 0) {
         const struct route_broker *row = route_broker(peers->options.route, to.broker);
@@ -262,11 +274,16 @@ struct session *peers_link(struct peers *peers, struct replica_id to)
             follow_route(peer);
         }
     }
-    if (peer == NULL) {
-        return NULL;
+    if (peer != NULL) {
+        peer_note_use(peer);
     }
-    peer_note_use(peer);
-    return peer->session;
+    return peer;
+}
+
+struct session *peers_link(struct peers *peers, struct replica_id to)
+{
+    const struct peer *peer = peers_use(peers, to);
+    return peer == NULL ? NULL : peer->session;
 }
 
 static void dial_followers(struct peers *peers)
@@ -363,6 +380,7 @@ void peers_close(struct peers *peers)
     net_timer_stop(peers->options.loop, &peers->timer);
     peers_copy_stop(peers);
     for (uint32_t i = 0; i < peers->count; i++) {
+        peer_close_lanes(peers->peer[i]);
         if (peers->peer[i]->link != NULL) {
             net_link_close(peers->peer[i]->link);
             peers->peer[i]->link = NULL;

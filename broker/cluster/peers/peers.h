@@ -8,7 +8,11 @@
  * has one group, the link carries the first group's appends too. Everything else uses *disk links*,
  * which name a disk generation in their HELLO and are dialled at their first use.
  *
+ * What may be large takes a *lane*: a further connection of the link. There is one for forwarded
+ * reads, one for receives from queues, and one for copies to followers that catch up.
+ *
  *     peers.c      links
+ *     lanes.c      their lanes
  *     pings.c      liveness
  *     appends.c    leader: gathering and sending
  *     receive.c    follower: taking appends apart; leader: taking answers
@@ -35,6 +39,8 @@ enum {
     PEER_QUEUE_BYTES = 8 * 1024 * 1024, /* waiting in a session: then sending pauses */
     PEER_READS_MAX = 4,                 /* segment reads at a time for one slow follower */
     PEER_READ_BYTES = 1024 * 1024,
+    COPY_WINDOW_BYTES = 16 * 1024 * 1024, /* sent to a peer as copies, and not acknowledged */
+    COPY_SHARDS_MAX = 128,                /* to which those belong */
     BACKLOG_BYTES_MAX = 64 * 1024 * 1024, /* appends that wait for room in the journal */
 };
 
@@ -81,6 +87,8 @@ void peers_answer(struct peers *peers, const struct shard *shard, struct replica
 /* The session to the group of that disk, which may be another group of this broker. NULL until it is
  * open; the first call dials it. Disk generation 0: any group of that broker. */
 struct session *peers_link(struct peers *peers, struct replica_id to);
+/* The same for a call of that method, which takes a lane if its reply may be large. */
+struct session *peers_link_for(struct peers *peers, struct replica_id to, enum rpc_method method);
 
 /* The listener's: a broker's session to us. */
 void peers_incoming_opened(struct peers *peers, struct session *session);

@@ -19,6 +19,7 @@ void peer_publish(struct peer *peer)
 {
     peer->state.is_open = peer->session != NULL;
     peer->state.heard_ms = peer->pings.heard_ms;
+    peer->state.round_trip_us = peer->session == NULL ? 0 : pings_round_trip_us(&peer->pings);
     if (is_broker_link(peer)) {
         presence_set_link(peer->peers->options.presence, peer->id.broker, &peer->state);
     }
@@ -38,7 +39,7 @@ void peer_ping(struct peer *peer)
     }
     if (session_send(peer->session, RPC_PING, (struct session_payload){.body = &message.base}) ==
         STATUS_OK) {
-        pings_sent(&peer->pings, now(peer->peers));
+        pings_sent(&peer->pings, now(peer->peers), net_clock_us());
     }
     peer->state.quiet_pings++;
     peer_publish(peer);
@@ -61,7 +62,7 @@ void peer_on_pong(struct peer *peer, struct bytes body)
         presence_set_health(peer->peers->options.presence, peer->id.broker, &health);
         peer->state.pong_ms = now(peer->peers);
         peer->state.pong_wall_ms = pong->time_ms;
-        pings_answered(&peer->pings, pong->sequence);
+        pings_answered(&peer->pings, pong->sequence, net_clock_us());
         peer_publish(peer);
     }
     weir__pong__free_unpacked(pong, NULL);
@@ -177,6 +178,7 @@ static void tick_link(struct peer *peer, bool was_away)
             peer_ping(peer);
         }
         peer_next_behind(peer);
+        peer_resume_copies(peer);
     }
     peer->was_used = false;
 }
@@ -201,8 +203,8 @@ static bool is_idle(const struct peers *peers)
 {
     for (uint32_t i = 0; i < peers->count; i++) {
         const struct peer *peer = peers->peer[i];
-        if (peer->link != NULL &&
-            (peer->session == NULL || peer->state.quiet_pings > 0 || !list_empty(&peer->behind))) {
+        if (peer->link != NULL && (peer->session == NULL || peer->state.quiet_pings > 0 ||
+                                   !list_empty(&peer->behind) || !list_empty(&peer->copies))) {
             return false;
         }
     }

@@ -46,14 +46,15 @@ bool presence_is_muted(struct presence *p, uint64_t now_ms);
 /* The state of a link. Times are 0 for never. */
 struct link_state {
     bool is_open;
-    bool is_reset;         /* reset or refused, and not open again */
-    uint32_t quiet_pings;  /* sent since `received_ms` */
-    uint32_t lacks;        /* Ping.lacking of its last ping */
-    uint64_t lacks_ms;     /* when that arrived */
-    uint64_t received_ms;  /* when any message arrived last */
-    uint64_t heard_ms;     /* when the newest answered ping was sent */
-    uint64_t pong_ms;      /* when the last PONG arrived */
-    uint64_t pong_wall_ms; /* its wall clock then */
+    bool is_reset;          /* reset or refused, and not open again */
+    uint32_t quiet_pings;   /* sent since `received_ms` */
+    uint32_t lacks;         /* Ping.lacking of its last ping */
+    uint32_t round_trip_us; /* as in heard.h; 0: not known */
+    uint64_t lacks_ms;      /* when that arrived */
+    uint64_t received_ms;   /* when any message arrived last */
+    uint64_t heard_ms;      /* when the newest answered ping was sent */
+    uint64_t pong_ms;       /* when the last PONG arrived */
+    uint64_t pong_wall_ms;  /* its wall clock then */
 };
 
 /* Without memory for a new broker, it stays unknown until the next call. */

@@ -348,7 +348,8 @@ static void ask(struct repair *r)
             r->want_bytes = REPAIR_BYTES;
             r->absence.promised = 0;
         }
-        struct session *session = peers_link(r->set->options.peers, r->source[r->next]);
+        struct session *session =
+            peers_link_for(r->set->options.peers, r->source[r->next], RPC_REPAIR_GET);
         if (session == NULL) {
             continue;
         }

@@ -94,7 +94,7 @@ static void send_on(struct hop *hop)
     const struct hop_request *r = &hop->request;
     const struct session_payload payload = {
         .packed = r->call.body, .pieces = &r->call.attachment, .piece_count = 1, .is_lent = true};
-    struct session *link = r->exit->link(r->exit->context, r->shard, r->broker);
+    struct session *link = r->exit->link(r->exit->context, r->shard, r->broker, r->call.method);
     enum status status = link == NULL ? STATUS_UNAVAILABLE
                                       : session_call(link, r->call.method, payload, r->timeout_ms,
                                                      &hop->remote, on_remote_reply);

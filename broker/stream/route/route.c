@@ -370,7 +370,7 @@ static uint32_t remote_timeout_ms(const struct routed_call *call)
 
 static void send_remote(struct routed_call *call, const struct route_exit *exit)
 {
-    struct session *session = exit->link(exit->context, call->shard, call->asked);
+    struct session *session = exit->link(exit->context, call->shard, call->asked, call->method);
     if (session == NULL) {
         retry_or_fail(call, STATUS_UNAVAILABLE, ROUTE_UNREACHABLE, NULL);
         return;

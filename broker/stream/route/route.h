@@ -22,8 +22,8 @@
 struct route_exit {
     struct net_loop *loop;
     void (*serve)(void *context, struct session_call *call);
-    /* An open session to that broker's replica of the shard; NULL while there is none. */
-    struct session *(*link)(void *context, uint64_t shard, uint32_t broker);
+    /* An open session for such calls to that broker's replica of the shard; NULL while there is none. */
+    struct session *(*link)(void *context, uint64_t shard, uint32_t broker, enum rpc_method method);
     struct kept *kept;
     void *context;
 };

@@ -2,6 +2,8 @@
 #include "broker/stream/shard/gaps.h"
 #include "broker/stream/shard/internal.h"
 
+enum { FOLLOWER_ALLOWANCE_MS = 500 }; /* for the way there and back, and its sync */
+
 uint64_t shards_two_copies(const struct shards *set)
 {
     return set->two_copies;
@@ -10,6 +12,27 @@ uint64_t shards_two_copies(const struct shards *set)
 static uint64_t since(uint64_t now, uint64_t before)
 {
     return now > before ? now - before : 0;
+}
+
+static uint64_t clock_of(const struct shard *shard)
+{
+    return shard->set->hooks.now_ms(shard->set->hooks.context);
+}
+
+static bool is_seen_long_ago(const struct shard *shard)
+{
+    return clock_of(shard) >= shard->seen_ms + FOLLOWER_ALLOWANCE_MS;
+}
+
+static void observe_commit(struct shard *shard)
+{
+    if (is_seen_long_ago(shard)) {
+        shard->commit_before = shard->commit_seen;
+        shard->commit_seen = shard->commit;
+        shard->seen_ms = clock_of(shard);
+    } else if (shard->commit_seen != shard->commit) {
+        shard_mark(shard, SHARD_TASK_COUNTS);
+    }
 }
 
 void shard_observe(struct shard *shard, struct shard_counters *out)
@@ -25,7 +48,7 @@ void shard_observe(struct shard *shard, struct shard_counters *out)
         .iterator_age_ms = now->iterator_age_ms,
     };
     shard->counted = *now;
-    shard->commit_before = shard->commit;
+    observe_commit(shard);
     shard_mark(shard, SHARD_TASK_REPLICATION);
 }
 
@@ -64,15 +87,15 @@ size_t shard_list_gaps(const struct shard *shard, uint64_t *out, size_t capacity
 
 bool shard_member_lags(const struct shard *shard, const struct replica_member_view *member)
 {
-    return !member->connected ||
-           (member->match < shard->commit_before && member->match < shard->commit);
+    uint64_t due = is_seen_long_ago(shard) ? shard->commit_seen : shard->commit_before;
+    return !member->connected || member->match < due;
 }
 
 void shard_lack(const struct shard *shard, struct shard_lack *out)
 {
     struct replica_view view;
     replica_view(shard->replica, &view);
-    uint64_t now_ms = shard->set->hooks.now_ms(shard->set->hooks.context);
+    uint64_t now_ms = clock_of(shard);
     *out = (struct shard_lack){.whole = view.role == REPLICA_LEADING && view.open,
                                .lag_ms = view.lacking_ms == 0 ? 0 : since(now_ms, view.lacking_ms)};
     for (uint32_t i = 0; i < view.member_count; i++) {

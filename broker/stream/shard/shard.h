@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "broker/replica/replica.h"
 #include "broker/storage/log/log.h"
+#include "broker/stream/shard/feed.h"
 #include "broker/stream/shard/producer_table.h"
 #include "broker/stream/shard/token_table.h"
 #include "proto/wire/batch.h"
@@ -41,6 +42,7 @@ struct shard_peer {
     struct replica_id id; /* broker 0: unused */
     bool queued;          /* on a list of the links' */
     uint64_t spared_end;  /* up to here a payload was left out once: never again */
+    struct feed feed;     /* the links' own, too */
     void *link_data;
 };
 
@@ -171,7 +173,8 @@ struct shard {
     struct shard_archive *archive; /* what workers have told this leader; NULL: nothing */
 
     struct shard_counters counted; /* shard_observe() has told so much of them */
-    uint64_t commit_before;        /* commit when it was observed last */
+    uint64_t commit_seen, seen_ms; /* the commit at an observation, and when that was */
+    uint64_t commit_before;        /* at the one before */
 
     struct list puts, readers; /* puts by rising end */
     uint32_t put_count, reader_count;
@@ -358,11 +361,10 @@ NODISCARD enum status shard_producers_at(struct shard *shard, uint64_t base, str
 /* ---- watching ---- */
 
 /* About once a second: what was counted since the last call (of iterator_age_ms the newest), and
- * which commit all replicas should have reached by the next one. */
+ * which commit all replicas should reach soon. */
 void shard_observe(struct shard *shard, struct shard_counters *out);
 
-/* What a leader says of its replicas. Whole: it is open, and all voters are connected and have what
- * was committed when the shard was observed last. */
+/* What a leader says of its replicas. Whole: it is open, and no voter lags. */
 struct shard_lack {
     bool whole;
     uint32_t missing; /* the broker of a voter that is away or behind; 0: none is */
@@ -373,7 +375,8 @@ struct shard_lack {
     uint64_t lag[REPLICA_MEMBERS_MAX];             /* records that each lacks of the log's end */
 };
 void shard_lack(const struct shard *shard, struct shard_lack *out);
-/* Whether it is not connected, or lacks what was committed when the shard was observed last. */
+/* Whether it is not connected, or lacks what was observed as committed at least half a second ago.
+ * So distance alone makes no follower lag. */
 bool shard_member_lags(const struct shard *shard, const struct replica_member_view *member);
 
 /* Whether a read or write of its file of call tokens has failed in the last ten minutes. */

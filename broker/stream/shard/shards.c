@@ -77,7 +77,7 @@ NODISCARD static enum status shard_adopt(struct shards *set, struct shard_log *l
     struct replica_view view;
     replica_view(shard->replica, &view);
     shard->end = view.last.end;
-    shard->commit = view.commit;
+    shard->commit = shard->commit_seen = view.commit;
     shard->log_start = shard->producers_upto = view.log_start;
     shard->seal_end = view.seal_end;
     shard->sealed = view.sealed;

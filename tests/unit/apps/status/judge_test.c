@@ -395,3 +395,22 @@ TEST(a_failed_token_file_is_a_finding)
     assert_int_equal(judge.count, 1);
     assert_string_equal(judge.finding[0].code, "token_file_failed");
 }
+
+#define ROUND_TRIP(peer, seconds) "weir_peer_round_trip_seconds{peer=\"" peer "\"} " seconds "\n"
+
+TEST(a_far_broker_is_named_and_its_peers_are_not)
+{
+    static char first[] = ROUND_TRIP("broker-2", "0.149") ROUND_TRIP("broker-3", "0.3"),
+                second[] = ROUND_TRIP("broker-1", "0.149") ROUND_TRIP("broker-3", "0.31"),
+                third[] = ROUND_TRIP("broker-1", "0.3") ROUND_TRIP("broker-2", "0.31");
+    static const struct weir_process_ask asks[] = {
+        {.name = "broker-1"}, {.name = "broker-2"}, {.name = "broker-3"}};
+    static struct weir_process_answer answers[] = {
+        {.text = first}, {.text = second}, {.text = third}};
+    begin();
+    judge_links(&judge, asks, answers, 3);
+    assert_int_equal(judge.count, 1);
+    assert_string_equal(judge.finding[0].name, "broker-3");
+    assert_non_null(
+        strstr(judge.finding[0].what, "2 brokers: a round trip to broker-2 takes 310 ms"));
+}

@@ -132,8 +132,10 @@ void rig_advance(uint64_t ms)
     }
 }
 
-static struct session *broker_session(void *context, uint64_t shard, uint32_t broker)
+static struct session *broker_session(void *context, uint64_t shard, uint32_t broker,
+                                      enum rpc_method method)
 {
+    (void)method;
     (void)shard;
     (void)context;
     assert_in_range(broker, 2, BROKERS);

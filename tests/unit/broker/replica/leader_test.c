@@ -270,6 +270,26 @@ TEST_IN(hosts_start, hosts_stop, the_window_bounds_what_is_unacknowledged)
     assert_int_equal(replica_next_append(A.replica, B.id, 0, &append, &end), STATUS_OK);
 }
 
+TEST_IN(hosts_start, hosts_stop, a_timeout_does_not_open_the_window)
+{
+    struct replica_append append;
+    uint64_t end;
+    struct wire wire;
+    lead(&A, 1, &B, &C);
+    propose(&A, 1);
+    assert_int_equal(replica_next_append(A.replica, B.id, 0, &append, &end), STATUS_OK);
+    replica_sent(A.replica, B.id, 2, REPLICA_WINDOW_BYTES, 0);
+    propose(&A, 1);
+    tick_at(&A, REPLICA_RESEND_MS);
+    assert_string_equal(next_append(&A, &B, &wire), "(1, 2) + 0, commit 1");
+    B.answer = (struct replica_answer){.ok = true, .epoch = 1, .boot = B.boot, .end = 1};
+    assert_string_equal(answered(&A, &B), ""); /* it has all, and has not synced it */
+    assert_int_equal(replica_unacknowledged(A.replica, B.id), REPLICA_WINDOW_BYTES);
+    B.answer.end = 2;
+    assert_string_equal(answered(&A, &B), "wake 2\n");
+    assert_int_equal(replica_unacknowledged(A.replica, B.id), 0);
+}
+
 TEST_IN(hosts_start, hosts_stop, a_send_that_was_overtaken_is_forgotten)
 {
     struct replica_append append;

@@ -151,8 +151,9 @@ static struct session *any_session(void)
     return (struct session *)(void *)&session;
 }
 
-static struct session *broker(void *context, uint64_t shard, uint32_t id)
+static struct session *broker(void *context, uint64_t shard, uint32_t id, enum rpc_method method)
 {
+    (void)method;
     (void)shard;
     (void)context;
     (void)id;

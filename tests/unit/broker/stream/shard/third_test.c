@@ -52,6 +52,28 @@ TEST(a_put_is_answered_when_its_time_is_over)
     world_close(&w);
 }
 
+TEST(a_follower_lags_only_when_the_commit_that_it_lacks_is_old)
+{
+    struct world w;
+    struct world_put put;
+    struct shard_counters counters;
+    struct shard_lack lack;
+    open_world(&w, &put);
+    w.now_ms += 1000;
+    shard_observe(world_shard(&w, 1), &counters);
+    w.now_ms += 400;
+    shard_observe(world_shard(&w, 1), &counters);
+    shard_lack(world_shard(&w, 1), &lack);
+    assert_true(lack.whole);
+    for (int i = 0; i < 2; i++) {
+        w.now_ms += 100;
+        shard_lack(world_shard(&w, 1), &lack);
+        assert_int_equal(lack.missing, 3);
+        shard_observe(world_shard(&w, 1), &counters);
+    }
+    world_close(&w);
+}
+
 TEST(readers_do_not_wait_for_it)
 {
     struct world w;
