@@ -302,9 +302,8 @@ static void put_name(struct writer *w, struct bytes name)
 static void put_number_type(struct writer *w, const struct inferred *shape)
 {
     char text[COLUMN_TYPE_BYTES];
-    if (w->prefers_double && shape->seen == SEEN_INTEGER && !shape->is_beyond_double) {
-        put(w, "double");
-    } else if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint) {
+    if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint &&
+        (!w->prefers_double || shape->is_beyond_double)) {
         put(w, "bigint");
     } else if (!shape->is_beyond_double) {
         put(w, "double");
