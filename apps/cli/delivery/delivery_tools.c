@@ -121,7 +121,7 @@ bool delivery_try_columns(struct program *program, const char *name, struct erro
     if (strstr(why->text, EVOLVE_CONFLICT) != NULL) {
         return false;
     }
-    if (strcmp(why->text, "ok") != 0) {
+    if (strncmp(why->text, "ok", strlen("ok")) != 0) {
         (void)fprintf(stderr, "weirctl: %s\n", why->text);
     } else if (!program->quiet) {
         (void)fputs(
