@@ -118,6 +118,7 @@ void health_look(struct health *h)
     size_t count = peers_figures(h->peers, peers, SLOW_PEERS_MAX);
     store_status(h->store, &disk);
     slow_note_stall(&h->slow, peers_take_stall_us(h->peers));
+    slow_note_room(&h->slow, now(h), disk.full ? 0 : disk.refusals, disk.journal.released);
     slow_look(&h->slow, now(h), &disk.journal.synced, disk.journal.in_flight_us, peers, count);
     struct slow_figures figures = slow_figures(&h->slow);
     peers_set_figures(h->peers, &figures);

@@ -63,8 +63,10 @@ static bool is_expired(const struct controller *c, const Weir__BrokerBeat *beat)
 /* A full disk takes no records: its broker should not lead either, for as long as it is full. */
 static uint32_t why_of(const struct controller *c, uint32_t broker, const Weir__BrokerBeat *beat)
 {
+    bool hangs = beat->unfit == FITNESS_DISK && beat->sync_us / 1000 >= FITNESS_HUNG_MS;
     return is_expired(c, beat)                       ? (uint32_t)FITNESS_CERTIFICATE
            : copies_broker_is_unreachable(c, broker) ? (uint32_t)FITNESS_UNREACHABLE
+           : hangs                                   ? (uint32_t)FITNESS_HUNG
            : beat->unfit != 0                        ? beat->unfit
            : is_full(beat)                           ? (uint32_t)FITNESS_FULL
                                                      : (uint32_t)FITNESS_WELL;

@@ -109,7 +109,8 @@ uint32_t fitness_share(struct fitness *fitness, uint64_t now_ms, uint32_t id, ui
     broker->most = leading > broker->most ? leading : broker->most;
     uint32_t share = (uint32_t)((uint64_t)broker->most * FITNESS_SHARE_PERCENT / 100);
     share = share > 0 ? share : 1;
-    bool is_urgent = broker->why == FITNESS_CERTIFICATE || broker->why == FITNESS_UNREACHABLE;
+    bool is_urgent = broker->why == FITNESS_CERTIFICATE || broker->why == FITNESS_UNREACHABLE ||
+                     broker->why == FITNESS_HUNG;
     return share < leading && !is_urgent ? share : leading;
 }
 
@@ -117,6 +118,7 @@ const char *fitness_text(enum fitness_why why)
 {
     switch (why) {
     case FITNESS_DISK:
+    case FITNESS_HUNG:
         return "slow disk";
     case FITNESS_LOOP:
         return "slow";

@@ -20,6 +20,7 @@ enum {
     FITNESS_PERCENT = 34,
     FITNESS_SHARE_PERCENT = 10, /* of a broker's leaderships that move within FITNESS_EVERY_MS */
     FITNESS_EVERY_MS = 1000,
+    FITNESS_HUNG_MS = 1000,
     FITNESS_SILENT_MS = 5000, /* then what it said last is forgotten */
 };
 
@@ -32,6 +33,7 @@ enum fitness_why {
     FITNESS_FULL,
     FITNESS_CERTIFICATE, /* it has expired: new clients cannot reach the broker at all */
     FITNESS_UNREACHABLE, /* say the other brokers; this is believed of any number */
+    FITNESS_HUNG,        /* FITNESS_DISK, with writes of FITNESS_HUNG_MS or more */
     FITNESS_WHYS
 };
 
@@ -67,7 +69,7 @@ void fitness_forget_silent(struct fitness *fitness, uint64_t now_ms);
 enum fitness_why fitness_of(const struct fitness *fitness, uint32_t id);
 
 /* How many of its `leading` leaderships may be asked to move now; to be called at least every
- * second, and what is not done is asked again then. All of them if clients cannot connect. */
+ * second, and what is not done is asked again then. All of them if it serves hardly any put. */
 uint32_t fitness_share(struct fitness *fitness, uint64_t now_ms, uint32_t id, uint32_t leading);
 
 /* "slow disk"; "" when it is well. */

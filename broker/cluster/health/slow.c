@@ -1,5 +1,9 @@
 #include "broker/cluster/health/slow.h"
 
+#include "base/minmax.h"
+
+enum verdict { VERDICT_QUICK, VERDICT_SLOW, VERDICT_NONE };
+
 void slow_init(struct slow *slow, uint32_t factor)
 {
     *slow = (struct slow){.factor = factor};
@@ -11,6 +15,14 @@ void slow_note_stall(struct slow *slow, uint64_t us)
     if (capped > slow->stall_us[slow->at]) {
         slow->stall_us[slow->at] = capped;
     }
+}
+
+void slow_note_room(struct slow *slow, uint64_t now_ms, uint64_t refusals, uint64_t released)
+{
+    bool is_blocked = refusals != slow->refusals && released == slow->released;
+    slow->blocked_ms = !is_blocked ? 0 : slow->blocked_ms != 0 ? slow->blocked_ms : now_ms;
+    slow->refusals = refusals;
+    slow->released = released;
 }
 
 uint32_t slow_p99_us(const struct histogram *histogram)
@@ -77,16 +89,37 @@ static uint32_t middle(const struct slow_figures *peers, size_t count, bool stal
     return known == 0 ? 0 : sorted[(known - 1) / 2];
 }
 
-static void judge(struct slow_watch *watch, uint64_t now_ms, uint64_t own, uint64_t others,
-                  uint32_t factor, uint64_t floor)
+static enum verdict compare(uint64_t own, uint64_t others, uint32_t factor, uint64_t floor)
 {
-    bool above = factor != 0 && others != 0 && own > floor && own > others * factor;
-    if (!above) {
-        watch->above_ms = 0;
+    return factor != 0 && others != 0 && own > floor && own > others * factor ? VERDICT_SLOW
+                                                                              : VERDICT_QUICK;
+}
+
+static enum verdict compare_disk(struct slow *slow, const struct slow_figures *peers, size_t count)
+{
+    uint32_t own = slow->figures.sync_us, others = middle(peers, count, false);
+    slow->others_sync_us = others != 0 ? others : slow->others_sync_us;
+    if (own == 0) {
+        return VERDICT_NONE;
+    }
+    if (others != 0 || count == 0 || own <= SLOW_SYNC_FLOOR_US) {
+        return compare(own, others, slow->factor, SLOW_SYNC_FLOOR_US);
+    }
+    /* A sound disk that catches up alone takes longer than the others did for their last put. */
+    others = (uint32_t)max_u64(slow->others_sync_us, SLOW_SYNC_FLOOR_US);
+    return compare(own, others, slow->factor, 0) == VERDICT_SLOW ? VERDICT_SLOW : VERDICT_NONE;
+}
+
+static void judge(struct slow_watch *watch, uint64_t now_ms, enum verdict verdict)
+{
+    if (verdict != VERDICT_SLOW) {
+        watch->above_ms = verdict == VERDICT_QUICK ? 0 : watch->above_ms;
+        watch->look_ms = 0;
         return;
     }
-    watch->above_ms = watch->above_ms == 0 ? now_ms : watch->above_ms;
-    if (now_ms >= watch->above_ms + SLOW_AFTER_MS) {
+    watch->above_ms += watch->look_ms == 0 ? 0 : now_ms - watch->look_ms;
+    watch->look_ms = now_ms;
+    if (watch->above_ms >= SLOW_AFTER_MS) {
         watch->found_ms = now_ms;
     }
 }
@@ -99,12 +132,13 @@ void slow_look(struct slow *slow, uint64_t now_ms, const struct histogram *syncs
     }
     slow->started = true;
     slow->seen = *syncs;
-    slow->in_flight_us[slow->at] = in_flight_us;
+    uint64_t blocked_us = slow->blocked_ms == 0 ? 0 : (now_ms - slow->blocked_ms) * 1000;
+    slow->in_flight_us[slow->at] = max_u64(in_flight_us, blocked_us);
     slow->figures = sum_up(slow);
-    judge(&slow->disk, now_ms, slow->figures.sync_us, middle(peers, peer_count, false),
-          slow->factor, SLOW_SYNC_FLOOR_US);
-    judge(&slow->loop, now_ms, slow->figures.stall_us, middle(peers, peer_count, true),
-          slow->factor, SLOW_STALL_FLOOR_US);
+    judge(&slow->disk, now_ms, compare_disk(slow, peers, peer_count));
+    judge(&slow->loop, now_ms,
+          compare(slow->figures.stall_us, middle(peers, peer_count, true), slow->factor,
+                  SLOW_STALL_FLOOR_US));
     slow->at = (slow->at + 1) % SLOW_WINDOW;
     slow->window[slow->at] = (struct histogram){0};
     slow->in_flight_us[slow->at] = 0;

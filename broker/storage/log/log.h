@@ -135,6 +135,7 @@ struct store_status {
     bool low;  /* full, or soon: by default, less than a fifth of the disk is free */
     uint64_t free_bytes, reserve_bytes;
     uint64_t unapplied_bytes; /* in the journal, not yet in segments */
+    uint64_t refusals;        /* how often store_admit() or store_admit_control() was BUSY */
     struct journal_view journal;
 };
 /* Asks the filesystem for its free space (cheap), retries segments that met a full disk. Call it

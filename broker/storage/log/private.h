@@ -210,6 +210,7 @@ struct store {
     struct journal *journal;
     struct cache cache;
     int lock_fd, event_fd;
+    uint64_t refusals; /* as in struct store_status */
 
     struct idmap map;
     struct list shards;

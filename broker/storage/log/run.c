@@ -143,6 +143,7 @@ void store_status(const struct store *store, struct store_status *out)
         .free_bytes = store->space.free_bytes,
         .reserve_bytes = store->reserve_bytes,
         .unapplied_bytes = store->op_bytes,
+        .refusals = store->refusals,
     };
     journal_view(store->journal, &out->journal);
 }
@@ -152,6 +153,7 @@ enum status store_admit_control(struct store *store, size_t bytes)
     CHECK_HOME(store->home);
     enum status status =
         store->out != STATUS_OK ? store->out : journal_admit(store->journal, bytes);
+    store->refusals += status == STATUS_BUSY;
     if (status == STATUS_BUSY && !store->room_wanted) {
         store->room_wanted = true;
         log_apply_advance(store, false);

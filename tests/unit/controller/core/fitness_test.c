@@ -94,3 +94,11 @@ TEST_IN(open_it, release, a_broker_whose_certificate_expired_hands_over_all_at_o
     assert_string_equal(fitness_text(fitness_of(f, 2)), "cert expired");
     assert_int_equal(fitness_share(f, 100, 2, 50), 50);
 }
+
+TEST_IN(open_it, release, a_broker_whose_disk_hangs_hands_over_all_at_once)
+{
+    struct fitness *f = *state;
+    beat(f, 100, 2, FITNESS_HUNG, 3);
+    assert_string_equal(fitness_text(fitness_of(f, 2)), "slow disk");
+    assert_int_equal(fitness_share(f, 100, 2, 50), 50);
+}

@@ -18,6 +18,8 @@ static struct disk disk_new(uint32_t factor)
 static const struct slow_figures quick[2] = {{.sync_us = 1000, .stall_us = 1000},
                                              {.sync_us = 2500, .stall_us = 0}};
 
+static const struct slow_figures idle[2];
+
 /* Seconds in each of which `count` syncs take `us`. */
 static void pass(struct disk *d, uint32_t seconds, uint32_t count, uint64_t us,
                  const struct slow_figures *peers, size_t peer_count)
@@ -86,9 +88,7 @@ TEST(below_the_floor_nothing_is_slow)
 TEST(alone_nobody_is_slow)
 {
     struct disk d = disk_new(10);
-    const struct slow_figures silent[2] = {{0}, {0}};
     pass(&d, 30, 100, 9000000, NULL, 0);
-    pass(&d, 30, 100, 9000000, silent, 2);
     assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_NOT);
 }
 
@@ -115,6 +115,54 @@ TEST(a_write_that_hangs_counts_although_it_does_not_end)
     for (uint32_t s = 0; s < 12; s++) {
         d.now_ms += 1000;
         slow_look(&d.slow, d.now_ms, &d.syncs, (s + 1) * UINT64_C(1000000), quick, 2);
+    }
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_DISK);
+}
+
+TEST(a_hanging_write_counts_when_it_has_left_the_others_nothing_to_write)
+{
+    struct disk d = disk_new(10);
+    for (uint32_t s = 0; s < 11; s++) {
+        assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_NOT);
+        d.now_ms += 1000;
+        slow_look(&d.slow, d.now_ms, &d.syncs, (s + 1) * UINT64_C(1000000), idle, 2);
+    }
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_DISK);
+}
+
+TEST(idle_others_count_as_they_last_were)
+{
+    struct disk d = disk_new(10);
+    pass(&d, 30, 10, 240000, idle, 2); /* it catches up */
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_NOT);
+    const struct slow_figures slow_too[2] = {{.sync_us = 1000000}, {.sync_us = 1000000}};
+    pass(&d, 1, 1, 900000, slow_too, 2);
+    pass(&d, 30, 1, 900000, idle, 2);
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_NOT);
+    pass(&d, 1, 1, 900000, quick, 2);
+    pass(&d, 10, 1, 900000, idle, 2);
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_DISK);
+}
+
+TEST(rare_writes_that_are_all_slow_add_up)
+{
+    struct disk d = disk_new(10);
+    for (uint32_t write = 0; write < 5; write++) {
+        assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_NOT);
+        pass(&d, 1, 1, 240000, quick, 2);
+        pass(&d, 2, 0, 0, quick, 2);
+        pass(&d, 20, 0, 0, idle, 2);
+    }
+    assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_DISK);
+}
+
+TEST(a_full_journal_counts_only_while_segments_make_no_room)
+{
+    struct disk d = disk_new(10);
+    for (uint32_t s = 1; s < 45; s++) {
+        assert_true(s > 40 || slow_is(&d.slow, d.now_ms) == SLOW_NOT);
+        slow_note_room(&d.slow, d.now_ms + 1000, s, s < 30 ? s : 30);
+        pass(&d, 1, 1, 900, quick, 2);
     }
     assert_int_equal(slow_is(&d.slow, d.now_ms), SLOW_DISK);
 }
