@@ -16,18 +16,23 @@ enum {
 /* What all loops are to do, and what they report. */
 struct step {
     bool warns, drains, hands_over;
-    bool settles; /* writes what closing the store would have to write while nobody is served */
+    bool
+        begins_anew; /* another controller is active, which may not have heard of our resignations */
+    bool settles;    /* writes what closing the store would have to write while nobody is served */
     _Atomic uint32_t leading, handing_over, clients;
     _Atomic bool is_sending;
 };
 
 /* Asked again, a hand-over that is under way changes nothing. */
-static uint32_t hand_over(struct group *g)
+static uint32_t hand_over(struct group *g, bool begins_anew)
 {
     uint64_t most = server_share(g->loop->server, LEAVE_AT_ONCE);
     uint32_t led = 0;
     for (struct shard *shard = shards_next(g->shards, NULL); shard != NULL;
          shard = shards_next(g->shards, shard)) {
+        if (begins_anew) {
+            shard_forget_hand_over(shard);
+        }
         if (shard->open && led < most) {
             enum status status = shard_hand_over(shard, (struct replica_id){0});
             led += status != STATUS_NOT_LEADER; /* anything else is tried again */
@@ -45,7 +50,7 @@ static void take_step(struct server_loop *l, void *context)
             store_settle(g->store);
         }
         if (step->hands_over && !shards_are_out(g->shards)) {
-            step->handing_over += hand_over(g);
+            step->handing_over += hand_over(g, step->begins_anew);
         }
         (void)shards_count(g->shards, &leading);
         step->leading += leading;
@@ -66,15 +71,17 @@ static void take_step(struct server_loop *l, void *context)
     }
 }
 
-/* True: no leadership is left to hand over, or there is no time for it. */
-static bool has_handed_over(struct leave *l, const struct step *step, uint64_t now_ms)
+/* True: no leadership is left to hand over, or there is no time for it. `awaits_controller`: one is
+ * being elected, as when the active one stops together with us. */
+static bool has_handed_over(struct leave *l, const struct step *step, bool awaits_controller,
+                            uint64_t now_ms)
 {
-    if (step->leading != l->leading) {
+    if (step->leading != l->leading || step->begins_anew) {
         l->leading = step->leading;
         l->progress_ms = now_ms;
     }
-    return step->handing_over == 0 || now_ms >= l->until_ms ||
-           now_ms >= l->progress_ms + LEAVE_STUCK_MS;
+    uint32_t left = awaits_controller ? step->leading : step->handing_over;
+    return left == 0 || now_ms >= l->until_ms || now_ms >= l->progress_ms + LEAVE_STUCK_MS;
 }
 
 static bool has_drained(struct leave *l, const struct step *step, uint64_t now_ms)
@@ -95,18 +102,23 @@ static bool has_drained(struct leave *l, const struct step *step, uint64_t now_m
 static bool advance(struct server *s, uint64_t now_ms)
 {
     struct leave *l = &s->leave;
+    const struct session *session = controllers_session(s->controllers);
+    uint32_t controller = session == NULL ? 0 : session_peer(session)->id;
     /* Leaderships may come back as long as we are there. */
     struct step step = {.settles = now_ms >= l->settle_ms,
                         .hands_over = l->drain_until_ms == 0 &&
-                                      s->config->shutdown_handover_ms != 0 &&
-                                      controllers_session(s->controllers) != NULL};
+                                      s->config->shutdown_handover_ms != 0 && controller != 0,
+                        .begins_anew = controller != 0 && controller != l->controller};
+    l->controller = controller;
     l->settle_ms = step.settles ? now_ms + LEAVE_SETTLE_MS : l->settle_ms;
     control_visit(s, take_step, &step);
     if (l->drain_until_ms != 0) {
         return has_drained(l, &step, now_ms);
     }
     bool has_clients = s->config->shutdown_drain_ms != 0 && step.clients > 0;
-    if (!has_handed_over(l, &step, now_ms) || (has_clients && now_ms < l->notice_ms)) {
+    bool awaits_controller = controller == 0 && controllers_can_decide(s->controllers);
+    if (!has_handed_over(l, &step, awaits_controller, now_ms) ||
+        (has_clients && now_ms < l->notice_ms)) {
         return false;
     }
     if (has_clients) {
@@ -158,7 +170,7 @@ void leave_begin(struct server *s)
     }
     /* Without controllers the whole cluster ends, and nobody has anywhere to go. */
     struct step step = {.warns = s->config->shutdown_drain_ms != 0 &&
-                                 controllers_session(s->controllers) != NULL};
+                                 controllers_can_decide(s->controllers)};
     control_visit(s, take_step, &step);
     l->leading = step.leading;
     l->progress_ms = now_ms;

@@ -16,6 +16,7 @@ struct leave {
     uint64_t settle_ms;             /* when segments are brought up to date again */
     uint64_t silent_ms;             /* since when nothing is left to be sent; 0: it is */
     uint32_t leading;
+    uint32_t controller;     /* the active one at the last step; 0: none */
     uint64_t stamp_until_ms; /* 0: the final stamps are not being written yet */
     bool has_sent_stamps;
 };

@@ -99,3 +99,13 @@ void addresses_recall(struct controllers *c)
         }
     }
 }
+
+bool controllers_can_decide(const struct controllers *c)
+{
+    uint32_t connected = 0;
+    for (uint32_t i = 0; i < c->count; i++) {
+        connected += c->controller[i].session != NULL;
+    }
+    uint32_t members = route_controller_count(c->options.view.route);
+    return c->active != NULL || (members > 0 && 2 * connected > members);
+}

@@ -76,6 +76,9 @@ uint64_t controllers_floor_version(const struct controllers *c);
 /* A session to the active controller, or NULL while none is known. */
 struct session *controllers_session(const struct controllers *c);
 
+/* Whether one is active, or we are connected to enough of them to elect one. */
+bool controllers_can_decide(const struct controllers *c);
+
 /* When a question was asked that any controller has answered, the last one; 0: none has. */
 uint64_t controllers_heard_ms(const struct controllers *c);
 

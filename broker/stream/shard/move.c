@@ -49,7 +49,8 @@ enum status shard_hand_over(struct shard *shard, struct replica_id heir)
         return STATUS_NOT_LEADER;
     }
     struct replica_slot slot;
-    if (heir.broker == 0 && replica_slot(shard->replica, &slot) == STATUS_BUSY) {
+    if (heir.broker == 0 && shard->given_epoch == shard->epoch &&
+        replica_slot(shard->replica, &slot) == STATUS_BUSY) {
         return STATUS_OK; /* it is under way */
     }
     if (heir.broker == 0 && shard->given_epoch != 0 && shard->given_epoch != shard->epoch) {
@@ -67,4 +68,9 @@ enum status shard_hand_over(struct shard *shard, struct replica_id heir)
     trace(TRACE_INFO, "shards", "shard %s: hands epoch %u over to broker-%u: %s",
           SHARD_NAME(shard->id), shard->epoch, to.broker, status_name(status));
     return status;
+}
+
+void shard_forget_hand_over(struct shard *shard)
+{
+    shard->given_epoch = 0;
 }

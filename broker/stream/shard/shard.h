@@ -298,6 +298,8 @@ NODISCARD enum status shard_learn(struct shard *shard, uint32_t epoch,
  * is done (hooks->resign), a second at most. BUSY: nobody is near enough; NOT_FOUND, NOT_LEADER
  * (with broker 0 also if it was handed over before and came back: the others leave, too). */
 NODISCARD enum status shard_hand_over(struct shard *shard, struct replica_id heir);
+/* The next shard_hand_over() to broker 0 resigns again, as if it were the first. */
+void shard_forget_hand_over(struct shard *shard);
 
 /* Leader: for REPLICA_STALL_MS no other voter has answered anything, or one does again. While that
  * lasts puts get NO_QUORUM at once, those that wait UNCERTAIN, and the controllers are told
