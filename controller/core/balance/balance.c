@@ -376,6 +376,7 @@ static void fill_states(const struct balance *b, const struct model *m, struct b
         const struct model_broker *broker = &m->brokers[i];
         out->brokers[i] = (struct balance_state){
             .id = in->brokers[i].id,
+            .leaders = broker->leaders,
             .traffic = known->traffic,
             .leader_percent =
                 m->mean_leading > 0 ? (uint32_t)(broker->leading * 100 / m->mean_leading) : 100,
@@ -386,9 +387,6 @@ static void fill_states(const struct balance *b, const struct model *m, struct b
     }
     for (size_t s = 0; s < in->shard_count; s++) {
         const struct model_shard *shard = &m->shards[s];
-        if (shard->leader != MODEL_NOBODY) {
-            out->brokers[shard->leader].leaders++;
-        }
         for (uint32_t v = 0; v < in->shards[s].cfg.voter_count; v++) {
             if (shard->voter[v] != MODEL_NOBODY) {
                 out->brokers[shard->voter[v]].replicas++;

@@ -60,7 +60,8 @@ enum { MODEL_NOBODY = UINT16_MAX };
 enum { HOLD_COUNT, HOLD_WRITES, HOLD_BYTES, HOLD_KINDS };
 
 struct model_broker {
-    double leading;
+    double leading, movable; /* the weight of its leaderships; of those that could move now */
+    uint32_t leaders;
     double holding[HOLD_KINDS];
     double capacity;   /* of its disk, of the mean */
     uint32_t zone;     /* number; equal for equal zones */

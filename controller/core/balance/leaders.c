@@ -6,6 +6,7 @@
 enum {
     MARGIN = 32,     /* the target stays below the source by a part in so many of the mean */
     TRIFLE = 4096,   /* what is less than this part of a gap does not close it */
+    WORTHWHILE = 8,  /* nor do all of a broker's moves together, below this part */
     BEGUN_HALVES = 2 /* once begun, it goes on to this part of the threshold */
 };
 
@@ -20,17 +21,26 @@ struct reasons { /* why what would help is not done */
     bool rests, behind;
 };
 
+/* Of the brokers that might lead; -1: there is none. */
+static double least_leading(const struct model *m)
+{
+    double least = -1;
+    for (size_t i = 0; i < m->in->broker_count; i++) {
+        const struct model_broker *b = &m->brokers[i];
+        if (b->no_leaders == NULL && (least < 0 || b->leading < least)) {
+            least = b->leading;
+        }
+    }
+    return least;
+}
+
 /* The greatest gap between a broker that leads and one that might. */
 static uint32_t gap_percent(const struct model *m)
 {
-    double most = 0, least = -1;
+    double most = 0, least = least_leading(m);
     for (size_t i = 0; i < m->in->broker_count; i++) {
-        const struct model_broker *b = &m->brokers[i];
-        if (m->in->brokers[i].here && b->leading > most) {
-            most = b->leading;
-        }
-        if (b->no_leaders == NULL && (least < 0 || b->leading < least)) {
-            least = b->leading;
+        if (m->in->brokers[i].here && m->brokers[i].leading > most) {
+            most = m->brokers[i].leading;
         }
     }
     double gap = least >= 0 && m->mean_leading > 0 ? (most - least) * 100 / m->mean_leading : 0;
@@ -67,8 +77,35 @@ static bool may(const struct model_shard *shard, const struct replica_id *to,
     return false;
 }
 
-static bool find_best(const struct model *m, double gap, struct best *best, struct reasons *reasons)
+/* What each broker could give away now. A shard that is too busy for any other broker stays. */
+static void sum_movable(struct model *m)
 {
+    double least = least_leading(m);
+    for (size_t i = 0; i < m->in->broker_count; i++) {
+        m->brokers[i].movable = 0;
+    }
+    for (size_t s = 0; s < m->in->shard_count; s++) {
+        const struct model_shard *shard = &m->shards[s];
+        if (shard->leader != MODEL_NOBODY && !shard->rests &&
+            m->brokers[shard->leader].leading - least - shard->weight > m->mean_leading / MARGIN) {
+            m->brokers[shard->leader].movable += shard->weight;
+        }
+    }
+}
+
+/* Each move pauses a shard, and is undone when the load ends. So the neighbours of a busy shard stay
+ * unless they matter together, and idle ones move only to even out the number of leaderships. */
+static bool is_worthwhile(const struct model *m, const struct model_shard *shard, uint16_t to)
+{
+    const struct model_broker *from = &m->brokers[shard->leader];
+    bool is_idle = shard->weight < 2 * BALANCE_SHARD_WEIGHT;
+    return from->movable * WORTHWHILE >= from->leading - m->brokers[to].leading &&
+           (!is_idle || from->leaders > m->brokers[to].leaders + 1);
+}
+
+static bool find_best(struct model *m, double gap, struct best *best, struct reasons *reasons)
+{
+    sum_movable(m);
     *best = (struct best){.gain = 0};
     for (size_t s = 0; s < m->in->shard_count; s++) {
         const struct balance_shard *row = &m->in->shards[s];
@@ -76,7 +113,8 @@ static bool find_best(const struct model *m, double gap, struct best *best, stru
         for (uint32_t v = 0; row->free && shard->leader != MODEL_NOBODY && v < row->cfg.voter_count;
              v++) {
             double gain;
-            if (!helps(m, s, v, gap, &gain) || !may(shard, &row->cfg.voter[v], reasons)) {
+            if (!helps(m, s, v, gap, &gain) || !may(shard, &row->cfg.voter[v], reasons) ||
+                !is_worthwhile(m, shard, shard->voter[v])) {
                 continue;
             }
             bool preferred = row->preferred == row->cfg.voter[v].broker;
@@ -107,6 +145,8 @@ static void take(struct model *m, const struct best *best, struct balance_half *
     };
     m->brokers[shard->leader].leading -= shard->weight;
     m->brokers[best->to].leading += shard->weight;
+    m->brokers[shard->leader].leaders--;
+    m->brokers[best->to].leaders++;
     shard->leader = best->to;
     shard->rests = true;
 }

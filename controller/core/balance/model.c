@@ -165,6 +165,7 @@ static void sum_up(struct model *m)
         const struct model_shard *shard = &m->shards[s];
         if (shard->leader != MODEL_NOBODY) {
             m->brokers[shard->leader].leading += shard->weight;
+            m->brokers[shard->leader].leaders++;
         }
         for (uint32_t v = 0; v < in->shards[s].cfg.voter_count; v++) {
             for (int k = 0; shard->voter[v] != MODEL_NOBODY && k < HOLD_KINDS; k++) {

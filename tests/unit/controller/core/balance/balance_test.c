@@ -155,6 +155,31 @@ TEST_IN(set_up, tear_down, one_hot_shard_stays_where_it_is)
     assert_non_null(strstr(plan.leaders.text, "no leadership transfer"));
 }
 
+static size_t moves_beside(uint64_t busy_bytes, uint64_t other_bytes)
+{
+    for (uint32_t s = 0; s < SHARDS; s++) {
+        shards[s].leader.broker = s % 3 + 1;
+        loads[s].traffic.in = s == 0 ? busy_bytes : other_bytes;
+    }
+    look_for(60);
+    return plan.leaders.count;
+}
+
+TEST_IN(set_up, tear_down, idle_neighbours_of_a_busy_shard_stay)
+{
+    assert_int_equal(moves_beside(8000, 0), 0);
+}
+
+TEST_IN(set_up, tear_down, light_neighbours_of_a_busy_shard_stay)
+{
+    assert_int_equal(moves_beside(MIB, 5000), 0);
+}
+
+TEST_IN(set_up, tear_down, neighbours_that_matter_leave_a_busy_shard)
+{
+    assert_int_equal(moves_beside(MIB, MIB / 8), 3);
+}
+
 static void expect_no_target(uint32_t broker)
 {
     all_loaded(MIB);
