@@ -32,7 +32,9 @@ static void tell_limits(struct db *db, const char *stream, const Weir__StreamLim
     char text[300] = "";
     size_t size = 0;
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
-        if (limits[i].value != 0) {
+        if (limits[i].value == UINT64_MAX) {
+            size += (size_t)snprintf(text + size, sizeof(text) - size, " %s none", limits[i].name);
+        } else if (limits[i].value != 0) {
             size += (size_t)snprintf(text + size, sizeof(text) - size, " %s %" PRIu64,
                                      limits[i].name, limits[i].value);
         }
