@@ -114,6 +114,13 @@ void judge_identity(struct judge *judge, const char *name, const char *metrics)
             "%s has a restore-file that it does not use now, but would load after a failed mount",
             name);
     }
+    double slow_s = prom_max(metrics, "weir_controller_disk_slow_seconds");
+    if (slow_s > 0) {
+        judge_add(judge, ABOUT("controller_disk_slow", "controller", name), WARNING,
+                  "check for other load on the disk of its data-dir",
+                  "%s has a slow disk: a write took %.0f ms, far longer than on the others", name,
+                  slow_s * 1000);
+    }
     at = metrics;
     while (prom_next(&at, "weir_controller_disk_stalled_seconds", "peer", peer, &value)) {
         const struct about *about = ABOUT("controller_disk_hangs", "controller", peer);

@@ -290,6 +290,7 @@ void raft_core_leave(struct raft_core *core)
     if (core->depth == 1) {
         core->poll = false;
         if (raft_core_alive(core)) {
+            raft_core_disk_note_commit(core);
             advance(core);
             raft_core_requests_advance(core);
             tell(core);
@@ -335,41 +336,6 @@ static void before_timeout(struct raft_core *core)
     }
 }
 
-uint64_t raft_core_write_wait_ms(const struct raft_core *core, uint64_t now)
-{
-    if (list_empty(&core->writes)) {
-        return 0;
-    }
-    uint64_t begun_ms = CONTAINER_OF(core->writes.next, struct raft_write, node)->begun_ms;
-    return now > begun_ms ? now - begun_ms : 0;
-}
-
-/* A leader applies only what it has stored, but its heartbeats would keep it in office. */
-static void hand_over_if_stalled(struct raft_core *core)
-{
-    struct raft *raft = &core->raft;
-    if (raft_state(raft) != RAFT_LEADER || raft_transferee(raft) != 0 ||
-        raft_core_write_wait_ms(core, core->now) < RAFT_NODE_STALL_MS) {
-        return;
-    }
-    struct raft_event event = {.type = RAFT_TRANSFER};
-    raft_index best = raft->last_stored, match = 0;
-    unsigned first = raft_random(&raft->random, 0, RAFT_NODE_SERVERS_MAX); /* one may be dead */
-    for (unsigned i = 0; i < raft->configuration.n; i++) {
-        const struct raft_server *server =
-            &raft->configuration.servers[(first + i) % raft->configuration.n];
-        if (server->role == RAFT_VOTER && server->id != core->options.id &&
-            raft_match_index(raft, server->id, &match) == 0 && match > best) {
-            best = match;
-            event.transfer.server_id = server->id;
-        }
-    }
-    int rv = 0;
-    if (best > raft->last_stored) {
-        (void)raft_core_step(core, &event, &rv);
-    }
-}
-
 /* While it catches up, its log has old configurations in which it still votes. */
 static bool is_rejoining(const struct raft_core *core)
 {
@@ -390,7 +356,7 @@ void raft_core_tick(struct raft_core *core, uint64_t now)
     if (raft_core_alive(core)) {
         raft_core_read_tick(core);
         raft_core_snapshot_tick(core);
-        hand_over_if_stalled(core);
+        raft_core_disk_tick(core);
     }
     raft_core_leave(core);
 }
@@ -431,6 +397,7 @@ static void written(struct raft_core *core, const struct raft_write *write)
 void raft_core_written(struct raft_core *core, uint64_t now, uint64_t write_id)
 {
     raft_core_enter(core, now);
+    raft_core_disk_note_sync(core, write_id);
     while (raft_core_alive(core) && !list_empty(&core->writes)) {
         struct raft_write *write = CONTAINER_OF(core->writes.next, struct raft_write, node);
         if (write->id > write_id) {

@@ -99,6 +99,14 @@ struct raft_write {
     enum raft_write_kind kind;
     uint64_t first, last; /* entries; last sinks when they are replaced meanwhile */
     uint64_t begun_ms;
+    bool is_committed; /* its entries are, without it */
+};
+
+/* How our writes compare with the other controllers' (core_disk.c). */
+struct raft_disk {
+    uint64_t written_ms; /* when the last sync ended */
+    uint64_t others_ms;  /* in which they last committed entries without us; 0: not known */
+    uint64_t slow_sum_ms, slow_write_ms, slow_until_ms;
 };
 
 /* A snapshot on its way to one follower. */
@@ -121,6 +129,7 @@ struct raft_core {
     uint64_t cursor;  /* committed entries have been handled up to here */
     uint64_t applied; /* by the state machine */
     struct list writes;
+    struct raft_disk disk;
     uint32_t depth; /* of calls: callbacks may call back */
     bool poll;      /* something waits for the next tick */
 
@@ -202,6 +211,8 @@ uint32_t raft_core_leader(const struct raft_core *core);
 uint64_t raft_core_last(const struct raft_core *core);
 /* The age of the oldest write that is not durable yet; 0: there is none. */
 uint64_t raft_core_write_wait_ms(const struct raft_core *core, uint64_t now);
+/* As in struct raft_node_status. */
+uint64_t raft_core_slow_write_ms(const struct raft_core *core, uint64_t now);
 /* In the newest configuration; NULL. */
 const struct raft_server *raft_core_member(const struct raft_core *core, uint32_t id);
 
@@ -247,6 +258,12 @@ NODISCARD enum status raft_core_append(struct raft_core *core, uint32_t type, vo
 /* core_change.c: the parts of a member's address in a configuration; false or 0: it has none. */
 bool raft_core_address(const char *text, struct raft_node_server *out);
 uint64_t raft_core_rejoin_boot(const char *text);
+
+/* core_disk.c */
+void raft_core_disk_note_commit(struct raft_core *core);
+void raft_core_disk_note_sync(struct raft_core *core,
+                              uint64_t write_id); /* before it takes effect */
+void raft_core_disk_tick(struct raft_core *core); /* a leader with a slow disk hands over */
 
 /* core_request.c */
 void raft_core_requests_lost(struct raft_core *core);

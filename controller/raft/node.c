@@ -424,8 +424,29 @@ void raft_node_forget(struct raft_node_request *request)
     }
 }
 
+/* In an idle cluster, libraft would also take a dead voter for up to date. One that reports no reach
+ * is frozen, cut off from the brokers, or has a slow disk. 0: none is connected. */
+static uint32_t fittest_voter(const struct raft_node *node)
+{
+    struct raft_node_status status;
+    raft_node_status(node, &status);
+    uint32_t best = 0;
+    uint64_t best_rank = 0;
+    for (uint32_t i = 0; i < status.server_count; i++) {
+        const struct raft_node_server_status *voter = &status.servers[i];
+        bool is_reached = raft_node_peer(node, voter->server.id).reach > 0;
+        uint64_t rank = (uint64_t)is_reached << 63 | (voter->match + 1);
+        if (voter->voter && voter->connected && voter->server.id != status.id && rank > best_rank) {
+            best = voter->server.id;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
 enum status raft_node_transfer(struct raft_node *node, uint32_t to)
 {
+    to = to != 0 ? to : fittest_voter(node);
     enum status status = raft_core_transfer(&node->core, net_now_ms(node->options.loop), to);
     raft_node_settle(node);
     return status;

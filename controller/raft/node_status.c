@@ -41,6 +41,7 @@ void raft_node_status(const struct raft_node *node, struct raft_node_status *out
         .leader_commit = core->heard_commit,
         .snapshots = node->snapshots,
         .stalled_ms = waited_ms < RAFT_NODE_STALL_MS / 2 ? 0 : waited_ms,
+        .slow_write_ms = raft_core_slow_write_ms(core, net_now_ms(node->options.loop)),
     };
     const struct raft_configuration *configuration = &core->raft.configuration;
     for (unsigned i = 0; i < configuration->n && i < RAFT_NODE_SERVERS_MAX; i++) {

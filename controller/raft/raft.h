@@ -242,6 +242,9 @@ struct raft_node_status {
     uint64_t snapshots;     /* taken or received by this process */
     uint64_t log_bytes;
     uint64_t stalled_ms; /* for how long a write has hung; 0 below half of RAFT_NODE_STALL_MS */
+    /* If the others keep committing entries long before our disk has them, how long its last slow
+     * write took; else 0. Such a leader hands over. */
+    uint64_t slow_write_ms;
     struct raft_node_server_status servers[RAFT_NODE_SERVERS_MAX];
     uint32_t server_count;
 };
@@ -267,7 +270,7 @@ bool raft_node_record_address(struct raft_node *node);
  * none). Call it once a second. */
 void raft_node_report_reach(struct raft_node *node, uint32_t brokers, uint32_t redirected);
 
-/* Hands leadership to controller `to` (0: any voter that is up to date). NOT_ACTIVE; INVALID: no
+/* Hands leadership to controller `to` (0: the voter that seems fittest). NOT_ACTIVE; INVALID: no
  * such voter; BUSY: one is under way. Success shows in `changed`. */
 NODISCARD enum status raft_node_transfer(struct raft_node *node, uint32_t to);
 

@@ -21,7 +21,7 @@ struct node {
     struct controller *controller;
     struct trust trust;
     struct net_timer members_timer;
-    bool was_stalled; /* at its last tick */
+    bool was_stalled, was_slow; /* its disk, at its last tick */
     struct reach_rounds {
         uint64_t round;
         uint32_t rounds_behind;     /* in a row in which far more brokers reached another voter */

@@ -8,6 +8,7 @@
 
 #include "base/formats.h"
 #include "base/tick.h"
+#include "base/trace.h"
 #include "controller/rpc/internal.h"
 #include "proto/schema/command_version.h"
 
@@ -259,6 +260,32 @@ static void change(struct controller *c, struct session_call *call,
     }
 }
 
+/* The caller asks again until the controller that it has named responds. */
+static void activate(struct controller *c, const struct raft_node_status *raft, uint32_t id,
+                     struct session_call *call)
+{
+    const struct raft_node_server_status *member = member_of(raft, id);
+    if (id == raft->id) {
+        reply_empty(call);
+    } else if (member == NULL) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no controller-%u", id);
+    } else if (!member->voter) {
+        session_reply_error(call, STATUS_IN_USE, NULL, "controller-%u does not vote yet", id);
+    } else if (members_state(c, member) != COPY_CURRENT) {
+        session_reply_error(call, STATUS_IN_USE, NULL, "controller-%u cannot take over: %s", id,
+                            members_state(c, member) == COPY_BEHIND ? "its disk hangs"
+                                                                    : "it does not respond");
+    } else if (member->match + MEMBER_LAG_MAX < raft->last) {
+        session_reply_error(call, STATUS_BUSY, NULL, "controller-%u has not caught up yet", id);
+    } else {
+        if (raft_node_transfer(c->engine->raft, id) == STATUS_OK) {
+            trace(TRACE_INFO, "controller", "controller-%u takes over, as %s has asked", id,
+                  call->caller.name);
+        }
+        session_reply_error(call, STATUS_BUSY, NULL, "controller-%u has not taken over yet", id);
+    }
+}
+
 void handle_controller_control(struct controller *c, struct session_call *call,
                                Weir__ControllerControl *in)
 {
@@ -266,6 +293,10 @@ void handle_controller_control(struct controller *c, struct session_call *call,
     raft_node_status(c->engine->raft, &raft);
     if (in->id == 0 || in->id > INT32_MAX / 10) {
         session_reply_error(call, STATUS_INVALID, NULL, "controllers count from 1");
+        return;
+    }
+    if (in->action == WEIR__CONTROLLER_CONTROL__ACTION__ACTIVATE) {
+        activate(c, &raft, in->id, call);
         return;
     }
     if (in->action == WEIR__CONTROLLER_CONTROL__ACTION__ADD && !may_add(c, &raft, in, call)) {
@@ -305,6 +336,13 @@ static void on_timer(struct net_timer *timer)
         hashes_send(c);
     }
     c->node->was_stalled = raft.stalled_ms != 0;
+    if (raft.slow_write_ms != 0 && !c->node->was_slow) {
+        trace(TRACE_WARNING, "controller",
+              "%s: this disk is slow and others are not: a write took %llu ms; another controller "
+              "should be active",
+              c->options.dir, (unsigned long long)raft.slow_write_ms);
+    }
+    c->node->was_slow = raft.slow_write_ms != 0;
     if (c->active && !raft_node_record_address(c->engine->raft)) {
         rejoin_advance(c, &raft);
     }

@@ -162,6 +162,9 @@ static void write_stalls(struct controller *c, struct metrics *m)
 {
     struct raft_node_status raft;
     raft_node_status(c->engine->raft, &raft);
+    metrics_one(m, "weir_controller_disk_slow_seconds", METRIC_GAUGE,
+                "The last slow write, while this disk is much slower than the others'; else 0.",
+                (double)raft.slow_write_ms / 1000);
     metrics_family(m, "weir_controller_disk_stalled_seconds", METRIC_GAUGE,
                    "For how long a write of that controller had hung at its last report.");
     metrics_put(m, (double)raft.stalled_ms / 1000, "peer", c->engine->name, NULL);

@@ -144,7 +144,8 @@ void reach_check(struct controller *c, const struct raft_node_status *raft)
     if (redirected != 0) {
         reach->reported_until_ms = controller_now(c) + REACH_TAKEOVER_MS;
     }
-    raft_node_report_reach(c->engine->raft, raft->stalled_ms == 0 ? ours : 0, redirected);
+    bool may_take_over = raft->stalled_ms == 0 && raft->slow_write_ms == 0;
+    raft_node_report_reach(c->engine->raft, may_take_over ? ours : 0, redirected);
     for (uint32_t i = 0; c->active && i < raft->server_count; i++) {
         uint32_t id = raft->servers[i].server.id;
         uint32_t theirs = raft_node_peer(c->engine->raft, id).reach;

@@ -154,6 +154,28 @@ int run_controller_remove(struct program *program, const char *const *words)
     return done(program, 0, who.id);
 }
 
+int run_controller_activate(struct program *program, const char *const *words)
+{
+    struct controller_word who;
+    struct weir_error error;
+    if (!parse_controller(words[0], false, &who)) {
+        return program_fail(program, WEIR_INVALID,
+                            "a controller is named like controller-2, or just 2");
+    }
+    if (change(program, WEIR_CONTROLLER_ACTIVATE, &who, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    tell(program, who.id, "is active");
+    if (!program->json) {
+        return EXIT_CODE_OK;
+    }
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_number(&json, "active", who.id);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
 /* Added before the other goes: at no moment are there fewer than before. */
 int run_controller_replace(struct program *program, const char *const *words)
 {

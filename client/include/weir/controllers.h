@@ -14,9 +14,10 @@ extern "C" {
 #endif
 
 enum weir_controller_action {
-    WEIR_CONTROLLER_ADD = 1,     /* it gets the log, and does not vote */
-    WEIR_CONTROLLER_PROMOTE = 2, /* it votes; waits until it has the log */
-    WEIR_CONTROLLER_REMOVE = 3,  /* it is none any more, and ends */
+    WEIR_CONTROLLER_ADD = 1,      /* it gets the log, and does not vote */
+    WEIR_CONTROLLER_PROMOTE = 2,  /* it votes; waits until it has the log */
+    WEIR_CONTROLLER_REMOVE = 3,   /* it is none any more, and ends */
+    WEIR_CONTROLLER_ACTIVATE = 4, /* it becomes the active one; IN_USE: it cannot */
 };
 
 struct weir_controller_change {

@@ -107,6 +107,63 @@ TEST(a_leader_whose_disk_hangs_hands_over)
     end(sim);
 }
 
+/* One command in each `ms`, which the disks of the controllers in the mask take to write. */
+static void put_slowly(struct sim *sim, uint32_t mask, uint64_t ms, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t id = 1; id <= 3; id++) {
+            sim_hang_disk(sim, id, (mask & 1U << id) != 0 ? ms : 0);
+        }
+        (void)(sim_active(sim) != 0 && sim_submit(sim, sim_active(sim)));
+        sim_run(sim, ms + 100);
+    }
+}
+
+static bool is_slow(struct sim *sim, uint32_t id)
+{
+    return raft_core_slow_write_ms(sim_core(sim, id), sim_now(sim)) != 0;
+}
+
+TEST(a_leader_whose_disk_stays_slow_hands_over)
+{
+    struct sim *sim = begin(3, 0);
+    uint32_t first = sim_active(sim);
+    put_slowly(sim, 1U << first, 2500, 1);
+    put_slowly(sim, 0, 0, 30);
+    put_slowly(sim, 1U << first, 1000, 4);
+    assert_int_equal(sim_active(sim), first);
+    put_slowly(sim, 1U << first, 1000, 3);
+    uint32_t second = sim_active(sim);
+    assert_true(second != 0 && second != first);
+    assert_true(is_slow(sim, first) && !is_slow(sim, second));
+    put_slowly(sim, 0, 0, 8);
+    assert_false(is_slow(sim, first));
+    end(sim);
+}
+
+TEST(a_follower_knows_that_its_disk_is_slow)
+{
+    struct sim *sim = begin(3, 0);
+    uint32_t first = sim_active(sim), follower = first % 3 + 1;
+    put_slowly(sim, 1U << follower, 500, 12);
+    assert_true(is_slow(sim, follower) && !is_slow(sim, first));
+    assert_int_equal(sim_active(sim), first);
+    end(sim);
+}
+
+TEST(a_slow_leader_stays_if_the_others_have_no_faster_majority)
+{
+    struct sim *sim = begin(3, 0);
+    uint32_t first = sim_active(sim);
+    uint64_t term = raft_current_term(&sim_core(sim, first)->raft);
+    put_slowly(sim, UINT32_MAX, 1000, 20);
+    put_slowly(sim, UINT32_MAX, 4000, 5);
+    put_slowly(sim, 1U << first | 1U << (first % 3 + 1), 1000, 20);
+    assert_int_equal(raft_current_term(&sim_core(sim, first)->raft), term);
+    assert_false(is_slow(sim, 1) || is_slow(sim, 2) || is_slow(sim, 3));
+    end(sim);
+}
+
 TEST(one_that_rejoins_neither_votes_nor_stands)
 {
     struct sim *sim = begin(3, 0);
