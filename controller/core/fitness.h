@@ -20,7 +20,7 @@ enum {
     FITNESS_PERCENT = 34,
     FITNESS_SHARE_PERCENT = 10, /* of a broker's leaderships that move within FITNESS_EVERY_MS */
     FITNESS_EVERY_MS = 1000,
-    FITNESS_HUNG_MS = 1000,
+    FITNESS_HUNG_MS = 10 * 1000,
     FITNESS_SILENT_MS = 5000, /* then what it said last is forgotten */
 };
 
