@@ -49,10 +49,12 @@ def running_site(bin_dir, **options):
 class Site(World):
     """`workers`: of each kind. `slow_disks`: sync() has an effect, and brokers do without io_uring."""
 
+    small = SETTINGS, (*CONTROLLER_SETTINGS, "topic-shards=2")  # of brokers and controllers; a benchmark does without them
+
     def __init__(self, bin_dir, directory, older=None, workers=2, brokers=3, disks=2, slow_disks=False, settings=(), controller_settings=()):
         super().__init__(bin_dir, directory, 7400, brokers, older, [f"{kind}-{i}" for kind in WORKER_KINDS for i in range(1, workers + 1)],
-                         deliveries=workers, analysts=workers, archivists=workers, settings=merged(*SETTINGS, *settings),
-                         controller_settings=merged(*CONTROLLER_SETTINGS, "topic-shards=2", *controller_settings))
+                         deliveries=workers, analysts=workers, archivists=workers, settings=merged(*self.small[0], *settings),
+                         controller_settings=merged(*self.small[1], *controller_settings))
         self.certs, self.disks, self.may_exit, self.older = pathlib.Path(self.dir, "certs"), {}, set(), older
         self.links, self.slow_disks = Links(self.network), slow_disks
         for name in self.names_of("broker"):
@@ -106,6 +108,13 @@ class Site(World):
 
     def far_clients(self, rtt_ms, **options):
         self.links.shape([CLIENT], Links.MACHINES, rtt_ms, **options)
+
+    def shape(self, text):
+        """Sets all zones and disks from a text such as rtt_ms=2,loss=0.001,mbit=200,sync_ms=1,mb_per_s=100. Each key is optional."""
+        options = {key: float(value) for key, value in (word.split("=") for word in text.split(",") if word)}
+        self.sync(options.pop("sync_ms", 0), mb_per_s=options.pop("mb_per_s", 0))
+        if options:
+            self.zones(**{"rtt_ms": 0, **options})
 
     def environment(self, name, **more):
         is_paced = self.slow_disks and kind_of(name) in ("controller", "broker")

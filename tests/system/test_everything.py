@@ -10,11 +10,13 @@ import pytest
 from harness import Failed, wait_for, workloads
 from harness.careless import Operator, Slip
 from harness.entries import ENTRIES
+from harness.network import number
 from harness.site import Site, enter_namespaces
 from harness.system import System
 from old_programs import commit_of, includes, programs_of, releases
 
 FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
+SHAPE = os.environ.get("WEIR_TEST_SITE", "")
 SEQUENCES, SEQUENCE_ENTRIES = 20, 10
 # The releases that have all services, from 0.3.0. The seed chooses the one that is upgraded.
 UPGRADED = [release for release in releases() if commit_of(release)[0] and includes(release, "bc0af23f")] or releases()[-1:]
@@ -26,12 +28,14 @@ LIGHT_LOADS = ([workloads.encrypted, workloads.consumer], [workloads.queues], [w
 
 
 @contextlib.contextmanager
-def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS):
+def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS, shape=SHAPE):
     if not enter_namespaces():
         pytest.skip("needs root to make network namespaces")
     directory = tempfile.mkdtemp(prefix="weir-system-")
     try:
-        with Site(bin_dir, directory, older, workers=2 if loads in (workloads.WORKLOADS, WITHOUT_TABLES) else 1) as site, System(site, seed) as system:
+        workers = 2 if loads in (workloads.WORKLOADS, WITHOUT_TABLES) else 1
+        with Site(bin_dir, directory, older, workers, slow_disks=bool(shape)) as site, System(site, seed) as system:
+            site.shape(shape)
             system.note(f"seed {seed}, in {directory}")
             system.start(loads)
             yield system
@@ -68,6 +72,27 @@ def test_entry(bin_dir, name):
 def test_sequence(bin_dir, index):
     seed = FIRST_SEED + index
     meet(bin_dir, random.Random(seed).sample(sorted(ENTRIES), SEQUENCE_ENTRIES), seed)
+
+
+def test_far_zones(bin_dir):
+    """Distance, loss and syncs that take time raise no alarm, and the cluster gets over its faults as on loopback."""
+    with running(bin_dir, shape=SHAPE or "rtt_ms=4,loss=0.001,mbit=200,sync_ms=3") as system:
+        site = system.site
+        for name in ("kill_zone", "isolate_broker"):
+            system.note(f"ENTRY {name}")
+            ENTRIES[name](system)
+            system.settle()
+        machine = number(site.active_controller())
+        system.note(f"the disk of machine {machine} hangs")
+        site.hang(machine)
+        wait_for("health names the broker", 60, lambda: f"broker-{machine} leads nothing: slow disk" in str(system.health()))
+        system.goes_on()
+        site.sync(3)
+        names = [name for name in site.all_names if number(name) == machine]
+        site.term(*names)
+        system.goes_on()
+        site.start(*names)
+        system.settle()
 
 
 def test_planted_losses(bin_dir, monkeypatch):

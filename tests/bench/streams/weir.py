@@ -1,18 +1,37 @@
 """Three brokers and three controllers, by the native protocol, libweir or the Kinesis API."""
+import contextlib
 import itertools
 import os
 import re
 import signal
+import tempfile
 from pathlib import Path
 
 from cluster import Cluster, wait_for
+from harness.site import Site
 from meter import NO_LIMITS
 
 from .system import KinesisApi, System
 
 
+class UsersSite(Site):
+    small = (), ()
+
+
+@contextlib.contextmanager
+def shared_site(bin_dir, systems, shape):
+    """A network has room for one site, so these systems take turns on its cluster."""
+    settings = [line for one in systems for line in one.settings]
+    with tempfile.TemporaryDirectory(prefix="weir-site-") as directory, \
+            UsersSite(bin_dir, directory, workers=0, disks=1, slow_disks="sync_ms" in shape or "mb_per_s" in shape, settings=settings) as site:
+        site.shape(shape)
+        for one in systems:
+            one.site = site
+        yield
+
+
 class Weir(System):
-    protocol, guarantee, has_tls = "weir", "synced on 2 of 3", True
+    protocol, guarantee, has_tls, site = "weir", "synced on 2 of 3", True, None
 
     def __init__(self, name, bin_dir, settings=(), encrypted=False):
         self.name, self.bin, self.settings, self.encrypted = name, bin_dir, [*NO_LIMITS, *settings], encrypted
@@ -21,12 +40,13 @@ class Weir(System):
         pass
 
     def __enter__(self):
-        self.cluster = Cluster(self.bin, settings=self.settings, deliveries=0, analysts=0).__enter__()
+        self.cluster = self.site or Cluster(self.bin, settings=self.settings, deliveries=0, analysts=0).__enter__()
         self.dir = Path(self.cluster.dir)
         return self
 
     def __exit__(self, *failure):
-        self.cluster.__exit__(*failure)
+        if not self.site:
+            self.cluster.__exit__(*failure)
 
     def ports(self, key="listen-port"):
         return [re.search(rf"^{key} *=.*?(\d+)$", (self.dir / f"broker-{i}" / "config").read_text(), re.M)[1] for i in (1, 2, 3)]
