@@ -13,7 +13,7 @@ static struct lake {
     struct stored {
         struct bytes uri, body;
     } * stored;
-    size_t count, capacity, gets;
+    size_t count, capacity, gets, ranges;
     struct arena arena;
     struct iceberg_metadata metadata;
     struct iceberg_writer *writer;
@@ -68,6 +68,13 @@ static enum status get(void *context, const char *uri, struct buf *out, struct e
     return iceberg_result(buf_append(out, body->data, body->size), why);
 }
 
+static enum status get_range(void *context, const char *uri, uint64_t from, size_t size,
+                             struct buf *out, struct error *why)
+{
+    ((struct lake *)context)->ranges++;
+    return iceberg_result(buf_append(out, body_of(uri)->data + from, size), why);
+}
+
 static void fill(__attribute__((unused)) void *context, void *out, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -75,7 +82,11 @@ static void fill(__attribute__((unused)) void *context, void *out, size_t size)
     }
 }
 
-static const struct iceberg_io io = {.context = &lake, .put = put, .get = get, .random = fill};
+static const struct iceberg_io io = {.context = &lake,
+                                     .put = put,
+                                     .get = get,
+                                     .get_range = get_range,
+                                     .random = fill};
 
 /* The JSON of these tests has ' for ". */
 static struct bytes quoted(const char *text)
@@ -380,6 +391,62 @@ TEST_IN(NULL, clear, merging_keeps_the_list_short_and_every_sequence_number)
         sum += check_entries(&lake.list.manifests[i]);
     }
     assert_int_equal(sum, COMMITS * (COMMITS + 1));
+}
+
+/* Two windows that change the keys v = from, from + 3, and so on. Returns the rows of the data files. */
+static int64_t upsert_twice(int from, bool deletes, struct iceberg_cache *cache)
+{
+    AUTO(iceberg_files_release) struct iceberg_files first = {0};
+    const struct iceberg_files *files[] = {&first, &lake.files};
+    char text[2000];
+    for (int window = 0; window < 2; window++) {
+        size_t size = 0;
+        for (int v = from + 30 * window; v < from + 30 * window + 60; v += 3) {
+            size += (size_t)snprintf(text + size, sizeof(text) - size, "{'v':%d,'__deleted':%d}|",
+                                     v % 300, deletes);
+        }
+        write_records(text);
+        if (window == 0) {
+            first = lake.files;
+            lake.files = (struct iceberg_files){0};
+        }
+    }
+    lake.snapshot.id = ++lake.snapshot.sequence_number;
+    const struct iceberg_upsert upsert = {&lake.metadata, &lake.snapshot, files, 2,
+                                          cache,          true,           &io};
+    assert_int_equal(iceberg_list_upsert(&lake.list, lake.writer, &upsert, &error), STATUS_OK);
+    int64_t rows = 0;
+    for (const struct iceberg_manifest *m = lake.list.manifests;
+         m < lake.list.manifests + lake.list.count; m++) {
+        rows += m->content == ICEBERG_DATA ? m->rows[ICEBERG_ADDED] + m->rows[ICEBERG_EXISTING] : 0;
+    }
+    return rows;
+}
+
+TEST_IN(NULL, clear, the_size_of_the_cache_changes_only_how_much_is_read)
+{
+    static const uint64_t limits[] = {0, 8000, 1000000};
+    int64_t rows[100];
+    size_t ranges = SIZE_MAX;
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+        atomic_ullong taken = 0;
+        struct iceberg_cache cache = {.taken = &taken, .limit = limits[i]};
+        assert_int_equal(open_simple("", "'int'", "bucket[2]", "v"), STATUS_OK);
+        for (int turn = 0; turn < 100; turn++) {
+            int64_t now = upsert_twice(turn * turn * 7 % 300, turn % 5 == 4, &cache);
+            assert_true(i == 0 || now == rows[turn]);
+            assert_true(now <= 900 && atomic_load(&taken) <= limits[i] && lake.list.count < 30);
+            rows[turn] = now;
+        }
+        for (int from = 0; from < 300; from += from % 3 == 2 ? 58 : 1) { /* all keys */
+            int64_t left = upsert_twice(from, true, &cache);
+            assert_true(from < 242 || left == 0);
+        }
+        assert_true(lake.ranges < ranges);
+        ranges = lake.ranges;
+        iceberg_cache_release(&cache);
+        assert_int_equal(atomic_load(&taken), 0);
+    }
 }
 
 TEST_IN(NULL, clear, a_manifest_that_lost_a_whole_block_is_not_merged)
