@@ -135,7 +135,7 @@ PARTS = {
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "apps/analytics/snapshots lib/function lib/record client/consumer client/handle client/queue client/reader",
-    "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/status lib/aws lib/delivery/* lib/http lib/iam "
+    "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/record lib/record/file lib/gzip lib/sql/plan "
@@ -153,7 +153,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
-          "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
+          "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
           "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",

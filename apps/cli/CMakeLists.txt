@@ -10,7 +10,7 @@ add_subdirectory(dev)
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c common/values.c
             common/command.c common/complete.c common/former.c common/help.c common/weir_commands.c common/weirctl_commands.c
-            stream/app_change.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/settings.c stream/streams.c
+            stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/settings.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c

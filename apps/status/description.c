@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { STUCK_MS = 5 * 60 * 1000 };
-
 void description_release(struct description *d)
 {
     free(d->workers);
@@ -30,7 +28,8 @@ static enum weir_status add_page(struct description *d, struct weir_apps *page)
     }
     if (page->app_count > 0) {
         d->app = page->apps[0];
-        d->is_kcl = strncmp(page->kinds[0], "kcl", 3) == 0;
+        d->is_kcl = app_kind_is_kcl(page->kinds[0]);
+        memcpy(d->kind, page->kinds[0], sizeof(d->kind));
     }
     d->time_ms = page->time_ms;
     return WEIR_OK;
@@ -71,22 +70,6 @@ void lease_position_text(const struct weir_app_position *at, const struct lag *l
         (void)snprintf(out, LEASE_POSITION_BYTES, "%s", lag->sequence_number);
     } else {
         (void)snprintf(out, LEASE_POSITION_BYTES, "offset %llu", (unsigned long long)at->offset);
-    }
-}
-
-/* Records wait, somebody should process them, and nothing was checkpointed for long. */
-void lease_stuck_text(const struct description *d, size_t at, char out[WEIR_APP_STUCK_BYTES])
-{
-    const struct weir_app_lease *lease = &d->leases[at];
-    bool waits = d->lags != NULL && d->lags[at].known && d->lags[at].ms > STUCK_MS;
-    uint64_t since =
-        lease->checkpoint_ms > lease->owned_ms ? lease->checkpoint_ms : lease->owned_ms;
-    (void)snprintf(out, WEIR_APP_STUCK_BYTES, "%s", lease->stuck);
-    if (lease->stuck[0] == '\0' && lease->owner[0] != '\0' && waits && since > 0 &&
-        d->time_ms > since + STUCK_MS) { /* 0: nobody knows when */
-        (void)snprintf(out, WEIR_APP_STUCK_BYTES,
-                       "%s has checkpointed nothing for %llu s, and records wait", lease->owner,
-                       (unsigned long long)((d->time_ms - since) / 1000));
     }
 }
 

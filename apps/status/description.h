@@ -1,12 +1,21 @@
 /* A consumer application with all its workers and leases. */
 #pragma once
 
+#include <string.h>
+
 #include "apps/status/lag.h"
 #include "base/json.h"
 
+/* Applications of NiFi and Spring count as KCL's: their leases are in a table, too. */
+static inline bool app_kind_is_kcl(const char *kind)
+{
+    return strcmp(kind, "weir") != 0;
+}
+
 struct description {
     struct weir_app app;
-    bool is_kcl; /* of Amazon's client library */
+    char kind[WEIR_APP_KIND_BYTES];
+    bool is_kcl;
     struct weir_app_worker *workers;
     size_t worker_count;
     struct weir_app_lease *leases;
@@ -28,5 +37,3 @@ enum { LEASE_POSITION_BYTES = 72 };
 /* A sequence number, or "LATEST" and the like. `lag` may be NULL. */
 void lease_position_text(const struct weir_app_position *at, const struct lag *lag,
                          char out[LEASE_POSITION_BYTES]);
-/* Why the lease at this index makes no progress, or "". */
-void lease_stuck_text(const struct description *d, size_t at, char out[WEIR_APP_STUCK_BYTES]);

@@ -155,14 +155,26 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
                    flow->error[0] != '\0' ? "; last error: " : "", flow->error);
 }
 
+static void advise_on_abandoned(const Weir__Flow *flow, char out[JUDGE_TEXT_BYTES])
+{
+    (void)snprintf(
+        out, JUDGE_TEXT_BYTES,
+        "start a worker that reads %s; only if it no longer needs that stream: weirctl app remove-stream %s %s",
+        flow->abandoned, flow->name, flow->abandoned);
+}
+
 static void add_unattended(struct judge *judge, const struct phrases *p)
 {
     const Weir__Flow *flow = p->flow;
     char todo[JUDGE_TEXT_BYTES], command[64];
     if (p->wording->program == NULL) {
-        (void)snprintf(todo, sizeof(todo),
-                       "start its workers; only if it is no longer used: weirctl app delete %s",
-                       flow->name);
+        if (flow->abandoned[0] != '\0') {
+            advise_on_abandoned(flow, todo);
+        } else {
+            (void)snprintf(todo, sizeof(todo),
+                           "start its workers; only if it is no longer used: weirctl app delete %s",
+                           flow->name);
+        }
         judge_add(judge, &p->about, WARNING, todo,
                   "%s is not reading %u of %u shards: %" PRIu64 " record%s", p->who,
                   flow->unattended_lanes, flow->lanes, flow->unattended_waiting,
@@ -184,6 +196,9 @@ static void add_expiring(struct judge *judge, const struct phrases *p)
                    left);
     (void)snprintf(todo, sizeof(todo), "%s; a longer retention gives more time",
                    p->wording->advice);
+    if (flow->abandoned[0] != '\0' && strcmp(flow->abandoned, flow->source) == 0) {
+        advise_on_abandoned(flow, todo);
+    }
     if (flow->source[0] != '\0') {
         judge_add(judge, &p->about, PROBLEM, todo,
                   "%s has not read records of %s that expire in %s%s", p->who, flow->source, left,

@@ -6,11 +6,30 @@
 #include <string.h>
 
 #include "client/admin/admin.h"
+#include "client/admin/app_group.h"
 #include "proto/schema/lease.pb-c.h"
+
+/* The size of the public struct is fixed. */
+struct whole_apps {
+    struct weir_apps apps;
+    char ***streams; /* of each application */
+};
+
+const char *const *weir_apps_streams(const struct weir_apps *apps, size_t index)
+{
+    static const char *const none[] = {NULL};
+    const struct whole_apps *whole = (const struct whole_apps *)apps;
+    return index < apps->app_count ? (const char *const *)whole->streams[index] : none;
+}
 
 void weir_apps_free(struct weir_apps *apps)
 {
     if (apps != NULL) {
+        struct whole_apps *whole = (struct whole_apps *)apps;
+        for (size_t i = 0; i < apps->app_count; i++) {
+            free((void *)whole->streams[i]);
+        }
+        free((void *)whole->streams);
         free(apps->apps);
         free(apps->workers);
         free(apps->kinds);
@@ -40,6 +59,20 @@ static void parse_app(const Weir__AppInfo *from, struct weir_app *to)
     to->leases = from->leases;
     to->finished = from->finished;
     to->unowned = from->unowned;
+}
+
+/* One block: the list, and behind it the names. NULL: out of memory. */
+static char **parse_streams(const Weir__AppInfo *from)
+{
+    size_t list_bytes = (from->n_streams + 1) * sizeof(char *), count = 0;
+    char **list = calloc(1, list_bytes + from->n_streams * WEIR_APP_STREAM_BYTES);
+    for (size_t i = 0; list != NULL && i < from->n_streams; i++) {
+        if (from->streams[i]->name[0] != '\0') { /* else it was deleted */
+            list[count] = (char *)list + list_bytes + count * WEIR_APP_STREAM_BYTES;
+            (void)snprintf(list[count++], WEIR_APP_STREAM_BYTES, "%s", from->streams[i]->name);
+        }
+    }
+    return list;
 }
 
 static void parse_worker(const Weir__LeaseWorkerInfo *from, struct weir_app_worker *to)
@@ -75,25 +108,30 @@ static void parse_lease(const Weir__LeaseInfo *from, struct weir_app_lease *to)
 static void *take(struct bytes body)
 {
     Weir__AppReply *from = weir__app_reply__unpack(NULL, body.size, body.data);
-    struct weir_apps *apps = from != NULL ? calloc(1, sizeof(*apps)) : NULL;
+    struct whole_apps *whole = from != NULL ? calloc(1, sizeof(*whole)) : NULL;
+    struct weir_apps *apps = whole != NULL ? &whole->apps : NULL;
     if (apps != NULL) {
         apps->apps = calloc(from->n_applications + 1, sizeof(*apps->apps));
         apps->kinds = calloc(from->n_applications + 1, sizeof(*apps->kinds));
+        whole->streams = calloc(from->n_applications + 1, sizeof(*whole->streams));
         apps->workers = calloc(from->n_workers + 1, sizeof(*apps->workers));
         apps->leases = calloc(from->n_leases + 1, sizeof(*apps->leases));
-        if (apps->apps == NULL || apps->kinds == NULL || apps->workers == NULL ||
-            apps->leases == NULL) {
+        bool is_whole = apps->apps != NULL && apps->kinds != NULL && whole->streams != NULL &&
+                        apps->workers != NULL && apps->leases != NULL;
+        for (; is_whole && apps->app_count < from->n_applications; apps->app_count++) {
+            const Weir__AppInfo *app = from->applications[apps->app_count];
+            parse_app(app, &apps->apps[apps->app_count]);
+            (void)snprintf(apps->kinds[apps->app_count], WEIR_APP_KIND_BYTES, "%s",
+                           app->kind[0] == '\0' ? "weir" : app->kind);
+            whole->streams[apps->app_count] = parse_streams(app);
+            is_whole = whole->streams[apps->app_count] != NULL;
+        }
+        if (!is_whole) {
             weir_apps_free(apps);
             apps = NULL;
         }
     }
     if (apps != NULL) {
-        for (; apps->app_count < from->n_applications; apps->app_count++) {
-            const Weir__AppInfo *app = from->applications[apps->app_count];
-            parse_app(app, &apps->apps[apps->app_count]);
-            (void)snprintf(apps->kinds[apps->app_count], WEIR_APP_KIND_BYTES, "%s",
-                           app->kind[0] == '\0' ? "weir" : app->kind);
-        }
         for (; apps->worker_count < from->n_workers; apps->worker_count++) {
             parse_worker(from->workers[apps->worker_count], &apps->workers[apps->worker_count]);
         }
@@ -124,7 +162,8 @@ static enum weir_status ask(struct weir_client *client, Weir__AppControl *body,
     const struct admin_question question = {
         .method = RPC_APP_CONTROL,
         .body = &body->base,
-        .changes = body->action >= WEIR__APP_CONTROL__ACTION__RESET,
+        .changes = body->action >= WEIR__APP_CONTROL__ACTION__RESET &&
+                   body->action != WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO,
         .take = take,
         .drop = drop,
         .give = give,
@@ -139,7 +178,7 @@ static enum weir_status refuse_names(const struct admin_way *way)
 }
 
 static enum weir_status control(struct weir_client *client, const struct weir_app_request *request,
-                                const struct admin_way *way)
+                                uint64_t group, const struct admin_way *way)
 {
     Weir__AppControl body = WEIR__APP_CONTROL__INIT;
     Weir__LeasePosition position = WEIR__LEASE_POSITION__INIT;
@@ -161,6 +200,7 @@ static enum weir_status control(struct weir_client *client, const struct weir_ap
     body.has_shard = request->has_shard;
     body.shard = (uint64_t)request->stream_id << 32 | request->shard;
     body.force = request->force;
+    body.group = group;
     body.has_after = request->has_after;
     body.after = (uint64_t)request->after_stream_id << 32 | request->after_shard;
     return ask(client, &body, way);
@@ -169,13 +209,21 @@ static enum weir_status control(struct weir_client *client, const struct weir_ap
 enum weir_status weir_app_async(struct weir_client *client, const struct weir_app_request *request,
                                 uint32_t timeout_ms, weir_app_fn *got, void *context)
 {
-    return control(client, request, ADMIN_CALL(timeout_ms, got, context));
+    return control(client, request, 0, ADMIN_CALL(timeout_ms, got, context));
 }
 
 enum weir_status weir_app(struct weir_client *client, const struct weir_app_request *request,
                           uint32_t timeout_ms, struct weir_apps **out, struct weir_error *error)
 {
-    return control(client, request, ADMIN_WAIT(timeout_ms, out, error));
+    return control(client, request, 0, ADMIN_WAIT(timeout_ms, out, error));
+}
+
+enum weir_status admin_app_in_group(struct weir_client *client,
+                                    const struct weir_app_request *request, uint64_t group,
+                                    uint32_t timeout_ms, struct weir_apps **out,
+                                    struct weir_error *error)
+{
+    return control(client, request, group, ADMIN_WAIT(timeout_ms, out, error));
 }
 
 enum weir_status weir_app_adopt(struct weir_client *client, const char *adopted,

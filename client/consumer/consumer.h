@@ -67,8 +67,9 @@ struct weir_lease {
     uint64_t tip_records, tip_bytes, tip_ms;
     bool tip_is_upper_bound;
     uint64_t newest_ms; /* arrival of the last record read */
-    struct consumer_trouble trouble, job_trouble;
-    struct list checkpoint; /* on consumer.checkpoints */
+    struct consumer_trouble trouble, job_trouble, failure;
+    enum core_job failed_kind; /* of `failure` */
+    struct list checkpoint;    /* on consumer.checkpoints */
     struct lease_memo sent_memo;
 
     /* The callback under way; the processing thread's from consumer_run() to `processed`. */
@@ -179,9 +180,13 @@ void consumer_on_stop(struct net_mail *mail);
 void consumer_trouble(struct weir_consumer *consumer, struct weir_lease *lease, enum status status,
                       const char *text);
 void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lease);
-/* Reports a callback that takes long. True: another worker would serve the shard better. */
-bool lease_check_progress(struct weir_lease *lease, uint64_t now);
+/* Adds the shard to the lists `stalled`, `queued`, `failing` and `behind` that apply. Reports a
+ * callback that takes long. */
+void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync *body);
 void lease_end_job_trouble(struct weir_lease *lease);
+/* After core_processed(): a failure is a trouble until the callback has got past it. */
+void lease_note_result(struct weir_lease *lease);
+void lease_end_failure(struct weir_lease *lease);
 
 /* sync.c */
 NODISCARD enum status consumer_sync_init(struct weir_consumer *consumer);

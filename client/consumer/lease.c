@@ -323,6 +323,7 @@ void lease_processed(struct weir_lease *lease)
     }
     core_processed(core, &lease->core, lease->good, clock_steady_ms());
     lease_note_lag(lease);
+    lease_note_result(lease);
 }
 
 void lease_withdraw(struct weir_lease *lease)

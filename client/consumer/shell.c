@@ -95,6 +95,7 @@ static bool act(struct weir_consumer *consumer, const struct core_effect *effect
     case EFFECT_FREE:
         CHECK(lease != NULL);
         consumer_end_trouble(consumer, lease);
+        lease_end_failure(lease);
         (void)pthread_mutex_lock(&consumer->lock);
         list_remove(&lease->resumed);
         list_remove(&lease->lagging);

@@ -195,7 +195,7 @@ NODISCARD static enum status fill_lists(struct weir_consumer *consumer, uint64_t
 {
     Weir__LeaseSync *body = &consumer->sync_body;
     size_t count = consumer->core.lease_count;
-    uint64_t *lists = realloc(consumer->lists, (5 * count + 1) * sizeof(*lists));
+    uint64_t *lists = realloc(consumer->lists, (8 * count + 1) * sizeof(*lists));
     if (lists == NULL) {
         return STATUS_NO_MEMORY;
     }
@@ -205,15 +205,16 @@ NODISCARD static enum status fill_lists(struct weir_consumer *consumer, uint64_t
     body->bytes_per_s = lists + 2 * count;
     body->released = lists + 3 * count;
     body->stalled = lists + 4 * count;
+    body->queued = lists + 5 * count;
+    body->failing = lists + 6 * count;
+    body->behind = lists + 7 * count;
     LIST_FOR_EACH (node, &consumer->core.leases) {
         struct core_lease *lease = CONTAINER_OF(node, struct core_lease, node);
         if (core_holds(lease)) {
             body->shards[body->n_shards++] = lease->shard;
             body->counters[body->n_counters++] = lease->counter;
             body->bytes_per_s[body->n_bytes_per_s++] = (uint64_t)lease->bytes_per_s;
-            if (lease_check_progress(CONTAINER_OF(lease, struct weir_lease, core), now)) {
-                body->stalled[body->n_stalled++] = lease->shard;
-            }
+            lease_list_progress(CONTAINER_OF(lease, struct weir_lease, core), now, body);
         } else if (lease->phase == CORE_RELEASED) {
             body->released[body->n_released++] = lease->counter;
         }

@@ -1,12 +1,14 @@
 /* What a consumer retries: each error is reported once, and can be looked up while it lasts. */
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/minmax.h"
 #include "client/consumer/consumer.h"
 
 enum {
     SLOW_JOB_MS = 60 * 1000,
     STARVED_MS = 5 * 60 * 1000, /* as max.poll.interval.ms of Kafka */
+    BEHIND_MS = 5000,           /* the age of a record that has waited in a backlog */
 };
 
 static struct consumer_trouble *trouble_of(struct weir_consumer *consumer, struct weir_lease *lease)
@@ -61,9 +63,9 @@ void consumer_end_trouble(struct weir_consumer *consumer, struct weir_lease *lea
     end(consumer, trouble_of(consumer, lease));
 }
 
-/* A shard stays here if another worker would process it at the same time: while its callback runs, or
+/* Whether another worker would serve the shard better. It stays here if another worker would process it at the same time: while its callback runs, or
  * if a program that may have work in hand cannot be told for lack of a thread. */
-bool lease_check_progress(struct weir_lease *lease, uint64_t now)
+static bool check_progress(struct weir_lease *lease, uint64_t now)
 {
     struct weir_consumer *consumer = lease->consumer;
     if (lease->core.job == JOB_NONE || now < lease->queued_ms + SLOW_JOB_MS) {
@@ -85,6 +87,58 @@ bool lease_check_progress(struct weir_lease *lease, uint64_t now)
     }
     return !has_begun &&
            (lease->is_cut_off || (is_starved && !MUTANT_IS(CONSUMER_MUTANT_KEEPS_WITHOUT_THREADS)));
+}
+
+/* It waits for a thread, and other callbacks keep beginning. */
+static bool waits_for_turn(struct weir_lease *lease, uint64_t now)
+{
+    struct weir_consumer *consumer = lease->consumer;
+    (void)pthread_mutex_lock(&consumer->lock);
+    bool waits = lease->core.job != JOB_NONE && lease->begun_ms == 0 && consumer->begun_ms != 0 &&
+                 now < consumer->begun_ms + SLOW_JOB_MS;
+    (void)pthread_mutex_unlock(&consumer->lock);
+    return waits;
+}
+
+static bool has_backlog(const struct weir_lease *lease)
+{
+    const struct weir_delivery *delivery = &lease->delivery;
+    return lease->core.job == JOB_RECORDS && delivery->count > 0 &&
+           delivery->records[delivery->count - 1].position.arrival_ms + BEHIND_MS < clock_unix_ms();
+}
+
+void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync *body)
+{
+    uint64_t shard = lease->core.shard;
+    if (check_progress(lease, now)) {
+        body->stalled[body->n_stalled++] = shard;
+    }
+    if (waits_for_turn(lease, now)) {
+        body->queued[body->n_queued++] = shard;
+    }
+    if (lease->failure.error.status != WEIR_OK) {
+        body->failing[body->n_failing++] = shard;
+    }
+    if (has_backlog(lease)) {
+        body->behind[body->n_behind++] = shard;
+    }
+}
+
+void lease_note_result(struct weir_lease *lease)
+{
+    if (!lease->good) {
+        lease->failed_kind = lease->kind;
+        report(lease->consumer, lease, &lease->failure, STATUS_CANCELLED,
+               "its callback has failed, and is called again from the checkpoint");
+    } else if (lease->kind == JOB_RECORDS ? lease->core.failures == 0
+                                          : lease->kind == lease->failed_kind) {
+        lease_end_failure(lease);
+    }
+}
+
+void lease_end_failure(struct weir_lease *lease)
+{
+    end(lease->consumer, &lease->failure);
 }
 
 void lease_end_job_trouble(struct weir_lease *lease)

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "controller/active/flows.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
 #include "proto/net/net.h"
@@ -118,6 +119,20 @@ static void fill_common(const struct controller *c, Weir__AppReply *reply)
     reply->time_ms = cluster_time(c);
 }
 
+static void list_kcl(const struct controller *c, struct arena *arena, Weir__AppReply *reply)
+{
+    size_t count = 0, native = reply->n_applications;
+    const Weir__AppReply *kcl = kcl_describe_all(c, arena, &count);
+    Weir__AppInfo **all = arena_take(arena, (native + count + 1) * sizeof(*all));
+    if (all != NULL) {
+        for (size_t i = 0; i < native + count; i++) {
+            all[i] = i < native ? reply->applications[i] : kcl[i - native].applications[0];
+        }
+        reply->applications = all;
+        reply->n_applications += count;
+    }
+}
+
 static void list_applications(struct controller *c, struct session_call *call)
 {
     struct listing listing = {.capacity = db_application_count(c->db)};
@@ -142,7 +157,7 @@ static void list_applications(struct controller *c, struct session_call *call)
     if (good) {
         reply.applications = list;
         reply.n_applications = listing.count;
-        kcl_list(c, &arena, &reply.applications, &reply.n_applications);
+        list_kcl(c, &arena, &reply);
         good = !arena.failed;
     }
     if (good) {
@@ -172,6 +187,7 @@ struct worker_message {
 
 struct description {
     struct controller *c;
+    const char *application;
     struct lease_message *lease;
     Weir__LeaseInfo **leases;
     struct worker_message *worker;
@@ -188,9 +204,19 @@ static void description_release(struct description *d)
     free((void *)d->workers);
 }
 
-static void say_why_stuck(const struct controller *c, const struct db_lease *lease,
+static void say_if_stalled(uint64_t stalled_ms, char out[STUCK_BYTES])
+{
+    if (stalled_ms > 0) {
+        (void)snprintf(out, STUCK_BYTES,
+                       "its worker has checkpointed nothing for %llu s, and records wait",
+                       (unsigned long long)(stalled_ms / 1000));
+    }
+}
+
+static void say_why_stuck(const struct description *d, const struct db_lease *lease,
                           const struct lease_view *view, char out[STUCK_BYTES])
 {
+    const struct controller *c = d->c;
     uint64_t now = cluster_time(c);
     uint64_t age = now > lease->owned_ms ? now - lease->owned_ms : 0;
     out[0] = '\0';
@@ -207,8 +233,14 @@ static void say_why_stuck(const struct controller *c, const struct db_lease *lea
                        (unsigned long long)(age / 1000));
     } else if (view->stalled) {
         (void)snprintf(out, STUCK_BYTES, "its worker reaches no broker, or has no free thread");
+    } else if (view->failing) {
+        (void)snprintf(out, STUCK_BYTES, "its worker's callback fails");
     } else if (lease->worker != 0 && !view->confirmed && age > c->options.lease_term_ms) {
         (void)snprintf(out, STUCK_BYTES, "its worker has not said that it processes it");
+    } else if (lease->worker != 0) {
+        say_if_stalled(flows_stalled_ms(c, FLOW_KIND(APP), d->application,
+                                        flows_lease_lane(lease->application, lease->shard)),
+                       out);
     }
 }
 
@@ -234,7 +266,7 @@ static bool add_lease(const struct db_lease *row, void *context)
     weir__lease_info__init(info);
     (void)snprintf(out->stream, sizeof(out->stream), "%s", stream == NULL ? "" : stream->name);
     (void)snprintf(out->worker, sizeof(out->worker), "%s", worker.name);
-    say_why_stuck(c, row, &view, out->stuck);
+    say_why_stuck(d, row, &view, out->stuck);
     out->checkpoint = lease_position_message(&row->checkpoint);
     out->pending = lease_position_message(&row->pending);
     info->shard = row->shard;
@@ -290,6 +322,21 @@ static bool description_init(struct description *d, struct controller *c, uint64
     return d->lease != NULL && d->leases != NULL && d->worker != NULL && d->workers != NULL;
 }
 
+static void note_stalled_kcl(const struct controller *c, Weir__AppReply *app, struct arena *arena)
+{
+    for (size_t i = 0; i < app->n_leases; i++) {
+        Weir__LeaseInfo *lease = app->leases[i];
+        uint64_t stalled_ms =
+            flows_stalled_ms(c, FLOW_KIND(KCL), app->applications[0]->name, lease->shard);
+        char *text =
+            stalled_ms > 0 && !kcl_is_unattended(lease) ? arena_take(arena, STUCK_BYTES) : NULL;
+        if (text != NULL) {
+            say_if_stalled(stalled_ms, text);
+            lease->stuck = text;
+        }
+    }
+}
+
 /* One of Amazon's client library: its leases are in a table. */
 static void describe_kcl(struct controller *c, struct session_call *call, const char *name)
 {
@@ -301,6 +348,7 @@ static void describe_kcl(struct controller *c, struct session_call *call, const 
     } else if (arena.failed) {
         reply_no_memory(call);
     } else {
+        note_stalled_kcl(c, &reply, &arena);
         reply_message(call, &reply.base);
     }
     arena_release(&arena);
@@ -313,7 +361,7 @@ static void describe(struct controller *c, struct session_call *call, const Weir
         describe_kcl(c, call, in->application);
         return;
     }
-    AUTO(description_release) struct description d = {0};
+    AUTO(description_release) struct description d = {.application = in->application};
     AUTO(app_release) struct app_message app = {0};
     if (!description_init(&d, c, row.id) || !fill_app(c, &row, &app)) {
         reply_no_memory(call);
@@ -362,11 +410,62 @@ static void answer_control(struct controller *c, struct session_call *call, stru
     weir__app_reply__free_unpacked(made, NULL);
 }
 
-static void change(struct controller *c, struct session_call *call, Weir__AppControl *in)
+struct reader_search {
+    const struct controller *c;
+    bool is_read;
+};
+
+static bool look_for_reader(const struct db_lease *lease, void *context)
 {
+    struct reader_search *search = context;
+    struct lease_view view;
+    search->is_read = lease_view(lease_duty(search->c)->core, controller_now(search->c),
+                                 lease->application, lease->shard, &view) == STATUS_OK &&
+                      view.may_be_named;
+    return !search->is_read;
+}
+
+/* A worker that names the stream would begin it again, and repeat its records. */
+static bool may_remove_stream(const struct controller *c, struct session_call *call,
+                              const Weir__AppControl *in, uint64_t application)
+{
+    const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
+    struct reader_search search = {.c = c};
+    if (stream != NULL) {
+        db_lease_each(c->db, application, db_shard_id(stream->id, 0),
+                      db_shard_id(stream->id + 1, 0), look_for_reader, &search);
+    }
+    if (search.is_read) {
+        session_reply_error(
+            call, STATUS_IN_USE, NULL,
+            "a worker of application %s still reads stream %s: restart it without that stream first",
+            in->application, in->stream);
+    }
+    return !search.is_read;
+}
+
+static void change(struct controller *c, struct session_call *call, Weir__AppControl *in,
+                   const struct db_application *application)
+{
+    AUTO(arena_release) struct arena arena = {0};
     Weir__CmdAppControl control = WEIR__CMD_APP_CONTROL__INIT;
+    Weir__FormerPositions former = WEIR__FORMER_POSITIONS__INIT;
+    bool is_preview = in->action == WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO;
+    control.removes_stream = in->action == WEIR__APP_CONTROL__ACTION__REMOVE_STREAM;
+    if ((control.removes_stream && !may_remove_stream(c, call, in, application->id)) ||
+        ((is_preview || in->action == WEIR__APP_CONTROL__ACTION__UNDO) &&
+         !app_undo_find(c, call, in, application->created_ms, &arena, &former))) {
+        return;
+    }
+    if (is_preview) {
+        app_undo_describe(c, call, &former, &arena);
+        return;
+    }
     lease_position_pin(c, in->position);
+    in->group = 0;
     control.control = in;
+    control.restored = former.leases;
+    control.n_restored = former.n_leases;
     Weir__Command command = COMMAND(APP_CONTROL, app_control, &control);
     command.request = in->request;
     command_for_call(c, call, &command, 1000, answer_control);
@@ -375,9 +474,11 @@ static void change(struct controller *c, struct session_call *call, Weir__AppCon
 void handle_app_control(struct controller *c, struct session_call *call, Weir__AppControl *in)
 {
     struct db_application row;
-    bool changes = in->action >= WEIR__APP_CONTROL__ACTION__RESET;
-    if (in->action == WEIR__APP_CONTROL__ACTION__RESET &&
-        strncmp(in->application, "delivery.", strlen("delivery.")) == 0) {
+    bool moves = in->action == WEIR__APP_CONTROL__ACTION__RESET ||
+                 in->action == WEIR__APP_CONTROL__ACTION__REMOVE_STREAM ||
+                 in->action == WEIR__APP_CONTROL__ACTION__UNDO ||
+                 in->action == WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO;
+    if (moves && strncmp(in->application, "delivery.", strlen("delivery.")) == 0) {
         /* Its objects' names must be those of a new run: only a rewind begins one. */
         session_reply_error(call, STATUS_INVALID, NULL,
                             "a delivery's application is set back by `weirctl delivery rewind`");
@@ -385,14 +486,16 @@ void handle_app_control(struct controller *c, struct session_call *call, Weir__A
         list_applications(c, call);
     } else if (in->action == WEIR__APP_CONTROL__ACTION__DESCRIBE) {
         describe(c, call, in);
-    } else if (in->action == WEIR__APP_CONTROL__ACTION__ADOPT ||
-               (changes && !db_application_find(c->db, in->application, &row))) {
-        kcl_control(c, call, in);
-    } else if (in->action == WEIR__APP_CONTROL__ACTION__RESET ||
-               in->action == WEIR__APP_CONTROL__ACTION__DELETE) {
-        change(c, call, in);
-    } else {
+    } else if (!moves && in->action != WEIR__APP_CONTROL__ACTION__DELETE &&
+               in->action != WEIR__APP_CONTROL__ACTION__ADOPT) {
         session_reply_error(call, STATUS_INVALID, NULL,
                             "nothing that can be done with an application");
+    } else if (in->action == WEIR__APP_CONTROL__ACTION__REMOVE_STREAM && in->stream[0] == '\0') {
+        session_reply_error(call, STATUS_INVALID, NULL, "name the stream that is to be removed");
+    } else if (in->action == WEIR__APP_CONTROL__ACTION__ADOPT ||
+               !db_application_find(c->db, in->application, &row)) {
+        kcl_control(c, call, in);
+    } else {
+        change(c, call, in, &row);
     }
 }

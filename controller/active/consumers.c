@@ -173,6 +173,12 @@ static void make_call(const struct controller *c, const Weir__LeaseSync *in,
         .released_count = in->n_released,
         .stalled = in->stalled,
         .stalled_count = in->n_stalled,
+        .queued = in->queued,
+        .queued_count = in->n_queued,
+        .failing = in->failing,
+        .failing_count = in->n_failing,
+        .behind = in->behind,
+        .behind_count = in->n_behind,
         .draining = in->draining,
         .leaving = in->leaving,
     };
@@ -382,7 +388,8 @@ static bool sync_is_good(struct session_call *call, const Weir__LeaseSync *in)
         what = "an incarnation has 16 bytes";
     } else if (in->n_shards != in->n_counters || in->n_shards != in->n_bytes_per_s) {
         what = "shards, counters and bytes_per_s are lists of one length";
-    } else if (in->n_shards > HELD_MAX || in->n_released > HELD_MAX || in->n_stalled > HELD_MAX) {
+    } else if (in->n_shards > HELD_MAX || in->n_released > HELD_MAX || in->n_stalled > HELD_MAX ||
+               in->n_queued > HELD_MAX || in->n_failing > HELD_MAX || in->n_behind > HELD_MAX) {
         what = "a worker has 100000 leases at most";
     } else if (in->worker[0] == '\0') {
         what = "a worker has a name";

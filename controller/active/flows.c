@@ -64,7 +64,8 @@ bool flows_is_visible(struct controller *c, const struct session_call *call, con
     case FLOW_KIND(APP):
     case FLOW_KIND(KCL):
         return rights_see_application(c, call, name) &&
-               (flow->source[0] == '\0' || rights_see(c, call, flow->source, NULL));
+               (flow->source[0] == '\0' || rights_see(c, call, flow->source, NULL)) &&
+               (flow->abandoned[0] == '\0' || rights_see(c, call, flow->abandoned, NULL));
     case FLOW_KIND(DELIVERY):
         return may(c, call, ACCESS_firehose_DescribeDeliveryStream, ARN_DELIVERY, name);
     case FLOW_KIND(SQL):

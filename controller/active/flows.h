@@ -57,6 +57,15 @@ struct lease_lanes {
 /* A lane for each lease. False: there is no such application. */
 bool flows_add_leases(struct flows *all, const char *application, struct lease_lanes options);
 
+/* The lane of a KCL lease is its shard. */
+static inline uint64_t flows_lease_lane(uint64_t application, uint64_t shard)
+{
+    return shard ^ idmap_mix(application);
+}
+/* For how long an application's lane has stood still, if health calls that stalled; else 0. */
+uint64_t flows_stalled_ms(const struct controller *c, Weir__Flow__Kind kind, const char *name,
+                          uint64_t lane);
+
 /* ---- each adds its flows to the round ---- */
 
 void flows_sample_applications(struct flows *all);

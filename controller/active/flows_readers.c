@@ -1,4 +1,6 @@
 /* The flows of those who read shards under leases. */
+#include <stdio.h>
+
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
@@ -64,7 +66,33 @@ struct lease_walk {
     struct lease_lanes options;
     bool has_workers;
     struct db_lease_worker worker; /* the last that was looked up */
+    char error[ERROR_TEXT_BYTES];
 };
+
+static void note_abandoned(struct flows *all, struct flow *flow, const char *stream)
+{
+    if (flow != NULL && stream != NULL && flow->facts.abandoned[0] == '\0') {
+        struct bytes name = arena_copy(&all->arena, bytes_of_string(stream));
+        flow->facts.abandoned =
+            name.data != NULL ? (char *)(uintptr_t)name.data : flow->facts.abandoned;
+    }
+}
+
+/* Of a user's application: deliveries and topics have reports of their own. */
+static void add_workers_word(struct lease_walk *walk, uint64_t shard, const struct lease_view *view,
+                             struct flow_lane *lane)
+{
+    lane->is_queued = view->queued;
+    lane->is_failing = view->failing;
+    if (view->failing) {
+        (void)snprintf(walk->error, sizeof(walk->error), "its callback fails in shard %u of %s",
+                       (unsigned)shard, lane->source != NULL ? lane->source : "its stream");
+        lane->error = walk->error;
+    }
+    if (lane->has_work && !view->may_be_named) {
+        note_abandoned(walk->all, walk->options.flow, lane->source);
+    }
+}
 
 static bool add_lease(const struct db_lease *lease, void *context)
 {
@@ -76,15 +104,15 @@ static bool add_lease(const struct db_lease *lease, void *context)
         return true;
     }
     struct flow_lane lane = flows_shard_lane(walk->all, lease->shard, &lease->checkpoint);
-    lane.id ^= idmap_mix(lease->application);
+    lane.id = flows_lease_lane(lease->application, lease->shard);
     lane.hold_ms = walk->options.hold_ms;
     lane.has_own_pace = walk->options.has_own_pace;
     lane.tenure = lease->counter;
     lane.is_unattended = lease->worker == 0;
-    bool waits_for_parents = lane.is_unattended && walk->has_workers &&
-                             lease_view(lease_duty(c)->core, controller_now(c), lease->application,
-                                        lease->shard, &view) == STATUS_OK &&
-                             view.waits_for_parents;
+    bool is_viewed = walk->has_workers && (lane.is_unattended || lane.has_own_pace) &&
+                     lease_view(lease_duty(c)->core, controller_now(c), lease->application,
+                                lease->shard, &view) == STATUS_OK;
+    bool waits_for_parents = lane.is_unattended && view.waits_for_parents;
     /* The children of a closed shard wait until it is finished. */
     lane.has_work |=
         !lane.is_unattended && shard != NULL && shard->lineage.state == DB_SHARD_CLOSED;
@@ -95,6 +123,9 @@ static bool add_lease(const struct db_lease *lease, void *context)
         (walk->worker.id == lease->worker ||
          db_lease_worker_get(c->db, lease->worker, &walk->worker))) {
         lane.runner = walk->worker.name;
+    }
+    if (is_viewed && lane.has_own_pace) {
+        add_workers_word(walk, lease->shard, &view, &lane);
     }
     flow_track_lane(&walk->all->tracker, walk->options.flow, &lane);
     return true;
@@ -139,17 +170,17 @@ static void add_native(const struct db_application *row, void *context)
 
 /* ---- KCL ---- */
 
-static void add_kcl_lease(struct flows *all, struct flow *flow, const Weir__LeaseInfo *lease)
+/* Returns whether records wait in a shard that has no worker. */
+static bool add_kcl_lease(struct flows *all, struct flow *flow, const Weir__LeaseInfo *lease)
 {
     const struct db_position checkpoint = kcl_checkpoint(lease);
     if (checkpoint.type == DB_SHARD_END) {
-        return;
+        return false;
     }
     struct flow_lane lane = flows_shard_lane(all, lease->shard, &checkpoint);
     lane.runner = lease->worker;
     lane.has_own_pace = true;
-    /* KCL leaves the name of a dead worker in its leases. */
-    lane.is_unattended = lease->worker[0] == '\0' || lease->stuck[0] != '\0';
+    lane.is_unattended = kcl_is_unattended(lease);
     lane.is_unreported |=
         lane.is_unattended && lease->shard >> 32 == 0 && checkpoint.type != DB_LATEST;
     if (lane.has_work && !lane.is_unattended) {
@@ -158,24 +189,44 @@ static void add_kcl_lease(struct flows *all, struct flow *flow, const Weir__Leas
         lane.has_work = newest_ms + lane.oldest_ms > all->clock_ms + KCL_HOLD_MS;
     }
     flow_track_lane(&all->tracker, flow, &lane);
+    return lane.has_work && lane.is_unattended;
+}
+
+static void add_kcl(struct flows *all, const Weir__AppReply *app)
+{
+    struct flow *flow = flow_track(&all->tracker, FLOW_KIND(KCL), app->applications[0]->name, "");
+    uint64_t checked = 0; /* a stream */
+    for (size_t i = 0; i < app->n_leases; i++) {
+        const Weir__LeaseInfo *lease = app->leases[i];
+        if (add_kcl_lease(all, flow, lease) && lease->shard >> 32 != checked) {
+            checked = lease->shard >> 32;
+            note_abandoned(all, flow, kcl_has_abandoned(app, lease->stream) ? lease->stream : NULL);
+        }
+    }
 }
 
 void flows_sample_applications(struct flows *all)
 {
-    AUTO(arena_release) struct arena names = {0};
-    Weir__AppInfo **apps = NULL;
+    AUTO(arena_release) struct arena arena = {0};
     size_t count = 0;
     db_application_each(all->c->db, add_native, all);
-    kcl_list(all->c, &names, &apps, &count);
-    for (size_t i = 0; i < count && !names.failed; i++) {
-        AUTO(arena_release) struct arena arena = {0};
-        Weir__AppReply app = WEIR__APP_REPLY__INIT;
-        struct flow *flow = flow_track(&all->tracker, FLOW_KIND(KCL), apps[i]->name, "");
-        (void)kcl_describe(all->c, apps[i]->name, &arena, &app);
-        for (size_t k = 0; k < app.n_leases && !arena.failed; k++) {
-            add_kcl_lease(all, flow, app.leases[k]);
-        }
-        all->tracker.is_incomplete |= arena.failed;
+    const Weir__AppReply *apps = kcl_describe_all(all->c, &arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        add_kcl(all, &apps[i]);
     }
-    all->tracker.is_incomplete |= names.failed;
+    all->tracker.is_incomplete |= arena.failed;
+}
+
+uint64_t flows_stalled_ms(const struct controller *c, Weir__Flow__Kind kind, const char *name,
+                          uint64_t lane)
+{
+    const struct flows *all = duty_state(c, DUTY_FLOWS);
+    char id[FLOW_ID_BYTES];
+    flow_id(kind, name, "", id);
+    const struct flow *flow = flow_tracker_find(&all->tracker, id);
+    if (flow == NULL && strncmp(name, SPEC_APPLICATION, strlen(SPEC_APPLICATION)) == 0) {
+        flow_id(FLOW_KIND(DELIVERY), name + strlen(SPEC_APPLICATION), "", id);
+        flow = flow_tracker_find(&all->tracker, id);
+    }
+    return flow == NULL ? 0 : flow_lane_stalled_ms(&all->tracker, flow, lane);
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "controller/active/leases.h"
 #include "lib/dynamodb/key.h"
 #include "proto/wire/seqnum.h"
 
@@ -43,6 +44,22 @@ static char *keep(struct arena *arena, struct bytes text)
 {
     struct bytes copy = arena_copy(arena, text);
     return copy.data == NULL ? (char *)(uintptr_t) "" : (char *)(uintptr_t)copy.data;
+}
+
+char *kcl_text(struct arena *arena, const struct attribute *item, const char *name)
+{
+    return keep(arena, text_of(item, name));
+}
+
+void kcl_scan(const struct controller *c, const struct db_table *table,
+              bool (*visit)(const struct db_row_of_item *row, void *context), void *context)
+{
+    struct buf end = {0};
+    if (key_of_slot(KEY_SLOTS, &end) == STATUS_OK) {
+        const struct db_range all = {.from = bytes_of("", 0), .to = buf_bytes(&end)};
+        db_items_each(c->db, table, &all, visit, context);
+    }
+    buf_release(&end);
 }
 
 /* ---- streams ---- */
@@ -178,7 +195,8 @@ static void add_lease(struct kcl *k, const struct attribute *item, uint64_t time
         return;
     }
     Weir__LeaseInfo *lease = &made->info;
-    made->key = key;
+    made->table = k->table;
+    made->item = *item;
     made->sub_done = (uint32_t)number_of(item, "checkpointSubSequenceNumber") + 1;
     weir__lease_info__init(lease);
     lease->shard = number;
@@ -242,110 +260,209 @@ static void name_streams(struct kcl *k)
     }
 }
 
-static bool read_table(struct kcl *k, const char *name)
+static bool make_room(struct kcl *k, size_t leases)
 {
-    struct buf end = {0};
-    k->table = db_table_find(k->c->db, name);
-    if (k->table == NULL || strcmp(k->table->info->key->hash, "leaseKey") != 0) {
-        return false;
-    }
-    k->capacity = k->table->items < LEASES_MAX ? (size_t)k->table->items : LEASES_MAX;
-    k->leases = arena_take(k->arena, (k->capacity + 1) * sizeof(*k->leases));
-    k->workers = arena_take(k->arena, COMMAND_LEASE_WORKERS_MAX * sizeof(*k->workers));
-    if (k->leases != NULL && k->workers != NULL && k->capacity > 0 &&
-        key_of_slot(KEY_SLOTS, &end) == STATUS_OK) {
-        const struct db_range all = {.from = bytes_of("", 0), .to = buf_bytes(&end)};
-        db_items_each(k->c->db, k->table, &all, see, k);
-        name_streams(k);
-    }
-    buf_release(&end);
-    return true;
+    k->capacity = leases;
+    k->leases = arena_take(k->arena, (leases + 1) * sizeof(*k->leases));
+    k->workers = arena_take(k->arena, (leases + 1) * sizeof(*k->workers));
+    return !k->arena->failed;
 }
 
 /* ---- applications ---- */
 
-static Weir__AppInfo *sum_up(struct kcl *k)
+static void name_app_streams(struct kcl *k, Weir__AppInfo *app)
 {
-    const Weir__TableInfo *info = k->table->info;
-    Weir__AppInfo *app = arena_take(k->arena, sizeof(*app));
-    Weir__LeaseStream *stream = arena_take(k->arena, sizeof(*stream));
-    Weir__LeaseStream **streams = arena_take(k->arena, sizeof(*streams));
-    if (app == NULL || stream == NULL || streams == NULL) {
-        return NULL;
+    const char *last = "";
+    app->streams = arena_take(k->arena, (k->count + 1) * sizeof(*app->streams));
+    for (size_t i = 0; i < k->count && !k->arena->failed; i++) {
+        Weir__LeaseStream *stream = NULL;
+        if (k->leases[i]->shard >> 32 != 0 && strcmp(last, k->leases[i]->stream) != 0 &&
+            (stream = arena_take(k->arena, sizeof(*stream))) != NULL) {
+            weir__lease_stream__init(stream);
+            last = stream->name = k->leases[i]->stream;
+            app->streams[app->n_streams++] = stream;
+        }
     }
-    weir__app_info__init(app);
-    app->name = keep(k->arena, bytes_of_string(info->name));
-    app->created_ms = info->created_ms;
-    app->workers = (uint32_t)k->worker_count;
-    bool is_new = k->is_new || info->n_indexes > 0;
-    app->kind = (char *)(uintptr_t)(!is_new ? "kcl 1/2" : k->is_moved ? "kcl 3 (from 2)" : "kcl 3");
-    for (size_t i = 0; i < k->count; i++) {
-        bool is_finished = k->leases[i]->checkpoint->type == (Weir__LeasePositionType)DB_SHARD_END;
-        app->finished += is_finished;
-        app->leases += !is_finished;
-        app->unowned += !is_finished && k->leases[i]->worker[0] == '\0';
-    }
-    if (k->stream != NULL) {
-        weir__lease_stream__init(stream);
-        stream->name = (char *)(uintptr_t)k->stream;
-        streams[0] = stream;
-        app->streams = streams;
-        app->n_streams = 1;
-    }
-    return app;
 }
 
-struct names {
+static void sum_up(struct kcl *k, const char *name, const char *kind, uint64_t created_ms,
+                   Weir__AppReply *out)
+{
+    Weir__AppInfo *app = arena_take(k->arena, sizeof(*app));
+    Weir__AppInfo **apps = arena_take(k->arena, sizeof(*apps));
+    if (k->arena->failed) {
+        return;
+    }
+    weir__app_info__init(app);
+    app->name = keep(k->arena, bytes_of_string(name));
+    app->kind = (char *)(uintptr_t)kind;
+    app->created_ms = created_ms;
+    app->workers = (uint32_t)k->worker_count;
+    for (size_t i = 0; i < k->count; i++) {
+        const Weir__LeaseInfo *lease = k->leases[i];
+        bool is_finished = lease->checkpoint->type == (Weir__LeasePositionType)DB_SHARD_END;
+        app->finished += is_finished;
+        app->leases += !is_finished;
+        app->unowned += !is_finished && lease->confirmed && lease->worker[0] == '\0';
+    }
+    name_app_streams(k, app);
+    apps[0] = app;
+    out->applications = apps;
+    out->n_applications = 1;
+    out->leases = k->leases;
+    out->n_leases = k->count;
+    out->workers = k->workers;
+    out->n_workers = k->worker_count;
+}
+
+static bool is_of_kcl(const struct db_table *table)
+{
+    return table != NULL && strcmp(table->info->key->hash, "leaseKey") == 0;
+}
+
+static void describe_table(const struct controller *c, struct db_table *table, struct arena *arena,
+                           Weir__AppReply *out)
+{
+    struct kcl k = {.c = c, .arena = arena, .table = table};
+    if (make_room(&k, table->items < LEASES_MAX ? (size_t)table->items : LEASES_MAX) &&
+        k.capacity > 0) {
+        kcl_scan(c, table, see, &k);
+        name_streams(&k);
+    }
+    bool is_new = k.is_new || table->info->n_indexes > 0;
+    sum_up(&k, table->info->name,
+           !is_new      ? "kcl 1/2"
+           : k.is_moved ? "kcl 3 (from 2)"
+                        : "kcl 3",
+           table->info->created_ms, out);
+}
+
+static void add_other_lease(struct kcl *k, const struct other_lease *other)
+{
+    struct kcl_lease *made = arena_take(k->arena, sizeof(*made));
+    Weir__LeasePosition *checkpoint = arena_take(k->arena, sizeof(*checkpoint));
+    if (k->arena->failed) {
+        return;
+    }
+    *made = (struct kcl_lease){
+        .info = WEIR__LEASE_INFO__INIT, .table = other->table, .item = other->item};
+    *checkpoint = lease_position_message(&other->checkpoint);
+    Weir__LeaseInfo *lease = &made->info;
+    lease->shard = other->shard;
+    lease->stream = other->stream;
+    lease->worker = other->owner;
+    lease->checkpoint = checkpoint;
+    lease->confirmed = other->has_owners;
+    if (lease->worker[0] != '\0') {
+        note_worker(k, lease->worker, other->written_ms);
+    }
+    if (other->has_owners) {
+        say_why_stuck(k, lease, other->written_ms);
+    }
+    k->leases[k->count++] = lease;
+}
+
+/* The application of the first lease. Returns how many of the leases are its own. */
+static size_t describe_other(const struct controller *c, const struct other_lease *others,
+                             size_t count, struct arena *arena, Weir__AppReply *out)
+{
+    struct kcl k = {.c = c, .arena = arena};
+    size_t own = 1;
+    while (own < count && strcmp(others[own].application, others->application) == 0) {
+        own++;
+    }
+    if (make_room(&k, own)) {
+        for (size_t i = 0; i < own; i++) {
+            add_other_lease(&k, &others[i]);
+        }
+        sum_up(&k, others->application, others->kind, others->created_ms, out);
+    }
+    return own;
+}
+
+struct all_tables {
     struct arena *arena;
     char **name;
+    struct db_table **table;
     size_t count, capacity;
 };
 
 static bool add_name(const char *name, void *context)
 {
-    struct names *names = context;
-    if (names->count < names->capacity) {
-        names->name[names->count++] = keep(names->arena, bytes_of_string(name));
+    struct all_tables *all = context;
+    if (all->count < all->capacity) {
+        all->name[all->count++] = keep(all->arena, bytes_of_string(name));
     }
-    return names->count < names->capacity;
+    return all->count < all->capacity;
 }
 
-void kcl_list(const struct controller *c, struct arena *arena, Weir__AppInfo ***apps, size_t *count)
+static struct all_tables list_tables(const struct controller *c, struct arena *arena)
 {
-    struct names names = {.arena = arena, .capacity = (size_t)db_tables_count(c->db)};
-    names.name = arena_take(arena, (names.capacity + 1) * sizeof(*names.name));
-    Weir__AppInfo **all = arena_take(arena, (*count + names.capacity + 1) * sizeof(*all));
-    if (names.name == NULL || all == NULL) {
-        return;
+    struct all_tables all = {.arena = arena, .capacity = (size_t)db_tables_count(c->db)};
+    size_t found = 0;
+    all.name = arena_take(arena, (all.capacity + 1) * sizeof(*all.name));
+    all.table = arena_take(arena, (all.capacity + 1) * sizeof(*all.table));
+    if (!arena->failed) {
+        db_table_each(c->db, "", add_name, &all);
     }
-    if (*count > 0) {
-        memcpy((void *)all, (const void *)*apps, *count * sizeof(*all));
+    for (size_t i = 0; i < all.count; i++) {
+        all.table[found] = db_table_find(c->db, all.name[i]);
+        found += all.table[found] != NULL;
     }
-    db_table_each(c->db, "", add_name, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        struct kcl k = {.c = c, .arena = arena};
-        if (read_table(&k, names.name[i]) && !arena->failed && (all[*count] = sum_up(&k)) != NULL) {
-            (*count)++;
+    all.count = found;
+    return all;
+}
+
+Weir__AppReply *kcl_describe_all(const struct controller *c, struct arena *arena, size_t *out_count)
+{
+    const struct all_tables all = list_tables(c, arena);
+    size_t count = 0, other_count = 0;
+    const struct other_lease *others =
+        kcl_other_leases(c, all.table, all.count, arena, &other_count);
+    Weir__AppReply *apps = arena_take(arena, (all.count + other_count + 1) * sizeof(*apps));
+    for (size_t i = 0; i < all.count && !arena->failed; i++) {
+        if (is_of_kcl(all.table[i])) {
+            describe_table(c, all.table[i], arena, &apps[count++]);
         }
     }
-    *apps = all;
+    for (size_t i = 0; i < other_count && !arena->failed;) {
+        i += describe_other(c, others + i, other_count - i, arena, &apps[count++]);
+    }
+    *out_count = arena->failed ? 0 : count;
+    return apps;
 }
 
 bool kcl_describe(const struct controller *c, const char *name, struct arena *arena,
                   Weir__AppReply *out)
 {
-    struct kcl k = {.c = c, .arena = arena};
-    Weir__AppInfo **apps = arena_take(arena, sizeof(*apps));
-    if (!read_table(&k, name)) {
-        return false;
+    struct db_table *table = db_table_find(c->db, name);
+    if (is_of_kcl(table)) {
+        describe_table(c, table, arena, out);
+        return true;
     }
-    if (apps != NULL && !arena->failed && (apps[0] = sum_up(&k)) != NULL) {
-        out->applications = apps;
-        out->n_applications = 1;
-        out->leases = k.leases;
-        out->n_leases = k.count;
-        out->workers = k.workers;
-        out->n_workers = k.worker_count;
+    const struct all_tables all = list_tables(c, arena);
+    size_t count = 0;
+    const struct other_lease *others = kcl_other_leases(c, all.table, all.count, arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(others[i].application, name) == 0) {
+            (void)describe_other(c, others + i, count - i, arena, out);
+            return true;
+        }
     }
-    return true;
+    return arena->failed;
+}
+
+bool kcl_has_abandoned(const Weir__AppReply *app, const char *stream)
+{
+    bool has_workers = false;
+    for (size_t i = 0; i < app->n_leases; i++) {
+        const Weir__LeaseInfo *lease = app->leases[i];
+        if (lease->worker[0] != '\0' && !kcl_is_unattended(lease)) {
+            if (strcmp(lease->stream, stream) == 0) {
+                return false;
+            }
+            has_workers = true;
+        }
+    }
+    return has_workers;
 }

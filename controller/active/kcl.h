@@ -1,22 +1,26 @@
-/* Applications of Amazon's client library, as their tables tell of them. Private to this folder. */
+/* Applications whose checkpoints are in a table: those of Amazon's client library, and those of NiFi
+ * and Spring, which pass for KCL applications everywhere but in their `kind`. Private to this folder. */
 #pragma once
 
 #include "base/arena.h"
 #include "controller/context/context.h"
+#include "lib/dynamodb/attribute.h"
 #include "proto/schema/lease.pb-c.h"
 
-/* Appends them, by name, to *apps; everything lives in the arena, which remembers a failure. */
-void kcl_list(const struct controller *c, struct arena *arena, Weir__AppInfo ***apps,
-              size_t *count);
+/* All of them, each as kcl_describe() gives it. Everything lives in the arena; after its failure
+ * there are none. */
+Weir__AppReply *kcl_describe_all(const struct controller *c, struct arena *arena,
+                                 size_t *out_count);
 
 /* Every Weir__LeaseInfo of kcl_describe() is one of these. */
 struct kcl_lease {
-    Weir__LeaseInfo info;
-    struct bytes key;  /* of its item: the attribute leaseKey */
+    Weir__LeaseInfo info;         /* not `confirmed`: the library stores no owners */
+    const struct db_table *table; /* NULL: the shard has only a lock */
+    struct attribute item;
     uint32_t sub_done; /* user records that are done of the last record that is */
 };
 
-/* False: there is no such table, or it is none of the library's. Leases are ascending by shard. */
+/* False: there is no such application. Leases are ascending by shard. */
 bool kcl_describe(const struct controller *c, const char *name, struct arena *arena,
                   Weir__AppReply *out);
 
@@ -28,5 +32,38 @@ static inline struct db_position kcl_checkpoint(const Weir__LeaseInfo *lease)
                                 .offset = lease->checkpoint->offset};
 }
 
-/* RESET, DELETE and ADOPT of such an application. */
+/* KCL leaves the name of a dead worker in its leases. */
+static inline bool kcl_is_unattended(const Weir__LeaseInfo *lease)
+{
+    return lease->confirmed && (lease->worker[0] == '\0' || lease->stuck[0] != '\0');
+}
+
+/* Whether the application has workers, but none in this stream. */
+bool kcl_has_abandoned(const Weir__AppReply *app, const char *stream);
+
+/* The actions that change such an application, and DESCRIBE_UNDO. */
 void kcl_control(struct controller *c, struct session_call *call, const Weir__AppControl *in);
+
+/* A string attribute, copied into the arena; "" if there is none. */
+char *kcl_text(struct arena *arena, const struct attribute *item, const char *name);
+/* Visits the items in the order of their keys. */
+void kcl_scan(const struct controller *c, const struct db_table *table,
+              bool (*visit)(const struct db_row_of_item *row, void *context), void *context);
+
+/* ---- kcl_others.c ---- */
+
+/* What NiFi or Spring keeps of a shard that exists. */
+struct other_lease {
+    char *application, *stream, *owner;
+    const char *kind;
+    uint64_t shard;
+    struct db_position checkpoint; /* LATEST: there is none */
+    uint64_t written_ms, created_ms;
+    bool has_owners;              /* the library would have stored one */
+    const struct db_table *table; /* this and `item` as in struct kcl_lease */
+    struct attribute item;
+};
+
+/* Of these tables, by application and shard. In the arena. */
+struct other_lease *kcl_other_leases(const struct controller *c, struct db_table *const *tables,
+                                     size_t table_count, struct arena *arena, size_t *out_count);

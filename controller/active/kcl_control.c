@@ -4,12 +4,22 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/hash.h"
+#include "base/split.h"
 #include "controller/active/active.h"
 #include "controller/active/kcl.h"
+#include "controller/active/leases.h"
+#include "controller/context/rights.h"
 #include "lib/dynamodb/write.h"
+#include "proto/schema/command_version.h"
 #include "proto/wire/seqnum.h"
 
-enum { PAGE_WRITES = 2000, RENEWAL_MS = 60 * 1000 };
+enum {
+    PAGE_WRITES = 2000,
+    RENEWAL_MS = 60 * 1000,
+    WHOLE_RECORD =
+        INT32_MAX, /* as a sub-sequence number: all user records of an aggregate are done */
+};
 
 /* ---- writes ---- */
 
@@ -46,8 +56,10 @@ static enum status unset(struct buf *out, const char *name)
 
 /* The new checkpoint, and a new counter without an owner: whoever has the lease loses it, and
  * whoever takes it begins there. */
-static enum status write_changes(const char *checkpoint, struct buf *out)
+static enum status write_changes(const char *checkpoint, uint32_t sub_sequence, struct buf *out)
 {
+    char number[16];
+    (void)snprintf(number, sizeof(number), "%u", sub_sequence);
     static const char *const gone[] = {"leaseOwner", "checkpointOwner", "pendingCheckpoint",
                                        "pendingCheckpointSubSequenceNumber",
                                        "pendingCheckpointState"};
@@ -55,7 +67,7 @@ static enum status write_changes(const char *checkpoint, struct buf *out)
     struct attribute one = number_value("1");
     enum status status = set(out, "checkpoint", text_value(checkpoint));
     if (status == STATUS_OK) {
-        status = set(out, "checkpointSubSequenceNumber", number_value("0"));
+        status = set(out, "checkpointSubSequenceNumber", number_value(number));
     }
     if (status == STATUS_OK) {
         status = change_by(out, CHANGE_ADD, &counter, &one);
@@ -84,47 +96,106 @@ static ProtobufCBinaryData kept(struct arena *arena, struct buf *bytes, enum sta
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)copy.data, .len = copy.size};
 }
 
-static Weir__TableWrite *make_write(struct arena *arena, char *table, struct bytes key,
-                                    const char *checkpoint)
-{
-    struct buf item = {0}, condition = {0}, changes = {0};
-    struct attribute name = {
-        .kind = ATTRIBUTE_S, .name = bytes_of_string("leaseKey"), .bytes = key};
-    struct attribute map = {.kind = ATTRIBUTE_M, .count = 1, .items = &name};
-    Weir__TableWrite *write = arena_take(arena, sizeof(*write));
-    if (write != NULL) {
-        weir__table_write__init(write);
-        write->table = table;
-        write->kind = WRITE_UPDATE;
-        write->item = kept(arena, &item, attribute_encode(&map, &item));
-        write->condition = kept(arena, &condition, write_condition(&condition));
-        write->changes = kept(arena, &changes, write_changes(checkpoint, &changes));
-    }
-    return write;
-}
-
-/* ---- beginning again ---- */
-
-/* The library names the last record that was processed. */
+/* The library names the last record that was processed, and the last user record in it. */
 static const char *checkpoint_text(const struct controller *c, uint64_t shard_id,
-                                   const Weir__LeasePosition *to, char out[SEQNUM_DECIMAL_BYTES])
+                                   const Weir__LeasePosition *to, char out[SEQNUM_DECIMAL_BYTES],
+                                   uint32_t *out_sub_sequence)
 {
+    static const char *const words[] = {[DB_TRIM_HORIZON] = "TRIM_HORIZON",
+                                        [DB_LATEST] = "LATEST",
+                                        [DB_AT_TIMESTAMP] = "AT_TIMESTAMP",
+                                        [DB_AT_OFFSET] = "TRIM_HORIZON",
+                                        [DB_SHARD_END] = "SHARD_END"};
     struct db_shard shard;
-    if (to->type == WEIR__LEASE_POSITION_TYPE__LEASE_LATEST) {
-        return "LATEST";
-    }
+    *out_sub_sequence = 0;
     if (to->type != WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET || to->offset == 0 ||
         !db_shard_get(c->db, shard_id, &shard)) {
-        return "TRIM_HORIZON";
+        return words[(unsigned)to->type <= DB_SHARD_END ? (unsigned)to->type : DB_TRIM_HORIZON];
     }
     const struct seqnum last = {.created_s = shard.created_s,
                                 .shard_number = (uint32_t)shard_id,
                                 .generation = shard.generation,
-                                .offset = to->offset - 1,
+                                .offset = to->offset - (to->sub_sequence == 0),
                                 .record_s = shard.created_s};
+    *out_sub_sequence = to->sub_sequence == 0 ? WHOLE_RECORD : to->sub_sequence - 1;
     seqnum_to_decimal(&last, out);
     return out;
 }
+
+/* ---- one command for many leases ---- */
+
+struct lease_edits {
+    struct controller *c;
+    const Weir__AppControl *in;
+    struct arena *arena;
+    Weir__TableRequest request;
+    Weir__FormerPositions former; /* one for each write */
+};
+
+static struct lease_edits edits_open(struct controller *c, const Weir__AppControl *in,
+                                     const Weir__AppReply *app, struct arena *arena)
+{
+    struct lease_edits edits = {c, in, arena, WEIR__TABLE_REQUEST__INIT,
+                                WEIR__FORMER_POSITIONS__INIT};
+    edits.request.writes = arena_take(arena, (app->n_leases + 1) * sizeof(Weir__TableWrite *));
+    edits.request.digest = in->request;
+    edits.former.leases = arena_take(arena, (app->n_leases + 1) * sizeof(Weir__AdoptedLease *));
+    edits.former.application = in->application;
+    /* A retry makes a second event, which must not hide the first. */
+    edits.former.group =
+        in->group != 0 ? in->group : hash_name(bytes_of(in->request.data, in->request.len));
+    return edits;
+}
+
+/* A write of the lease's item that has only its key yet. NULL: out of memory. */
+static Weir__TableWrite *edits_add(struct lease_edits *edits, const struct kcl_lease *lease)
+{
+    const Weir__TableKey *schema = lease->table->info->key;
+    struct attribute key[2];
+    struct attribute map = {.kind = ATTRIBUTE_M, .items = key};
+    struct buf item = {0};
+    Weir__TableWrite *write = arena_take(edits->arena, sizeof(*write));
+    Weir__AdoptedLease *former = arena_take(edits->arena, sizeof(*former));
+    if (edits->arena->failed) {
+        return NULL;
+    }
+    for (size_t i = 0; i < lease->item.count && map.count < 2; i++) {
+        const struct attribute *one = &lease->item.items[i];
+        if (bytes_are(one->name, schema->hash) || bytes_are(one->name, schema->range)) {
+            key[map.count++] = *one;
+        }
+    }
+    weir__table_write__init(write);
+    write->table = lease->table->info->name;
+    write->item = kept(edits->arena, &item, attribute_encode(&map, &item));
+    weir__adopted_lease__init(former);
+    former->shard = lease->info.shard;
+    former->checkpoint = lease->info.checkpoint;
+    if (former->checkpoint->offset > 0 && lease->sub_done > 1 && lease->sub_done <= WHOLE_RECORD) {
+        former->checkpoint->offset--;
+        former->checkpoint->sub_sequence = lease->sub_done;
+    }
+    edits->former.leases[edits->former.n_leases++] = former;
+    return edits->request.writes[edits->request.n_writes++] = write;
+}
+
+static void edits_move(struct lease_edits *edits, Weir__LeaseInfo *info, uint64_t shard,
+                       const Weir__LeasePosition *to)
+{
+    char text[SEQNUM_DECIMAL_BYTES];
+    uint32_t sub_sequence;
+    struct buf condition = {0}, changes = {0};
+    const char *checkpoint = checkpoint_text(edits->c, shard, to, text, &sub_sequence);
+    Weir__TableWrite *write = edits_add(edits, CONTAINER_OF(info, struct kcl_lease, info));
+    if (write != NULL) {
+        write->kind = WRITE_UPDATE;
+        write->condition = kept(edits->arena, &condition, write_condition(&condition));
+        write->changes =
+            kept(edits->arena, &changes, write_changes(checkpoint, sub_sequence, &changes));
+    }
+}
+
+/* ---- beginning again ---- */
 
 static bool is_meant(const Weir__AppControl *in, const Weir__LeaseInfo *lease)
 {
@@ -166,46 +237,83 @@ static bool can_begin(struct session_call *call, const Weir__AppControl *in)
     return why == NULL;
 }
 
-static void reset(struct controller *c, struct session_call *call, const Weir__AppControl *in,
-                  const Weir__AppReply *app, struct arena *arena)
+static void edits_submit(struct lease_edits *edits, struct session_call *call)
 {
-    Weir__TableRequest request = WEIR__TABLE_REQUEST__INIT, *requests[] = {&request};
+    struct controller *c = edits->c;
+    Weir__TableRequest *requests[] = {&edits->request};
     Weir__TableWrites writes = WEIR__TABLE_WRITES__INIT;
     Weir__CmdTableWrites body = WEIR__CMD_TABLE_WRITES__INIT;
-    request.writes = arena_take(arena, (app->n_leases + 1) * sizeof(*request.writes));
-    if (!can_begin(call, in)) {
-        return;
-    }
-    for (size_t i = 0; i < app->n_leases && !arena->failed; i++) {
-        const struct kcl_lease *lease = CONTAINER_OF(app->leases[i], struct kcl_lease, info);
-        char text[SEQNUM_DECIMAL_BYTES];
-        if (is_meant(in, &lease->info)) {
-            request.writes[request.n_writes++] =
-                make_write(arena, in->application, lease->key,
-                           checkpoint_text(c, lease->info.shard, in->position, text));
-        }
-    }
-    if (arena->failed) {
+    size_t count = edits->request.n_writes;
+    if (edits->arena->failed) {
         reply_no_memory(call);
         return;
     }
-    if (request.n_writes == 0 || request.n_writes > PAGE_WRITES) {
-        session_reply_error(call, request.n_writes == 0 ? STATUS_NOT_FOUND : STATUS_LIMIT, NULL,
-                            request.n_writes == 0
+    if (count == 0 || count > PAGE_WRITES) {
+        session_reply_error(call, count == 0 ? STATUS_NOT_FOUND : STATUS_LIMIT, NULL,
+                            count == 0
                                 ? "application %s has no such lease"
                                 : "application %s has too many leases to reset them at once: name "
                                   "one stream, or each shard",
-                            in->application);
+                            edits->in->application);
         return;
     }
-    request.digest = in->request;
     writes.requests = requests;
     writes.n_requests = 1;
     body.items_max = c->options.tables.items;
     body.bytes_max = c->options.tables.bytes;
     body.writes = &writes;
+    body.former = command_version_is_known(c, COMMAND_VERSION_7) ? &edits->former : NULL;
     Weir__Command command = COMMAND(TABLE_WRITES, table_writes, &body);
-    command_for_call(c, call, &command, (uint32_t)request.n_writes, answer_reset);
+    command_for_call(c, call, &command, (uint32_t)count, answer_reset);
+}
+
+static void reset(struct controller *c, struct session_call *call, const Weir__AppControl *in,
+                  const Weir__AppReply *app, struct arena *arena)
+{
+    struct lease_edits edits = edits_open(c, in, app, arena);
+    if (!can_begin(call, in)) {
+        return;
+    }
+    for (size_t i = 0; i < app->n_leases; i++) {
+        if (is_meant(in, app->leases[i])) {
+            edits_move(&edits, app->leases[i], app->leases[i]->shard, in->position);
+        }
+    }
+    edits_submit(&edits, call);
+}
+
+/* Without a checkpoint, as after a reset to TRIM_HORIZON, the stream of a lease is not known. */
+static const Weir__AdoptedLease *find_former(const Weir__FormerPositions *former, uint64_t shard)
+{
+    for (size_t i = former->n_leases; i > 0; i--) {
+        uint64_t other = former->leases[i - 1]->shard;
+        if (other == shard ||
+            ((uint32_t)other == (uint32_t)shard && (other >> 32 == 0 || shard >> 32 == 0))) {
+            return former->leases[i - 1];
+        }
+    }
+    return NULL;
+}
+
+static void undo(struct controller *c, struct session_call *call, const Weir__AppControl *in,
+                 const Weir__AppReply *app, struct arena *arena)
+{
+    Weir__FormerPositions former;
+    if (!app_undo_find(c, call, in, app->applications[0]->created_ms, arena, &former)) {
+        return;
+    }
+    if (in->action == WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO) {
+        app_undo_describe(c, call, &former, arena);
+        return;
+    }
+    struct lease_edits edits = edits_open(c, in, app, arena);
+    for (size_t i = 0; i < app->n_leases; i++) {
+        const Weir__AdoptedLease *to = find_former(&former, app->leases[i]->shard);
+        if (to != NULL) {
+            edits_move(&edits, app->leases[i], to->shard, to->checkpoint);
+        }
+    }
+    edits_submit(&edits, call);
 }
 
 /* ---- deleting ---- */
@@ -218,6 +326,55 @@ static bool has_workers(const Weir__AppReply *app)
         }
     }
     return false;
+}
+
+/* Spring's groups share a table, so the permission for an application does not cover it. */
+static bool may_delete_item(struct controller *c, struct session_call *call,
+                            const char *application, const struct db_table *table,
+                            struct arena *arena)
+{
+    const char *name = table->info->name;
+    if (strcmp(name, application) == 0 ||
+        rights_probe(c, call, ACCESS_dynamodb_DeleteItem,
+                     rights_resource(c, ARN_TABLE, name, arena))) {
+        return true;
+    }
+    session_reply_error(call, STATUS_DENIED, NULL,
+                        "this needs dynamodb:DeleteItem on the table with the checkpoints of %s",
+                        application);
+    return false;
+}
+
+/* Those of one stream, or all of an application that has no table of its own. */
+static void delete_leases(struct controller *c, struct session_call *call,
+                          const Weir__AppControl *in, const Weir__AppReply *app,
+                          struct arena *arena)
+{
+    struct lease_edits edits = edits_open(c, in, app, arena);
+    bool takes_all = in->action == WEIR__APP_CONTROL__ACTION__DELETE;
+    for (size_t i = 0; i < app->n_leases; i++) {
+        const struct kcl_lease *lease = CONTAINER_OF(app->leases[i], struct kcl_lease, info);
+        if (!takes_all && strcmp(lease->info.stream, in->stream) != 0) {
+            continue;
+        }
+        if (!takes_all && lease->info.worker[0] != '\0' && !kcl_is_unattended(&lease->info) &&
+            lease->info.checkpoint->type != WEIR__LEASE_POSITION_TYPE__LEASE_SHARD_END) {
+            session_reply_error(
+                call, STATUS_IN_USE, NULL,
+                "a worker of application %s has read stream %s within the last minute",
+                in->application, in->stream);
+            return;
+        }
+        if (lease->table != NULL &&
+            !may_delete_item(c, call, in->application, lease->table, arena)) {
+            return;
+        }
+        Weir__TableWrite *write = lease->table != NULL ? edits_add(&edits, lease) : NULL;
+        if (write != NULL) {
+            write->kind = WRITE_DELETE;
+        }
+    }
+    edits_submit(&edits, call);
 }
 
 void kcl_companion_name(const char *lease_table, size_t index, char out[KCL_COMPANION_BYTES])
@@ -250,7 +407,8 @@ static void answer_delete(struct controller *c, struct session_call *call, struc
 }
 
 static void delete_tables(struct controller *c, struct session_call *call,
-                          const Weir__AppControl *in, const Weir__AppReply *app)
+                          const Weir__AppControl *in, const Weir__AppReply *app,
+                          struct arena *arena)
 {
     Weir__TableInfo table = WEIR__TABLE_INFO__INIT;
     Weir__TableControl control = WEIR__TABLE_CONTROL__INIT;
@@ -260,6 +418,10 @@ static void delete_tables(struct controller *c, struct session_call *call,
                             "workers of application %s have renewed leases within the last minute: "
                             "stop them first, or force it",
                             in->application);
+        return;
+    }
+    if (strcmp(app->applications[0]->kind, "spring") == 0) {
+        delete_leases(c, call, in, app, arena);
         return;
     }
     table.name = in->application;
@@ -308,7 +470,8 @@ static Weir__LeasePosition position_in(const struct adopting *a, const struct db
     if (found != NULL && (*found)->checkpoint != NULL) {
         const struct kcl_lease *lease = CONTAINER_OF(*found, struct kcl_lease, info);
         to = *lease->info.checkpoint;
-        if (to.type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET) {
+        if (to.type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET &&
+            lease->sub_done <= WHOLE_RECORD) {
             to.offset--; /* of that record some user records are done, or all */
             to.sub_sequence = lease->sub_done;
         } else if (to.type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP) {
@@ -405,12 +568,21 @@ void kcl_control(struct controller *c, struct session_call *call, const Weir__Ap
                             adopts ? " of Amazon's client library" : "");
     } else if (arena.failed) {
         reply_no_memory(call);
+    } else if (in->action == WEIR__APP_CONTROL__ACTION__DELETE) {
+        delete_tables(c, call, in, &app, &arena);
+    } else if (in->action == WEIR__APP_CONTROL__ACTION__REMOVE_STREAM) {
+        delete_leases(c, call, in, &app, &arena);
+    } else if (strncmp(app.applications[0]->kind, "kcl", 3) != 0) {
+        session_reply_error(call, STATUS_INVALID, NULL,
+                            "%s is a %s application, whose checkpoints cannot be moved: stop it, "
+                            "delete it, and start it with another initial position",
+                            name, app.applications[0]->kind);
     } else if (adopts) {
         adopt(c, call, in, &app, &arena);
     } else if (in->action == WEIR__APP_CONTROL__ACTION__RESET) {
         reset(c, call, in, &app, &arena);
     } else {
-        delete_tables(c, call, in, &app);
+        undo(c, call, in, &app, &arena);
     }
     arena_release(&arena);
 }

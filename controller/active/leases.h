@@ -1,6 +1,7 @@
 /* Private to controller/active: consumer leases, shared by the files that serve them. */
 #pragma once
 
+#include "base/arena.h"
 #include "controller/active/duty.h"
 #include "controller/core/lease/lease.h"
 
@@ -38,3 +39,14 @@ void lease_position_pin(const struct controller *c, Weir__LeasePosition *positio
 Weir__LeasePosition lease_position_message(const struct db_position *position);
 /* How many. */
 size_t lease_parents(const struct controller *c, uint64_t id, uint64_t out[DB_PARENTS_MAX]);
+
+/* ---- app_undo.c ---- */
+
+/* What this UNDO would set, ascending by shard and in the arena. Events from before `created_ms` are
+ * of an earlier application. False: the call is answered. */
+bool app_undo_find(const struct controller *c, struct session_call *call,
+                   const Weir__AppControl *in, uint64_t created_ms, struct arena *arena,
+                   Weir__FormerPositions *out);
+/* Answers DESCRIBE_UNDO. */
+void app_undo_describe(const struct controller *c, struct session_call *call,
+                       const Weir__FormerPositions *former, struct arena *arena);

@@ -247,21 +247,6 @@ static void write_kcl(const struct lag_family *family, const Weir__AppReply *des
     write_sum(&app);
 }
 
-/* All KCL applications with their leases, in the arena; none when memory runs out. */
-static Weir__AppReply *describe_kcl_applications(const struct controller *c, struct arena *arena,
-                                                 size_t *out_count)
-{
-    Weir__AppInfo **apps = NULL;
-    size_t count = 0;
-    kcl_list(c, arena, &apps, &count);
-    Weir__AppReply *all = arena_take(arena, (count + 1) * sizeof(*all));
-    for (size_t i = 0; i < count && !arena->failed; i++) {
-        (void)kcl_describe(c, apps[i]->name, arena, &all[i]);
-    }
-    *out_count = arena->failed ? 0 : count;
-    return all;
-}
-
 static void write_applications(const struct controller *c, struct metrics *m)
 {
     static const struct {
@@ -281,7 +266,7 @@ static void write_applications(const struct controller *c, struct metrics *m)
     };
     struct arena arena = {0};
     size_t kcl_count = 0;
-    const Weir__AppReply *kcl = c->active ? describe_kcl_applications(c, &arena, &kcl_count) : NULL;
+    const Weir__AppReply *kcl = c->active ? kcl_describe_all(c, &arena, &kcl_count) : NULL;
     for (size_t f = 0; f < sizeof(families) / sizeof(*families); f++) {
         struct lag_family family = {c, m, families[f].figure, families[f].by_shard};
         metrics_family(m, families[f].name, METRIC_GAUGE, families[f].help);
@@ -377,7 +362,7 @@ static void lags_gather(struct lags *lags)
 {
     size_t count = 0;
     db_application_each(lags->c->db, lags_add_native, lags);
-    const Weir__AppReply *kcl = describe_kcl_applications(lags->c, &lags->arena, &count);
+    const Weir__AppReply *kcl = kcl_describe_all(lags->c, &lags->arena, &count);
     lags->is_kcl = true;
     for (size_t i = 0; i < count; i++) {
         lags->application = kcl[i].applications[0]->name;

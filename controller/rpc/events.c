@@ -76,7 +76,9 @@ static bool add(const Weir__Event *event, void *context)
         page->more = true;
         return false;
     }
-    page->event[page->count] = copy_of(event);
+    Weir__Event shown = *event;
+    shown.former = NULL; /* it can have thousands of shards */
+    page->event[page->count] = copy_of(&shown);
     page->failed = page->event[page->count] == NULL;
     page->count += page->failed ? 0 : 1;
     return !page->failed;

@@ -59,8 +59,11 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
     case WEIR__APP_CONTROL__ACTION__LIST:
         return judge_rule(j, ACCESS_weir_ListApplications, access_cluster);
     case WEIR__APP_CONTROL__ACTION__DESCRIBE:
+    case WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO:
         return judge_rule(j, ACCESS_weir_DescribeApplication, own);
     case WEIR__APP_CONTROL__ACTION__RESET:
+    case WEIR__APP_CONTROL__ACTION__REMOVE_STREAM:
+    case WEIR__APP_CONTROL__ACTION__UNDO:
         return judge_rule(j, ACCESS_weir_ResetApplication, own);
     case WEIR__APP_CONTROL__ACTION__DELETE:
         return judge_rule(j, ACCESS_weir_DeleteApplication, own) &&

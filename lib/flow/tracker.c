@@ -26,7 +26,7 @@ struct lane_history {
     uint64_t round;
     uint64_t position, requests, tenure, first, end, waiting; /* of the last sample */
     struct period still, failing, unattended, unreported;
-    uint64_t requested_until_ms, pace_ms, expired, expired_at_ms;
+    uint64_t requested_until_ms, pace_ms, expired, expired_at_ms, sampled_ms, stalled_ms;
     uint32_t takeovers; /* this and the next: while it has stood still */
     bool was_hindered;
 };
@@ -165,6 +165,9 @@ static void add_progress(struct flow *flow, struct lane_history *last, const str
 {
     Weir__Flow *facts = &flow->facts;
     bool is_due = lane->has_work && (!lane->is_on_request || now_ms < last->requested_until_ms);
+    if (lane->is_queued && last->still.holds) {
+        last->still.since_ms += now_ms - last->sampled_ms;
+    }
     uint64_t still_ms = period_update(&last->still, is_due, now_ms);
     if (still_ms == 0) {
         last->takeovers = 0;
@@ -173,6 +176,7 @@ static void add_progress(struct flow *flow, struct lane_history *last, const str
     last->was_hindered |= lane->is_unattended || lane->is_failing || lane->is_unreported;
     uint64_t hold_ms =
         max_u64(lane->hold_ms, last->pace_ms) * (1 + min_u64(last->takeovers, TAKEOVERS_MAX));
+    last->stalled_ms = still_ms >= hold_ms + FLOW_STALLED_MS ? still_ms : 0;
     bool is_slowest = still_ms > 0 && (facts->still_ms == 0 ||
                                        still_ms + facts->hold_ms > facts->still_ms + hold_ms);
     if (is_slowest) {
@@ -256,10 +260,18 @@ void flow_track_lane(struct flow_tracker *tracker, struct flow *flow, const stru
     add_drops(&flow->facts, last->expired, now_ms - last->expired_at_ms);
     add_hindrances(flow, last, lane, now_ms);
     last->round = tracker->round;
+    last->sampled_ms = now_ms;
     last->position = lane->position;
     last->requests = lane->requests;
     last->tenure = lane->tenure;
     last->first = lane->first;
     last->end = lane->end;
     last->waiting = lane->waiting;
+}
+
+uint64_t flow_lane_stalled_ms(const struct flow_tracker *tracker, const struct flow *flow,
+                              uint64_t lane)
+{
+    struct idmap_node *node = idmap_find(&tracker->lanes, flow->node.key ^ idmap_mix(lane));
+    return node == NULL ? 0 : CONTAINER_OF(node, struct lane_history, node)->stalled_ms;
 }

@@ -18,6 +18,7 @@ struct flow_lane {
     bool has_work;      /* it ought to advance */
     uint64_t hold_ms;   /* but may buffer for so long */
     bool has_own_pace;  /* user code decides when: it may take twice as long as the last time */
+    bool is_queued;     /* its runner works on other lanes: this time is no standstill */
     bool is_on_request; /* it advances only while `requests` keeps changing */
     uint64_t requests;
 
@@ -72,6 +73,10 @@ void flow_tracker_clear(struct flow_tracker *tracker);
 
 /* NULL: there is none. Valid until the next round ends. */
 struct flow *flow_tracker_find(const struct flow_tracker *tracker, const char *id);
+
+/* For how long a lane had stood still at the last round, if that is a finding; else 0. */
+uint64_t flow_lane_stalled_ms(const struct flow_tracker *tracker, const struct flow *flow,
+                              uint64_t lane);
 
 /* During a round: whether it has had the flow so far. */
 static inline bool flow_is_sampled(const struct flow_tracker *tracker, const struct flow *flow)

@@ -79,6 +79,12 @@ def applications():
     yield look("weir_DescribeApplication app", "GET /apps", shows="{app}", lookups="kinesis:ListShards", any_action=True)
     yield look("weir_DescribeApplication app", "GET /history of=app/{app} range=3h", any_action=True)
     yield change("weir_ResetApplication app", "weirctl app reset {app} --from trim-horizon", "POST /apps/{app}/reset from=trim-horizon")
+    rewound = "weirctl app reset {app} --from trim-horizon"
+    yield change("weir_ResetApplication app", "weirctl app undo {app}", "POST /apps/{app}/undo", given=rewound, is_released=False)
+    yield change("weir_ResetApplication app", "weirctl app remove-stream {app} {stream}", "DELETE /apps/{app}/streams/{stream}", is_released=False)
+    yield change("weir_ResetApplication app", "weirctl app skip {app} --shard 0", "POST /apps/{app}/skip shard=0", given=rewound,
+                 lookups="weir:DescribeApplication kinesis:GetShardIterator kinesis:GetRecords kms:Decrypt", is_released=False)
+    yield look("weir_DescribeApplication app", "weirctl app undo {app} --dry-run", given=rewound, is_released=False)
     yield change("weir_DeleteApplication app", "weirctl app delete {app}", "DELETE /apps/{app}")
     yield change("weir_DeleteApplication kcl_app AFFECTED=companion_table", "weirctl app delete {kcl_app} --force")
 

@@ -19,6 +19,9 @@ static struct weir_app_lease stored_lease(void)
     struct weir_apps *apps = NULL;
     OK(awaited(weir_app_async(client, &request, 0, on_apps, &apps)));
     assert_int_equal(apps->lease_count, 1);
+    assert_string_equal(weir_apps_streams(apps, 0)[0], "polled");
+    assert_null(weir_apps_streams(apps, 0)[1]);
+    assert_null(weir_apps_streams(apps, 1)[0]);
     struct weir_app_lease lease = apps->leases[0];
     weir_apps_free(apps);
     return lease;

@@ -77,7 +77,7 @@ int run_archive_adopt(struct program *program, const char *const *words)
     (void)words;
     if (!program_confirm(program, "This cluster will delete objects that the original one needs. "
                                   "Is the original gone for good?")) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was changed");
+        return EXIT_CODE_FAILED;
     }
     const struct weir_archive_change change = {.action = WEIR_ARCHIVE_ADOPT,
                                                .accept_loss = program->accept_loss};

@@ -13,10 +13,18 @@ static int find_offset(struct program *program, const char *text,
 {
     struct read_place place;
     struct error bad;
-    if (place_read(text, NULL, &place, &bad) != STATUS_OK ||
-        (place.from != WEIR_AT_TIMESTAMP && place.sequence_number == NULL)) {
+    struct place_in_shard room;
+    struct weir_error error;
+    if (place_read_in_shard(text, NULL, &place, &bad) != STATUS_OK ||
+        place.from == WEIR_TRIM_HORIZON || place.from == WEIR_LATEST) {
         return program_fail(program, WEIR_INVALID,
-                            "--before needs a time or a sequence number, not '%.60s'", text);
+                            "--before needs a time or a sequence number or 'offset N', not '%.60s'",
+                            text);
+    }
+    if ((place.is_offset || place.bare_number != 0) &&
+        place_locate(program->client, skip->stream, skip->shard, program->timeout_ms, &place, &room,
+                     &error) != WEIR_OK) {
+        return program_error(program, &error);
     }
     const struct weir_reader_options options = {.from = place.from,
                                                 .sequence_number = place.sequence_number,
@@ -25,7 +33,6 @@ static int find_offset(struct program *program, const char *text,
                                                 .uncounted = true};
     struct weir_reader *reader = NULL;
     struct weir_records *records = NULL;
-    struct weir_error error;
     int code = EXIT_CODE_OK;
     if (weir_reader_open(program->client, skip->stream, skip->shard, &options, program->timeout_ms,
                          &reader, &error) != WEIR_OK ||

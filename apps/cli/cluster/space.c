@@ -130,7 +130,7 @@ static int run_trim(struct program *program, const char *stream, bool is_ledger)
     if (!program_confirm(program, "Permanently delete %s messages older than %s of all %s in %s?",
                          is_ledger ? "consumed" : which, keep, is_ledger ? "queues" : "topics",
                          stream)) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
+        return EXIT_CODE_FAILED;
     }
     if (weir_topic_trim(program->client, &trim, program->timeout_ms, &error) != WEIR_OK) {
         return program_error(program, &error);

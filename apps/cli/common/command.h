@@ -27,8 +27,11 @@ struct command {
     const char *name; /* "stream create" */
     /* Positional arguments, then required options or "-- COMMAND...". Lower case is literal. */
     const char *arguments;
-    const char *summary;                  /* one line, without a period */
-    const char *details;                  /* one paragraph per line, or NULL */
+    const char *summary; /* one line, without a period */
+    const char *details; /* one paragraph per line, or NULL */
+    /* Of a destructive command: asked on a terminal before it runs, unless --yes or --dry-run is
+     * given. {1} and {2} stand for its arguments. */
+    const char *question;
     const struct command_option *options; /* ends with a NULL form; or NULL */
     const char *examples;                 /* one per line, without the program's name */
     /* `words` are the positional arguments. Returns the exit code. */

@@ -11,7 +11,8 @@ static const struct command_option values[] = {
     {"SIZE", "4096, 64KiB, 10MB, '1.5 GiB'"},
     {"TIME", "1h (ago), yesterday, 14:00, '2026-12-23 14:00' (local time), 2026-12-23T14:00:00Z, "
              "or Unix time in seconds or milliseconds"},
-    {"POSITION", "trim-horizon (the oldest record), latest (only new records), or a TIME"},
+    {"POSITION", "trim-horizon (the oldest record), latest (only new records), or a TIME. In one "
+                 "shard also a sequence number, 'after-sequence NUMBER' or 'offset N'"},
     {NULL, NULL},
 };
 

@@ -94,18 +94,45 @@ int program_error(const struct program *program, const struct weir_error *error)
     return program_fail(program, error->status, "%s", text);
 }
 
-bool program_confirm(const struct program *program, const char *format, ...)
+bool program_asks(const struct program *program)
+{
+    return !program->json && args_given(&program->args, "--yes", 0) == NULL &&
+           isatty(STDIN_FILENO) != 0 && isatty(STDERR_FILENO) != 0;
+}
+
+bool program_confirm(struct program *program, const char *format, ...)
 {
     char answer[16] = "";
-    if (program->json || isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
+    uint64_t asked_ms = clock_steady_ms();
+    if (!program_asks(program)) {
         return true;
     }
     va_list arguments;
     va_start(arguments, format);
+    (void)fflush(stdout);
     (void)vfprintf(stderr, format, arguments);
     va_end(arguments);
     (void)fputs(" [y/N] ", stderr);
-    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+    if (fgets(answer, sizeof(answer), stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
+        (void)program_fail(program, WEIR_CANCELLED, "nothing was changed");
+        return false;
+    }
+    program->until_ms += program->until_ms != 0 ? clock_steady_ms() - asked_ms : 0;
+    return true;
+}
+
+static bool confirm_command(struct program *program, const char *question, const char *const *words)
+{
+    char text[1024] = "";
+    if (question == NULL || args_given(&program->args, "--dry-run", 0) != NULL) {
+        return true;
+    }
+    for (const char *at = question; *at != '\0'; at += *at == '{' ? strlen("{1}") : 1) {
+        size_t size = strlen(text);
+        (void)snprintf(text + size, sizeof(text) - size, "%.*s", *at == '{' ? 300 : 1,
+                       *at == '{' ? words[at[1] - '1'] : at);
+    }
+    return program_confirm(program, "%s", text);
 }
 
 bool program_reader_is_gone(void)
@@ -475,7 +502,9 @@ static int run(struct program *program, const struct command *command)
     if (!command->offline && program_connect(program, &program->client, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    int code = command->run(program, program->args.words + own);
+    const char *const *words = program->args.words + own;
+    int code = confirm_command(program, command->question, words) ? command->run(program, words)
+                                                                  : EXIT_CODE_FAILED;
     if (code == EXIT_CODE_NOT_FOUND && strncmp(command->arguments, "STREAM", 6) == 0) {
         suggest_stream(program, program->args.words[own]);
     }

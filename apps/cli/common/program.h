@@ -100,8 +100,11 @@ int program_fail(const struct program *program, enum weir_status status, const c
     __attribute__((format(printf, 3, 4)));
 int program_error(const struct program *program, const struct weir_error *error);
 
-/* Asks a yes-or-no question on a terminal. Scripts are not asked, and get true. */
-bool program_confirm(const struct program *program, const char *format, ...)
+/* Whether a person is asked before a destructive step: on a terminal, without --yes and --json. */
+bool program_asks(const struct program *program);
+/* Asks if so. False: the answer was not yes, which it has reported; exit with EXIT_CODE_FAILED. A
+ * question that is always the same belongs into the command's row. */
+bool program_confirm(struct program *program, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* A line on standard error that the next one, a failure or program_progress_end() takes away again.

@@ -415,11 +415,9 @@ NODISCARD static enum status take_tail(struct get *get, const struct program *pr
 }
 
 NODISCARD static enum status take_options(struct get *get, const struct program *program,
-                                          uint32_t *out_shard, bool *out_one_shard,
                                           struct error *error)
 {
-    enum status status = range_read(program, &get->from, out_shard, out_one_shard, error);
-    status = status == STATUS_OK ? take_tail(get, program, error) : status;
+    enum status status = take_tail(get, program, error);
     get->left = UINT64_MAX;
     if (status == STATUS_OK && program->count != NULL) {
         status = args_number(program->count, "--count", 1, UINT64_MAX - 1, &get->left, error);
@@ -550,7 +548,12 @@ int run_get(struct program *program, const char *const *words)
     struct get get = {.program = program, .stream = words[0]};
     struct error bad;
     uint32_t shard = 0;
-    if (take_options(&get, program, &shard, &get.one_shard, &bad) != STATUS_OK) {
+    struct range_room room;
+    int code = range_read(program, get.stream, &room, &get.from, &shard, &get.one_shard);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    if (take_options(&get, program, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
     get.from.confirm_tip = !program->follow || get.from.until_ms != 0;
@@ -561,7 +564,7 @@ int run_get(struct program *program, const char *const *words)
     (void)pthread_cond_init(&get.news, NULL);
     get.progress = isatty(STDERR_FILENO) != 0 && isatty(STDOUT_FILENO) == 0 && !program->quiet;
     get.begin_ms = get.tips_ms = clock_steady_ms();
-    int code = make_shards(&get, shard);
+    code = make_shards(&get, shard);
     if (code != EXIT_CODE_OK) {
         get.left = 0; /* what was begun comes, and is closed */
     }

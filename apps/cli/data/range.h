@@ -3,9 +3,15 @@
 
 #include <weir/reader.h>
 
+#include "apps/cli/common/place.h"
 #include "apps/cli/common/program.h"
 
-/* Sets the start and end in `options`, which borrow from `program`. If they name one shard, it sets
- * *out_shard and *out_one_shard, which must be false before. INVALID with a sentence. */
-NODISCARD enum status range_read(const struct program *program, struct weir_reader_options *options,
-                                 uint32_t *out_shard, bool *out_one_shard, struct error *error);
+/* The sequence numbers of offsets. */
+struct range_room {
+    struct place_in_shard from, until;
+};
+
+/* Sets the start and end in `options`, which borrow from `program` and `room`. If they name one
+ * shard, it sets *out_shard and *out_one_shard, which must be false before. Returns the exit code. */
+int range_read(const struct program *program, const char *stream, struct range_room *room,
+               struct weir_reader_options *options, uint32_t *out_shard, bool *out_one_shard);

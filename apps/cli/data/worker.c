@@ -70,8 +70,10 @@ void worker_say_gaps(const struct weir_lease *lease, const struct weir_delivery 
 void worker_trouble(const struct weir_lease *lease, const struct weir_error *error, void *context)
 {
     (void)context;
-    worker_say(lease, "%s (retrying)",
-               error->text[0] != '\0' ? error->text : weir_status_text(error->status));
+    if (error->status != WEIR_CANCELLED) { /* our callbacks say why they fail */
+        worker_say(lease, "%s (retrying)",
+                   error->text[0] != '\0' ? error->text : weir_status_text(error->status));
+    }
 }
 
 NODISCARD static enum status take_streams(const char *list, struct worker_names *names,

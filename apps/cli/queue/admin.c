@@ -167,6 +167,30 @@ int run_queue_create(struct program *program, const char *const *words)
     return change(&values, &request);
 }
 
+static bool confirm_queue_retention(struct program *program,
+                                    const struct weir_queue_request *request)
+{
+    const struct weir_queue_request get = {.action = WEIR_QUEUE_GET, .name = request->name};
+    struct weir_queues *found = NULL;
+    char after[TEXT_DURATION_BYTES];
+    if ((request->settings.given & WEIR_QUEUE_SET_RETENTION) == 0 || !program_asks(program)) {
+        return true;
+    }
+    enum weir_status status =
+        weir_queue_admin(program->client, &get, program->timeout_ms, &found, NULL);
+    bool may_be_shorter =
+        status == WEIR_OK && found->count == 1
+            ? request->settings.retention_s < found->queues[0].settings.retention_s
+            : status != WEIR_NOT_FOUND;
+    weir_queues_free(found);
+    text_duration((uint64_t)request->settings.retention_s * 1000, after);
+    return !may_be_shorter ||
+           program_confirm(
+               program,
+               "Shorten the retention of queue %s to %s, and permanently delete older messages?",
+               request->name, after);
+}
+
 int run_queue_update(struct program *program, const char *const *words)
 {
     struct values values = {.program = program};
@@ -174,6 +198,9 @@ int run_queue_update(struct program *program, const char *const *words)
     read_settings(&values, words[0], &request.settings);
     values_require(&values, request.settings.given != 0,
                    "no setting is given; see 'weir queue update --help'");
+    if (values.error.status == STATUS_OK && !confirm_queue_retention(program, &request)) {
+        return EXIT_CODE_FAILED;
+    }
     return change(&values, &request);
 }
 
@@ -277,9 +304,6 @@ int run_queue_list(struct program *program, const char *const *words)
 int run_queue_purge(struct program *program, const char *const *words)
 {
     struct weir_error error;
-    if (!program_confirm(program, "Permanently delete all messages of queue %s?", words[0])) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
-    }
     return weir_queue_purge(program->client, words[0], program->timeout_ms, &error) == WEIR_OK
                ? queue_print_outcome(program, words[0], NULL, 0)
                : program_error(program, &error);
@@ -287,9 +311,6 @@ int run_queue_purge(struct program *program, const char *const *words)
 
 int run_queue_delete(struct program *program, const char *const *words)
 {
-    if (!program_confirm(program, "Permanently delete queue %s and its messages?", words[0])) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
-    }
     const struct weir_queue_request request = {.action = WEIR_QUEUE_DELETE, .name = words[0]};
     int code = queue_admin(program, &request, NULL);
     return code == EXIT_CODE_OK ? queue_print_outcome(program, words[0], NULL, 0) : code;

@@ -10,7 +10,7 @@
 #include "apps/cli/common/text.h"
 #include "apps/status/lag.h"
 
-static struct probe probe_of(const struct program *program)
+struct probe app_probe(const struct program *program)
 {
     return (struct probe){program->client, program->timeout_ms, program->until_ms};
 }
@@ -18,13 +18,30 @@ static struct probe probe_of(const struct program *program)
 int app_describe(struct program *program, const char *name, struct description *d)
 {
     struct weir_error error;
-    const struct probe probe = probe_of(program);
+    const struct probe probe = app_probe(program);
     return description_get(&probe, WEIR_APP_DESCRIBE, name, d, &error) == WEIR_OK
                ? EXIT_CODE_OK
                : program_error(program, &error);
 }
 
 /* ---- showing ---- */
+
+void app_position_text(const struct weir_app_position *at, char out[APP_POSITION_BYTES])
+{
+    if (at->type == WEIR_APP_AT_TIMESTAMP && at->timestamp_ms != 0) {
+        text_time(at->timestamp_ms, out);
+    } else if (at->type == WEIR_APP_AT_OFFSET && at->sub_sequence != 0) {
+        (void)snprintf(out, APP_POSITION_BYTES, "offset %llu (user record %u)",
+                       (unsigned long long)at->offset, at->sub_sequence);
+    } else if (at->type == WEIR_APP_AT_OFFSET) {
+        (void)snprintf(out, APP_POSITION_BYTES, "offset %llu", (unsigned long long)at->offset);
+    } else {
+        (void)snprintf(out, APP_POSITION_BYTES, "%s",
+                       at->type == WEIR_APP_SHARD_END      ? "shard-end"
+                       : at->type == WEIR_APP_TRIM_HORIZON ? "trim-horizon"
+                                                           : "latest");
+    }
+}
 
 static void string_or_null(struct json *json, const char *key, const char *text)
 {
@@ -48,10 +65,9 @@ static void lease_json(struct json *json, const struct description *d, size_t at
 {
     const struct weir_app_lease *lease = &d->leases[at];
     const struct lag *lag = &d->lags[at];
-    char shard[32], position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+    char shard[32], position[LEASE_POSITION_BYTES];
     (void)snprintf(shard, sizeof(shard), "shardId-%012u", lease->shard);
     lease_position_text(&lease->checkpoint, lag, position);
-    lease_stuck_text(d, at, stuck);
     json_object_begin(json, NULL);
     json_string(json, "shard", shard);
     string_or_null(json, "stream", lease->stream);
@@ -60,6 +76,8 @@ static void lease_json(struct json *json, const struct description *d, size_t at
     json_string(json, "checkpoint", position);
     number_or_null(json, "offset", lease->checkpoint.type == WEIR_APP_AT_OFFSET,
                    lease->checkpoint.offset);
+    number_or_null(json, "timestamp_ms", lease->checkpoint.timestamp_ms != 0,
+                   lease->checkpoint.timestamp_ms);
     json_number(json, "sub_sequence", lease->checkpoint.sub_sequence);
     number_or_null(json, "pending_offset",
                    lease->has_pending && lease->pending.type == WEIR_APP_AT_OFFSET,
@@ -72,7 +90,7 @@ static void lease_json(struct json *json, const struct description *d, size_t at
     json_number(json, "bytes_per_s", lease->bytes_per_s);
     json_bool(json, "handing_over", lease->hand_over_ms != 0);
     json_bool(json, "waits_for_parents", lease->waits_for_parents);
-    string_or_null(json, "stuck", stuck);
+    string_or_null(json, "stuck", lease->stuck);
     json_object_end(json);
 }
 
@@ -81,6 +99,7 @@ static int print_json(const struct program *program, const struct description *d
     struct json json = {0};
     json_object_begin(&json, NULL);
     json_string(&json, "application", d->app.name);
+    json_string(&json, "kind", d->kind);
     json_number(&json, "created_ms", d->app.created_ms);
     json_array_begin(&json, "workers");
     for (size_t i = 0; i < d->worker_count; i++) {
@@ -126,9 +145,11 @@ static int print_leases(const struct program *program, const struct description 
     for (size_t i = 0; i < d->lease_count; i++) {
         const struct weir_app_lease *lease = &d->leases[i];
         const struct lag *lag = &d->lags[i];
-        char position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+        char position[LEASE_POSITION_BYTES];
         lease_position_text(&lease->checkpoint, NULL, position);
-        lease_stuck_text(d, i, stuck);
+        if (lease->checkpoint.timestamp_ms != 0) {
+            text_time(lease->checkpoint.timestamp_ms, position);
+        }
         table_add(&table, TABLE_PLAIN, "%s", lease->stream[0] == '\0' ? "-" : lease->stream);
         table_add(&table, TABLE_PLAIN, "shardId-%012u", lease->shard);
         table_add(&table, TABLE_PLAIN, "%s", lease->owner[0] == '\0' ? "-" : lease->owner);
@@ -146,12 +167,32 @@ static int print_leases(const struct program *program, const struct description 
         } else {
             table_add(&table, TABLE_FAINT, "?");
         }
-        table_add(&table, stuck[0] == '\0' ? TABLE_PLAIN : TABLE_BAD, "%s", stuck);
+        table_add(&table, lease->stuck[0] == '\0' ? TABLE_PLAIN : TABLE_BAD, "%s", lease->stuck);
     }
     return program_print_table(program, &table);
 }
 
 /* ---- commands ---- */
+
+static void add_streams(const char *const *streams, struct json *json, struct table *table)
+{
+    enum { SHOWN = 3 };
+    char text[SHOWN * (WEIR_APP_STREAM_BYTES + 1) + 32] = "-";
+    size_t count = 0, size = 0;
+    json_array_begin(json, "streams");
+    for (; streams[count] != NULL; count++) {
+        json_string(json, NULL, streams[count]);
+        if (count < SHOWN) {
+            size += (size_t)snprintf(text + size, sizeof(text) - size, "%s%s", count > 0 ? "," : "",
+                                     streams[count]);
+        }
+    }
+    json_array_end(json);
+    if (count > SHOWN) {
+        (void)snprintf(text + size, sizeof(text) - size, " and %zu more", count - SHOWN);
+    }
+    table_add(table, TABLE_PLAIN, "%s", text);
+}
 
 int run_app_list(struct program *program, const char *const *words)
 {
@@ -162,13 +203,14 @@ int run_app_list(struct program *program, const char *const *words)
     if (weir_app(program->client, &request, program->timeout_ms, &apps, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    static const char *const headings[] = {"APPLICATION",    "KIND",      ">WORKERS", ">LEASES",
-                                           ">WITHOUT OWNER", ">FINISHED", ">BEHIND",  ">FOR"};
+    static const char *const headings[] = {"APPLICATION", "KIND",           ">WORKERS",
+                                           ">LEASES",     ">WITHOUT OWNER", ">FINISHED",
+                                           ">BEHIND",     ">FOR",           "STREAMS"};
     struct figures figures;
     figures_open(&figures, program);
     struct json json = {0};
     struct table table;
-    table_init(&table, headings, 8);
+    table_init(&table, headings, 9);
     json_object_begin(&json, NULL);
     json_array_begin(&json, "applications");
     for (size_t i = 0; i < apps->app_count; i++) {
@@ -182,7 +224,7 @@ int run_app_list(struct program *program, const char *const *words)
         json_number(&json, "unowned", app->unowned);
         json_number(&json, "finished", app->finished);
         double records = 0, seconds = 0, bounds = 0;
-        bool is_kcl = strncmp(apps->kinds[i], "kcl", 3) == 0;
+        bool is_kcl = app_kind_is_kcl(apps->kinds[i]);
         bool known = figures_find_application(&figures, "weir_application_behind_records",
                                               app->name, is_kcl, &records) &&
                      figures_find_application(&figures, "weir_application_behind_seconds",
@@ -194,7 +236,6 @@ int run_app_list(struct program *program, const char *const *words)
         number_or_null(&json, "records_behind", known, (uint64_t)records);
         json_bool(&json, "behind_is_upper_bound", is_upper_bound);
         number_or_null(&json, "ms_behind", known, (uint64_t)(seconds * 1000));
-        json_object_end(&json);
         table_add(&table, TABLE_PLAIN, "%s", app->name);
         table_add(&table, TABLE_PLAIN, "%s", apps->kinds[i]);
         table_add(&table, TABLE_PLAIN, "%u", app->workers);
@@ -208,6 +249,8 @@ int run_app_list(struct program *program, const char *const *words)
             table_add(&table, TABLE_FAINT, "?");
             table_add(&table, TABLE_FAINT, "?");
         }
+        add_streams(weir_apps_streams(apps, i), &json, &table);
+        json_object_end(&json);
     }
     figures_close(&figures);
     json_array_end(&json);
@@ -221,7 +264,7 @@ int run_app_describe(struct program *program, const char *const *words)
     struct description d = {0};
     int code = app_describe(program, words[0], &d);
     if (code == EXIT_CODE_OK) {
-        const struct probe probe = probe_of(program);
+        const struct probe probe = app_probe(program);
         lags_work_out(&probe, d.leases, d.lease_count, d.time_ms, LAG_ALL_AGES, d.lags);
         if (program->json) {
             code = print_json(program, &d);

@@ -64,13 +64,34 @@ struct settings_view settings_view_of(struct weir_client *client, const char *st
     struct weir_identity *identity = NULL;
     struct settings_view view = {0};
     if (weir_identity_get(client, wanted, 2, timeout_ms, &identity, NULL) == WEIR_OK) {
-        view = (struct settings_view){identity->allowed[0], identity->allowed[1]};
+        view =
+            (struct settings_view){.tags = identity->allowed[0], .consumers = identity->allowed[1]};
+        if (weir_sizes_get(client, timeout_ms, &view.sizes, NULL) != WEIR_OK) {
+            view.sizes = NULL;
+        }
     }
     weir_identity_free(identity);
     return view;
 }
 
+void settings_view_release(struct settings_view *view)
+{
+    weir_sizes_free(view->sizes);
+}
+
 /* ---- text ---- */
+
+static void print_applications(const struct weir_stream *stream, const struct weir_sizes *sizes)
+{
+    size_t shown = 0;
+    (void)printf("read by    ");
+    for (size_t i = 0; sizes != NULL && i < sizes->lag_count; i++) {
+        if (sizes->lags[i].stream == stream->id) {
+            (void)printf("%s%s", shown++ > 0 ? ", " : "", sizes->lags[i].application);
+        }
+    }
+    (void)puts(sizes == NULL ? "?" : shown == 0 ? "no application" : "");
+}
 
 static void print_limits(const Weir__StreamAttributes *a)
 {
@@ -97,7 +118,7 @@ static void print_lists(const Weir__StreamAttributes *a, struct settings_view vi
         }
     }
     (void)printf("\nconsumers  %s", !view.consumers       ? "(needs kinesis:ListStreamConsumers)"
-                                    : a->n_consumers == 0 ? "none"
+                                    : a->n_consumers == 0 ? "none with enhanced fan-out"
                                                           : "");
     for (size_t i = 0; view.consumers && i < a->n_consumers; i++) {
         (void)printf("%s%s", i > 0 ? ", " : "", a->consumers[i]->name);
@@ -138,6 +159,7 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
         (void)printf("third copy the cluster's wait\n");
     }
     print_limits(a);
+    print_applications(stream, view.sizes);
     print_lists(a, view);
     (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
 }
@@ -190,6 +212,22 @@ static void write_lists(struct json *json, const Weir__StreamAttributes *a,
     json_object_end(json);
 }
 
+static void write_applications(struct json *json, const struct weir_stream *stream,
+                               const struct weir_sizes *sizes)
+{
+    if (sizes == NULL) {
+        json_null(json, "applications");
+        return;
+    }
+    json_array_begin(json, "applications");
+    for (size_t i = 0; i < sizes->lag_count; i++) {
+        if (sizes->lags[i].stream == stream->id) {
+            json_string(json, NULL, sizes->lags[i].application);
+        }
+    }
+    json_array_end(json);
+}
+
 void stream_settings_write(struct json *json, const struct weir_stream *stream,
                            struct settings_view view)
 {
@@ -210,5 +248,6 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
         json_null(json, "encryption_key");
     }
     write_limits(json, a);
+    write_applications(json, stream, view.sizes);
     write_lists(json, a, view);
 }

@@ -2,16 +2,19 @@
 #pragma once
 
 #include <weir/admin.h>
+#include <weir/monitor.h>
 
 #include "base/json.h"
 
 /* What has a permission of its own. */
 struct settings_view {
     bool tags, consumers;
+    struct weir_sizes *sizes; /* for the applications that the caller may see; NULL: unknown */
 };
-/* Asks the cluster. Without an answer, neither is shown. */
+/* Asks the cluster. Without an answer, none of it is shown. */
 struct settings_view settings_view_of(struct weir_client *client, const char *stream,
                                       uint32_t timeout_ms);
+void settings_view_release(struct settings_view *view);
 
 void stream_settings_print(const struct weir_stream *stream, struct settings_view view);
 /* Adds the members that `stream list` does not have. */

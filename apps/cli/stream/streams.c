@@ -76,14 +76,34 @@ int run_stream_create(struct program *program, const char *const *words)
 int run_stream_delete(struct program *program, const char *const *words)
 {
     struct weir_error error;
-    if (!program_confirm(program, "Permanently delete stream %s and all its records?", words[0])) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
-    }
     if (weir_stream_delete(program->client, words[0], !program->no_wait, program->timeout_ms,
                            &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     return program_changed(program, words[0], !program->no_wait);
+}
+
+static bool confirm_retention(struct program *program, const char *name, uint32_t hours)
+{
+    struct weir_stream *stream = NULL;
+    char before[TEXT_DURATION_BYTES] = "?", after[TEXT_DURATION_BYTES];
+    if (!program_asks(program)) {
+        return true;
+    }
+    enum weir_status status =
+        weir_stream_describe(program->client, name, false, program->timeout_ms, &stream, NULL);
+    bool may_be_shorter =
+        status == WEIR_OK ? hours < stream->retention_hours : status != WEIR_NOT_FOUND;
+    if (status == WEIR_OK) {
+        text_retention(stream->retention_hours, before);
+    }
+    weir_stream_free(stream);
+    text_retention(hours, after);
+    return !may_be_shorter ||
+           program_confirm(
+               program,
+               "Shorten the retention of stream %s from %s to %s, and permanently delete older records?",
+               name, before, after);
 }
 
 int run_stream_retention(struct program *program, const char *const *words)
@@ -92,6 +112,9 @@ int run_stream_retention(struct program *program, const char *const *words)
     uint32_t hours;
     if (args_retention(words[1], "RETENTION", &hours, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
+    }
+    if (!confirm_retention(program, words[0], hours)) {
+        return EXIT_CODE_FAILED;
     }
     struct weir_error error;
     if (weir_stream_retention(program->client, words[0], hours, program->timeout_ms, &error) !=
@@ -361,8 +384,10 @@ static int shards_as_json(const struct program *program, const struct weir_strea
     json_object_begin(&json, NULL);
     if (with_stream) {
         stream_fields(&json, stream);
-        stream_settings_write(&json, stream,
-                              settings_view_of(program->client, stream->name, program->timeout_ms));
+        struct settings_view view =
+            settings_view_of(program->client, stream->name, program->timeout_ms);
+        stream_settings_write(&json, stream, view);
+        settings_view_release(&view);
     } else {
         json_string(&json, "stream", stream->name);
     }
@@ -449,8 +474,10 @@ static int describe(struct program *program, const char *name, bool with_stream)
         code = shards_as_json(program, stream, with_stream);
     } else {
         if (with_stream) {
-            stream_settings_print(
-                stream, settings_view_of(program->client, stream->name, program->timeout_ms));
+            struct settings_view view =
+                settings_view_of(program->client, stream->name, program->timeout_ms);
+            stream_settings_print(stream, view);
+            settings_view_release(&view);
         }
         code = shards_as_table(program, stream);
     }

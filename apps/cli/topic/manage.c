@@ -79,9 +79,6 @@ static int delete_with_archive(struct topic_calls *calls)
 int run_topic_delete(struct program *program, const char *const *words)
 {
     AUTO(topic_calls_release) struct topic_calls calls = {0};
-    if (!program_confirm(program, "Permanently delete topic %s and its subscriptions?", words[0])) {
-        return program_fail(program, WEIR_CANCELLED, "nothing was deleted");
-    }
     int code = topic_calls_open(&calls, program, words[0]);
     if (code != EXIT_CODE_OK) {
         return code;

@@ -1,5 +1,5 @@
 /* Consumer applications: their lag, where it is heading, and what a reset would do. */
-#include "apps/cli/common/place.h"
+#include "apps/cli/stream/reset_plan.h"
 #include "apps/console/api/shared.h"
 #include "apps/console/records/reading.h"
 #include "apps/status/description.h"
@@ -94,6 +94,7 @@ static void write_members(const struct view *view, const struct list_row *row, s
     row_write(row, columns, json);
     json_bool(json, "lag_is_upper_bound", row->figures[UPPER_BOUND] > 0);
     json_string(json, "kind", app == NULL ? "fan-out" : app->is_kcl ? "kcl" : "weir");
+    json_nonempty(json, "library", app != NULL && app->is_kcl ? app->kind : NULL);
     json_bool_if(json, "reading", consumer->fan_out != NULL, !isnan(row->figures[LAG_MS]));
     json_array_begin(json, "streams");
     for (size_t i = 0; i < (app == NULL ? 1 : app->lag_count); i++) {
@@ -208,20 +209,21 @@ static void write_lease(const struct view *view, const struct description *d, si
 {
     const struct weir_app_lease *lease = &d->leases[at];
     const struct lag *lag = &d->lags[at];
-    char position[LEASE_POSITION_BYTES], stuck[WEIR_APP_STUCK_BYTES];
+    char position[LEASE_POSITION_BYTES];
     lease_position_text(&lease->checkpoint, lag, position);
-    lease_stuck_text(d, at, stuck);
     json_object_begin(json, NULL);
     json_nonempty(json, "stream",
                   view_stream(view, lease->stream_id) == NULL ? NULL : lease->stream);
     json_number(json, "shard", lease->shard);
     json_nonempty(json, "owner", lease->owner);
     json_string(json, "checkpoint", position);
+    json_figure(json, "offset",
+                figure_if(lease->checkpoint.type == WEIR_APP_AT_OFFSET, lease->checkpoint.offset));
     json_nonzero(json, "checkpoint_ms", lease->checkpoint_ms);
     json_figure(json, "lag_ms", figure_if(lag->known, lag->ms));
     json_figure(json, "lag_records", figure_if(lag->records_known, lag->records));
     json_bool(json, "lag_is_upper_bound", lag->is_upper_bound);
-    json_nonempty(json, "stuck", stuck);
+    json_nonempty(json, "stuck", lease->stuck);
     json_nonempty(json, "next_sequence_number", lag->first_unread);
     json_object_end(json);
 }
@@ -266,79 +268,32 @@ void handle_app(struct call *call)
 
 /* ---- resets ---- */
 
-/* The number of a shard's records from a position on, or UNKNOWN. */
-static double records_from(struct call *call, const struct weir_stream *stream, uint32_t shard,
-                           const struct weir_app_position *at, bool *is_upper_bound)
-{
-    uint64_t offset = at->type == WEIR_APP_AT_OFFSET ? at->offset : 0;
-    if (stream == NULL || shard >= stream->shard_count) {
-        return UNKNOWN;
-    }
-    if (at->type == WEIR_APP_LATEST || at->type == WEIR_APP_SHARD_END ||
-        !shard_has_log(&stream->shards[shard])) {
-        return 0;
-    }
-    bool is_known = shard_has_offsets(&stream->shards[shard]) &&
-                    (at->type != WEIR_APP_AT_TIMESTAMP ||
-                     (clock_steady_ms() < call->deadline_ms &&
-                      weir_offsets_get(call->client, stream->name, shard, &at->timestamp_ms, 1,
-                                       call_left_ms(call), &offset, NULL) == WEIR_OK));
-    *is_upper_bound |= weir_stream_records_is_upper_bound(stream, shard, offset);
-    return figure_if(is_known, weir_stream_records_from(stream, shard, offset));
-}
-
-static bool read_position(struct call *call, struct weir_app_position *out)
-{
-    const char *from = params_text(&call->params, "from");
-    struct read_place place;
-    struct error error = {.text = "it must be trim-horizon, latest or a time"};
-    if (place_wants_more(from) || place_read(from, NULL, &place, &error) != STATUS_OK ||
-        place.sequence_number != NULL) {
-        call_fail(call, FAULT_INVALID, "from: %s", error.text);
-        return false;
-    }
-    *out = (struct weir_app_position){.timestamp_ms = place.timestamp_ms,
-                                      .type = place.from == WEIR_LATEST ? WEIR_APP_LATEST
-                                              : place.from == WEIR_AT_TIMESTAMP
-                                                  ? WEIR_APP_AT_TIMESTAMP
-                                                  : WEIR_APP_TRIM_HORIZON};
-    return true;
-}
-
 void handle_reset_preview(struct call *call)
 {
     AUTO(description_release) struct description d = {0};
-    AUTO(stream_release) struct weir_stream *stream = NULL;
-    const char *only = params_text(&call->params, "stream");
-    struct weir_app_position to;
-    double repeated = 0, skipped = 0;
-    bool is_upper_bound = false;
-    uint32_t shards = 0, described = 0;
-    if (!read_position(call, &to) || !describe(call, &d)) {
+    AUTO(reset_plan_release) struct reset_plan plan = {0};
+    const struct probe probe = {.client = call->client, .until_ms = call->deadline_ms};
+    const char *stream = params_text(&call->params, "stream");
+    struct weir_app_request request = {.action = WEIR_APP_RESET,
+                                       .application = params_text(&call->params, "app"),
+                                       .stream = stream};
+    uint64_t number = params_number(&call->params, "shard", UINT64_MAX);
+    const uint32_t shard = (uint32_t)min_u64(number, UINT32_MAX);
+    struct read_place place;
+    struct error error;
+    if (place_read_in_shard(params_text(&call->params, "from"), NULL, &place, &error) !=
+        STATUS_OK) {
+        call_fail(call, FAULT_INVALID, "from: %s", error.text);
         return;
     }
-    for (size_t i = 0; i < d.lease_count; i++) {
-        const struct weir_app_lease *lease = &d.leases[i];
-        if (lease->stream[0] == '\0' || (only != NULL && strcmp(only, lease->stream) != 0) ||
-            params_number(&call->params, "shard", lease->shard) != lease->shard) {
-            continue;
-        }
-        if (described != lease->stream_id) {
-            described = lease->stream_id;
-            weir_stream_free(stream);
-            if (weir_stream_describe_cached(call->client, lease->stream, true, call_left_ms(call),
-                                            &stream, NULL) != WEIR_OK) {
-                stream = NULL;
-            }
-        }
-        double more = records_from(call, stream, lease->shard, &to, &is_upper_bound) -
-                      records_from(call, stream, lease->shard, &lease->checkpoint, &is_upper_bound);
-        repeated += more < 0 ? 0 : more;
-        skipped -= more > 0 ? 0 : more;
-        shards++;
+    if (!describe(call, &d) ||
+        !call_ok(call, reset_aim(&probe, &d, place, number == UINT64_MAX ? NULL : &shard, &request,
+                                 &call->error)) ||
+        !call_ok(call, reset_plan_make(&probe, &d, &request, &plan, &call->error))) {
+        return;
     }
-    json_number(&call->json, "shards", shards);
-    json_figure(&call->json, "repeated", repeated);
-    json_figure(&call->json, "skipped", skipped);
-    json_bool(&call->json, "is_upper_bound", is_upper_bound);
+    json_number(&call->json, "shards", plan.count);
+    json_figure(&call->json, "repeated", plan.repeated);
+    json_figure(&call->json, "skipped", plan.skipped);
+    json_bool(&call->json, "is_upper_bound", plan.is_upper_bound);
 }

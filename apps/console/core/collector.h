@@ -52,6 +52,7 @@ struct tracked_stream {
 struct tracked_app {
     struct tracked entry; /* by app_key() */
     struct weir_app app;
+    char kind[WEIR_APP_KIND_BYTES];
     bool is_kcl;
     const struct weir_lag *lags; /* in collector.sizes */
     bool lag_is_upper_bound;

@@ -1,6 +1,7 @@
 #include "apps/console/core/figures.h"
 
 #include "apps/console/request/reply.h"
+#include "apps/status/description.h"
 #include "apps/status/prom.h"
 #include "base/clock.h"
 #include "base/hash_key.h"
@@ -271,11 +272,12 @@ static void take_apps(struct collector *c, const struct weir_apps *apps)
 {
     uint64_t generation = 0;
     for (size_t i = 0; i < apps->app_count; i++) {
-        bool is_kcl = strncmp(apps->kinds[i], "kcl", 3) == 0;
+        bool is_kcl = app_kind_is_kcl(apps->kinds[i]);
         struct tracked_app *app =
             track(&c->apps, app_key(apps->apps[i].name, is_kcl), sizeof(*app), c->step);
         if (app != NULL) {
             app->app = apps->apps[i];
+            memcpy(app->kind, apps->kinds[i], sizeof(app->kind));
             app->is_kcl = is_kcl;
             app->lag_count = 0;
             app->lag_is_upper_bound = false;

@@ -410,7 +410,7 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     if (delivery->consumer != NULL) {
         weir_consumer_trouble(delivery->consumer, &source);
     }
-    if (source.status == WEIR_BUSY) { /* the lanes know why they take no records */
+    if (source.status == WEIR_BUSY || source.status == WEIR_CANCELLED) { /* the lanes know why */
         source.text[0] = '\0';
     }
     (void)pthread_mutex_lock(&delivery->lock);

@@ -2,7 +2,7 @@
  * which shard, how far it has got, and beginning again elsewhere.
  *
  * Errors beside those of <weir/admin.h>: NOT_FOUND (no such application, stream or lease), IN_USE
- * (deleting one that has workers), INVALID. */
+ * (deleting one that has workers, or removing a stream that they read), INVALID. */
 #pragma once
 
 #include <stdbool.h>
@@ -81,12 +81,15 @@ struct weir_apps {
     bool more;                     /* leases: ask again with the last one's `after` */
     uint64_t term_ms;              /* silent for so long, a worker loses its leases */
     uint64_t time_ms;              /* of the controllers' clock */
-    uint32_t changed;              /* RESET: leases */
-    /* Of each application: "weir", or "kcl 3" and its like: of Amazon's client library, whose leases
-     * are in a table. */
+    uint32_t changed;              /* RESET, REMOVE_STREAM, UNDO: leases */
+    /* Of each application: "weir"; or "kcl 3" and its like, "nifi" or "spring", whose leases are in
+     * a table. */
     char (*kinds)[WEIR_APP_KIND_BYTES];
 };
 void weir_apps_free(struct weir_apps *apps);
+/* The names of the streams that apps->apps[index] reads, and then NULL. They live as long as `apps`,
+ * which must be the pointer that the library gave. */
+const char *const *weir_apps_streams(const struct weir_apps *apps, size_t index);
 
 enum weir_app_action {
     WEIR_APP_LIST = 1,     /* all applications, by name */
@@ -96,12 +99,18 @@ enum weir_app_action {
     /* As DESCRIBE, but of a KCL application even if a native one has the same name. Controllers of
      * older releases describe the native one then: see `kinds`. */
     WEIR_APP_DESCRIBE_KCL = 6,
+    WEIR_APP_REMOVE_STREAM = 7, /* deletes the checkpoints of `stream`, which no worker may read */
+    /* Sets the checkpoints that the last RESET, REMOVE_STREAM or UNDO replaced; with a `position`
+     * AT_TIMESTAMP, those from before all of them since that time. NOT_FOUND: no event has them. */
+    WEIR_APP_UNDO = 8,
+    WEIR_APP_DESCRIBE_UNDO =
+        9, /* changes nothing: `leases` have the checkpoints that UNDO would set */
 };
 struct weir_app_request {
     enum weir_app_action action;
     const char *application; /* of all but LIST */
     struct weir_app_position position;
-    const char *stream; /* RESET: only this one; NULL: all */
+    const char *stream; /* REMOVE_STREAM; RESET: only this one, NULL: all */
     bool has_shard;     /* RESET: only this lease */
     uint32_t stream_id, shard;
     bool force;     /* DELETE: although it has workers */

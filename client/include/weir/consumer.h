@@ -101,8 +101,8 @@ struct weir_processor {
     /* Nothing of the lease follows; the place to free its data. */
     void (*closed)(struct weir_lease *lease, void *context);
     /* Something that is tried again and again, and why: a deleted stream, records that cannot be
-     * read, or (BUSY) a callback that has run or waited for a minute. `lease` is NULL when it is not
-     * about one shard. On the handle's thread: must not block. */
+     * read, (BUSY) a callback that has run or waited for a minute, or (CANCELLED) one that has
+     * failed. `lease` is NULL when it is not about one shard. On the handle's thread: must not block. */
     void (*trouble)(const struct weir_lease *lease, const struct weir_error *error, void *context);
     /* The worker has ended: error->status is OK when it was told to. On the handle's thread. */
     void (*stopped)(const struct weir_error *error, void *context);
@@ -225,8 +225,8 @@ struct weir_consumer_lag {
 void weir_consumer_get_lag(struct weir_consumer *consumer, struct weir_consumer_lag *out);
 
 /* The oldest error that `trouble` was called with and that still lasts; out->status is OK when
- * there is none. A shard's error ends with its next successful read, or with its lease. Any thread.
- */
+ * there is none. A shard's error ends with its next successful read, or with its lease; that of a
+ * failed callback when one has got past those records. Any thread. */
 void weir_consumer_trouble(struct weir_consumer *consumer, struct weir_error *out);
 
 /* Stops it if need be, waits for the last callback, and frees it. Not from callbacks. On a caller's

@@ -8,12 +8,16 @@ struct lease {
     struct lease_row row;
     uint64_t bytes_per_s; /* as its owner measured it; kept when it changes hands */
     bool measured;
-    uint64_t listed_ms;   /* its owner listed it, or got it */
-    bool confirmed;       /* by the last call of its owner */
-    bool stalled;         /* likewise */
-    uint64_t retry_ms;    /* stalled: not passed to a suspect worker before */
-    bool gone;            /* its records are not kept any more */
-    uint64_t proposed_ms; /* a proposal that changes the owner is under way; 0: none */
+    uint64_t inherited_per_s;      /* what the previous owner measured; it counts until ... */
+    uint64_t settled_ms;           /* ... the average of this one, which begins at 0, has settled */
+    uint64_t behind_until_ms;      /* it has a backlog, or had one that is still in the average */
+    bool is_behind;                /* worked out by count_loads() */
+    uint64_t listed_ms;            /* its owner listed it, or got it */
+    bool confirmed;                /* by the last call of its owner */
+    bool stalled, queued, failing; /* likewise */
+    uint64_t retry_ms;             /* stalled: not passed to a suspect worker before */
+    bool gone;                     /* its records are not kept any more */
+    uint64_t proposed_ms;          /* a proposal that changes the owner is under way; 0: none */
     uint64_t proposed_worker;
     /* A hand-over under way. */
     bool asked;
@@ -66,6 +70,7 @@ struct app {
     uint64_t uneven_since_ms; /* 0: loads are even enough */
     /* Worked out by count_loads(). */
     uint64_t mean_bytes_per_s;   /* of leases that were measured */
+    uint64_t behind_bytes_per_s; /* the mean of those with a backlog */
     uint32_t unfinished, takers; /* leases; workers that may get some */
 };
 

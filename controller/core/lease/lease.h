@@ -43,6 +43,7 @@ enum {
     LEASE_NEXT_FAST_MS = 250, /* until a worker's next call when something is about to happen */
     LEASE_NEXT_MS = 1000,     /* else, or more when there are many workers */
     LEASE_CALM_TERMS = 6,     /* a lease that was moved to balance stays so long */
+    LEASE_MEASURE_TERMS = 3,  /* a worker's average throughput takes so long to settle */
     LEASE_SUSPECT_TERMS_MAX =
         180, /* a worker that stalls gets no leases for that long, doubling to this */
     LEASE_BAND_PERCENT = 10,    /* of the mean: loads that differ by less are equal */
@@ -135,6 +136,8 @@ struct lease_call {
     size_t released_count;
     const uint64_t *stalled; /* shards */
     size_t stalled_count;
+    const uint64_t *queued, *failing, *behind; /* shards, as LeaseSync has them */
+    size_t queued_count, failing_count, behind_count;
     bool draining, leaving;
 };
 
@@ -190,10 +193,13 @@ struct lease_view {
     uint64_t bytes_per_s;
     bool confirmed;        /* its owner's last call listed it */
     bool stalled;          /* ... as one that it cannot process */
+    bool queued;           /* ... as one that waits for its turn */
+    bool failing;          /* ... as one whose callback fails */
     uint64_t hand_over_ms; /* its owner was asked for it, and has so long; 0: it was not */
     bool waits_for_parents;
     uint64_t waits_for; /* one of them */
     bool nobody_reads;  /* no worker that is here reads its stream */
+    bool may_be_named;  /* a worker names its stream, or has not been heard yet */
 };
 NODISCARD enum status lease_view(const struct leases *l, uint64_t now_ms, uint64_t application,
                                  uint64_t shard, struct lease_view *out);

@@ -1,5 +1,6 @@
 /* What an application needs: workers that were silent for a term end, leases that nobody has get an
  * owner, hand-overs that took too long are ended, streams and shards come and go. */
+#include "base/minmax.h"
 #include "controller/core/lease/internal.h"
 
 bool is_proposed(uint64_t proposed_ms, uint64_t now)
@@ -37,9 +38,18 @@ const struct lease *lease_parent_open(const struct app *app, const struct lease 
 
 /* ---- loads ---- */
 
+static uint64_t measured_bytes(const struct lease *lease)
+{
+    return max_u64(lease->bytes_per_s, lease->inherited_per_s);
+}
+
+/* Under a backlog, throughput tells of the worker and not of the shard: one that does 1 MB/s reports
+ * that sum with 1 shard and with 7. So all shards with a backlog weigh the same. */
 uint64_t lease_weight(const struct app *app, const struct lease *lease)
 {
-    uint64_t bytes = lease->measured ? lease->bytes_per_s : app->mean_bytes_per_s;
+    uint64_t bytes = lease->is_behind  ? app->behind_bytes_per_s
+                     : lease->measured ? measured_bytes(lease)
+                                       : app->mean_bytes_per_s;
     return bytes + app->mean_bytes_per_s / 4 + 1;
 }
 
@@ -80,19 +90,23 @@ void list_owned(struct app *app)
     app->listed = true;
 }
 
-static void measure(struct app *app)
+static void measure(struct app *app, uint64_t now)
 {
-    uint64_t sum = 0, count = 0;
+    uint64_t sum = 0, count = 0, behind_sum = 0, behind_count = 0;
     app->unfinished = 0;
     for (size_t i = 0; i < app->lease_count; i++) {
-        const struct lease *lease = app->lease[i];
+        struct lease *lease = app->lease[i];
+        lease->is_behind = now < lease->behind_until_ms;
         if (!lease->row.finished && !lease->gone) {
             app->unfinished++;
-            sum += lease->measured ? lease->bytes_per_s : 0;
+            sum += lease->measured ? measured_bytes(lease) : 0;
             count += lease->measured;
+            behind_sum += lease->is_behind ? measured_bytes(lease) : 0;
+            behind_count += lease->is_behind;
         }
     }
     app->mean_bytes_per_s = count == 0 ? 0 : sum / count;
+    app->behind_bytes_per_s = behind_count == 0 ? 0 : behind_sum / behind_count;
 }
 
 static void add_load(struct app *app, const struct lease *lease, struct worker *worker)
@@ -104,7 +118,7 @@ static void add_load(struct app *app, const struct lease *lease, struct worker *
 
 void count_loads(struct app *app, uint64_t now)
 {
-    measure(app);
+    measure(app, now);
     app->takers = 0;
     for (size_t i = 0; i < app->worker_count; i++) {
         struct worker *worker = app->worker[i];

@@ -78,7 +78,7 @@ static enum status take_held(struct app *app, struct worker *worker, const struc
 {
     enum status status = STATUS_OK;
     for (struct lease *lease = worker->first; lease != NULL; lease = lease->next_of_owner) {
-        lease->confirmed = lease->stalled = false;
+        lease->confirmed = lease->stalled = lease->queued = lease->failing = false;
     }
     for (size_t i = 0; i < call->held_count && status == STATUS_OK; i++) {
         struct lease *lease = lease_get(app, call->shards[i]);
@@ -93,6 +93,7 @@ static enum status take_held(struct app *app, struct worker *worker, const struc
         lease->listed_ms = now;
         lease->bytes_per_s = call->bytes_per_s[i] >> 40 == 0 ? call->bytes_per_s[i] : 0;
         lease->measured = true;
+        lease->inherited_per_s = now < lease->settled_ms ? lease->inherited_per_s : 0;
     }
     return status;
 }
@@ -107,13 +108,42 @@ static void suspect(const struct leases *l, struct worker *worker, uint64_t now)
     worker->suspect_until_ms = now + backoff_ms(first_ms, max_ms, worker->relapses);
 }
 
+/* NULL: the worker's call has not confirmed this shard. */
+static struct lease *confirmed_lease(const struct app *app, const struct worker *worker,
+                                     uint64_t shard)
+{
+    struct lease *lease = lease_get(app, shard);
+    return lease != NULL && lease->row.worker == worker->row.id && lease->confirmed ? lease : NULL;
+}
+
+static void take_progress(const struct leases *l, const struct app *app,
+                          const struct worker *worker, const struct lease_call *call, uint64_t now)
+{
+    struct lease *lease;
+    for (size_t i = 0; i < call->queued_count; i++) {
+        if ((lease = confirmed_lease(app, worker, call->queued[i])) != NULL) {
+            lease->queued = true;
+        }
+    }
+    for (size_t i = 0; i < call->failing_count; i++) {
+        if ((lease = confirmed_lease(app, worker, call->failing[i])) != NULL) {
+            lease->failing = true;
+        }
+    }
+    for (size_t i = 0; i < call->behind_count; i++) {
+        if ((lease = confirmed_lease(app, worker, call->behind[i])) != NULL) {
+            lease->behind_until_ms = now + (uint64_t)LEASE_MEASURE_TERMS * l->limits.term_ms;
+        }
+    }
+}
+
 static void take_stalled(const struct leases *l, struct app *app, struct worker *worker,
                          const struct lease_call *call, uint64_t now)
 {
     for (size_t i = 0; i < call->stalled_count && !LEASE_MUTANT(CONSUMER_MUTANT_STALLED_STAYS);
          i++) {
-        struct lease *lease = lease_get(app, call->stalled[i]);
-        if (lease != NULL && lease->row.worker == worker->row.id && lease->confirmed) {
+        struct lease *lease = confirmed_lease(app, worker, call->stalled[i]);
+        if (lease != NULL) {
             lease->stalled = app->stirred = true;
             suspect(l, worker, now);
         }
@@ -214,6 +244,7 @@ enum status lease_sync(struct leases *l, uint64_t now, const struct lease_call *
     list_owned(app);
     status = take_held(app, worker, call, now, out_answer);
     take_stalled(l, app, worker, call, now);
+    take_progress(l, app, worker, call, now);
     if (status == STATUS_OK && call->released_count > 0) {
         count_loads(app, now);
         status = take_released(l, app, worker, call, now, out);
@@ -280,20 +311,24 @@ enum status lease_view(const struct leases *l, uint64_t now, uint64_t applicatio
         return l->active ? STATUS_NOT_FOUND : STATUS_NOT_ACTIVE;
     }
     const struct lease *parent = lease->row.finished ? NULL : lease_parent_open(app, lease);
-    bool read = false;
+    bool read = false, is_unheard = false;
     for (size_t i = 0; i < app->worker_count && !read; i++) {
         read = worker_takes(app->worker[i], shard);
+        is_unheard |= !app->worker[i]->seen;
     }
     *out = (struct lease_view){
         .bytes_per_s = lease->row.worker == 0 ? 0 : lease->bytes_per_s,
         .confirmed = lease->confirmed,
         .stalled = lease->stalled,
+        .queued = lease->queued,
+        .failing = lease->failing,
         .hand_over_ms = !lease->asked                 ? 0
                         : lease->asked_until_ms > now ? lease->asked_until_ms - now
                                                       : 1,
         .waits_for_parents = parent != NULL,
         .waits_for = parent == NULL ? 0 : parent->row.shard,
         .nobody_reads = !read,
+        .may_be_named = read || is_unheard || lease->row.worker != 0,
     };
     return STATUS_OK;
 }

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/minmax.h"
 #include "controller/core/lease/internal.h"
 
 enum status effect_add(struct lease_effects *out, struct lease_effect effect)
@@ -319,7 +320,9 @@ static enum status take_row(struct leases *l, uint64_t now, const struct lease_i
     }
     lease->row = *in->row;
     lease->listed_ms = now;
-    lease->confirmed = lease->stalled = lease->asked = false;
+    lease->confirmed = lease->stalled = lease->queued = lease->failing = lease->asked = false;
+    lease->inherited_per_s = max_u64(lease->inherited_per_s, lease->bytes_per_s);
+    lease->settled_ms = now + (uint64_t)LEASE_MEASURE_TERMS * l->limits.term_ms;
     lease->proposed_ms = lease->proposed_worker = 0;
     if (lease->row.worker != 0) {
         lease->heir = lease->avoid = 0;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "controller/state/command/archive.h"
-#include "controller/state/command/internal.h"
+#include "controller/state/command/leases.h"
 
 static void tell_retention(struct db *db, const char *stream, uint32_t hours)
 {
@@ -217,13 +217,15 @@ static void tell_ring(struct db *db, const Weir__CmdRing *in)
     }
 }
 
+/* The other actions tell their former positions (lease_former.c). */
 static void tell_application(struct db *db, const Weir__AppControl *in)
 {
-    db_event(db, DB_TOPIC_APPLICATION, in->stream, "application %.128s was %s", in->application,
-             in->action == WEIR__APP_CONTROL__ACTION__DELETE ? "deleted, with its checkpoints"
-             : in->action == WEIR__APP_CONTROL__ACTION__ADOPT
-                 ? "made from one of Amazon's client library"
-                 : "reset: it begins again at another place");
+    bool is_deleted = in->action == WEIR__APP_CONTROL__ACTION__DELETE;
+    if (is_deleted || in->action == WEIR__APP_CONTROL__ACTION__ADOPT) {
+        db_event(db, DB_TOPIC_APPLICATION, in->stream, "application %.128s was %s", in->application,
+                 is_deleted ? "deleted, with its checkpoints"
+                            : "made from one of Amazon's client library");
+    }
 }
 
 void command_tell(struct db *db, const Weir__Command *command)
@@ -267,6 +269,11 @@ void command_tell(struct db *db, const Weir__Command *command)
         break;
     case WEIR__COMMAND__KIND_APP_CONTROL:
         tell_application(db, command->app_control->control);
+        break;
+    case WEIR__COMMAND__KIND_TABLE_WRITES:
+        if (command->table_writes->former != NULL) {
+            lease_tell_former(db, "was reset", command->table_writes->former);
+        }
         break;
     default: /* not asked for, or told where it happens */
         break;

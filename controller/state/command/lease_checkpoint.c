@@ -286,8 +286,10 @@ static void reset_shard(struct reset *reset, uint64_t shard, struct db_result *r
     reset->changed = 1;
 }
 
-static void reset_application(struct db *db, const Weir__AppControl *in,
-                              const struct db_application *application, struct db_result *result)
+/* Returns how many leases it has changed, like the next function. */
+static uint32_t reset_application(struct db *db, const Weir__AppControl *in,
+                                  const struct db_application *application,
+                                  struct db_result *result)
 {
     struct reset reset = {.db = db, .application = application->id, .stream = in->stream};
     bool at_offset =
@@ -295,14 +297,14 @@ static void reset_application(struct db *db, const Weir__AppControl *in,
     if (at_offset && in->has_shard) {
         if (!read_position(in->position, &reset.position)) {
             command_refuse(result, STATUS_INVALID, "no such offset");
-            return;
+            return 0;
         }
     } else if (at_offset) {
         command_refuse(result, STATUS_INVALID,
                        "an offset is a place in one shard: name the shard that is reset to it");
-        return;
+        return 0;
     } else if (!lease_initial_is_good(in->position, &reset.position, result)) {
-        return;
+        return 0;
     }
     if (in->has_shard) {
         reset_shard(&reset, in->shard, result);
@@ -316,9 +318,46 @@ static void reset_application(struct db *db, const Weir__AppControl *in,
                            application->name, in->stream);
         }
     }
+    return reset.changed;
+}
+
+static uint32_t remove_named_stream(struct db *db, const char *name,
+                                    const struct db_application *application,
+                                    const Weir__FormerPositions *former, struct db_result *result)
+{
+    struct db_stream stream;
+    struct db_lease_stream row;
+    if (!db_stream_find(db, name, &stream) ||
+        !db_lease_stream_get(db, application->id, stream.id, &row)) {
+        command_refuse(result, STATUS_NOT_FOUND, "application %s reads no stream %s",
+                       application->name, name);
+        return 0;
+    }
+    lease_stream_remove(db, application->id, stream.id);
+    return (uint32_t)former->n_leases;
+}
+
+/* RESET, REMOVE_STREAM and UNDO. */
+static void move_checkpoints(struct db *db, const Weir__CmdAppControl *in,
+                             const struct db_application *application, struct db_result *result)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__AppReply reply = WEIR__APP_REPLY__INIT;
+    Weir__FormerPositions *former = lease_former(db, application, in, &arena);
+    const char *what = "was reset";
+    if (arena.failed) {
+        result->status = STATUS_NO_MEMORY;
+    } else if (in->n_restored > 0) {
+        what = "got its former checkpoints back";
+        reply.changed = lease_restore(db, application->id, in);
+    } else if (in->removes_stream) {
+        what = "no longer reads the stream";
+        reply.changed = remove_named_stream(db, in->control->stream, application, former, result);
+    } else {
+        reply.changed = reset_application(db, in->control, application, result);
+    }
     if (result->status == STATUS_OK) {
-        Weir__AppReply reply = WEIR__APP_REPLY__INIT;
-        reply.changed = reset.changed;
+        lease_tell_former(db, what, former);
         command_answer(result, &reply.base);
     }
 }
@@ -344,8 +383,9 @@ void command_app_control(struct db *db, const Weir__Command *command, struct db_
         command_refuse(result, STATUS_NOT_FOUND, "there is no application %s", in->application);
         return;
     }
-    if (in->action == WEIR__APP_CONTROL__ACTION__RESET) {
-        reset_application(db, in, &application, result);
+    if (in->action == WEIR__APP_CONTROL__ACTION__RESET || command->app_control->removes_stream ||
+        command->app_control->n_restored > 0) {
+        move_checkpoints(db, command->app_control, &application, result);
         forget_counted(db, application.name, result);
         return;
     }

@@ -347,15 +347,20 @@ static bool remove_lease(const struct db_lease *lease, void *context)
     return true;
 }
 
+void lease_stream_remove(struct db *db, uint64_t application, uint32_t stream)
+{
+    db_lease_each(db, application, db_shard_id(stream, 0), db_shard_id(stream + 1, 0), remove_lease,
+                  db);
+    db_lease_stream_delete(db, application, stream);
+}
+
 static void remove_stream(struct db *db, uint64_t application, uint32_t id)
 {
     struct db_stream stream;
     struct db_lease_stream row;
     bool kept = db_stream_get(db, id, &stream) && stream.state != DB_STREAM_DELETING;
     if (!kept && id < INT32_MAX && db_lease_stream_get(db, application, id, &row)) {
-        db_lease_each(db, application, db_shard_id(id, 0), db_shard_id(id + 1, 0), remove_lease,
-                      db);
-        db_lease_stream_delete(db, application, id);
+        lease_stream_remove(db, application, id);
     }
 }
 

@@ -2,6 +2,7 @@
  * (docs/using/leases.md). */
 #pragma once
 
+#include "base/arena.h"
 #include "controller/state/command/internal.h"
 
 /* Whether an application or a worker may be called so; else refuses. */
@@ -29,3 +30,16 @@ bool lease_application_make(struct db *db, const char *name, struct db_applicati
 
 /* ADOPT: a new application, whose shards begin where the command says. */
 void lease_adopt(struct db *db, const Weir__AppControl *in, struct db_result *result);
+
+/* Deletes the application's leases of a stream, and its row of it. */
+void lease_stream_remove(struct db *db, uint64_t application, uint32_t stream);
+
+/* ---- lease_former.c ---- */
+
+/* Where the application stands in the shards that the command will change. In the arena. */
+Weir__FormerPositions *lease_former(struct db *db, const struct db_application *application,
+                                    const Weir__CmdAppControl *in, struct arena *arena);
+/* The event "application NAME `what`", which keeps these positions. */
+void lease_tell_former(struct db *db, const char *what, Weir__FormerPositions *former);
+/* UNDO. Returns how many leases it has set; shards that have expired since get none. */
+uint32_t lease_restore(struct db *db, uint64_t application, const Weir__CmdAppControl *in);

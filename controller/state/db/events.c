@@ -41,7 +41,8 @@ struct db_told {
     uint32_t shard[SHARDS_MAX];
     size_t shard_count;
     uint64_t without_leader_ms;
-    uint32_t kept[KINDS]; /* by the trim that is due; 0: none is */
+    Weir__FormerPositions *former; /* borrowed */
+    uint32_t kept[KINDS];          /* by the trim that is due; 0: none is */
 };
 
 struct db_told *db_told_new(void)
@@ -81,6 +82,8 @@ static void store_open_event(struct db *db)
     event.shards = told->shard;
     event.n_shards = told->shard_count;
     event.without_leader_ms = told->without_leader_ms;
+    event.former = told->former;
+    told->former = NULL;
     int often = told->topic >= DB_TOPIC_QUEUE
                     ? 2
                     : told->topic == DB_TOPIC_LEADER || told->topic == DB_TOPIC_MOVE;
@@ -132,6 +135,14 @@ void db_event(struct db *db, enum db_topic topic, const char *stream, const char
     va_end(arguments);
     store_open_event(db); /* nothing that was told for all is joined */
     tell(db, topic, stream, text);
+}
+
+void db_event_of_reset(struct db *db, const char *stream, const char *text,
+                       Weir__FormerPositions *former)
+{
+    db_event(db, DB_TOPIC_APPLICATION, stream, "%s", text);
+    db->told->former = former;
+    store_open_event(db);
 }
 
 void db_event_of_shard(struct db *db, enum db_topic topic, uint64_t shard,

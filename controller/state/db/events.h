@@ -34,6 +34,9 @@ void db_events_end(struct db *db);
 /* `stream` may be "". */
 void db_event(struct db *db, enum db_topic topic, const char *stream, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* It keeps a copy of `former`. */
+void db_event_of_reset(struct db *db, const char *stream, const char *text,
+                       Weir__FormerPositions *former);
 /* Shards of a stream of which the same is told one after another become one event. */
 void db_event_of_shard(struct db *db, enum db_topic topic, uint64_t shard,
                        uint64_t without_leader_ms, const char *format, ...)

@@ -43,6 +43,18 @@ TEST(one_lane_that_stands_still_is_found_and_idle_time_does_not_count)
     assert_int_equal(after(1), FLOW_OK);
 }
 
+TEST(the_time_in_which_a_lane_waits_for_its_turn_does_not_count)
+{
+    begin((struct flow_lane){.has_work = true});
+    assert_int_equal(after(20), FLOW_OK);
+    lane.is_queued = true;
+    assert_int_equal(after(1000), FLOW_OK);
+    lane.is_queued = false;
+    assert_int_equal(after(11), FLOW_STALLED);
+    assert_int_equal(flow_lane_stalled_ms(&tracker, flow_tracker_find(&tracker, "app/billing"), 0),
+                     30000);
+}
+
 TEST(a_new_worker_may_buffer_again_but_a_crash_loop_is_a_stall)
 {
     begin((struct flow_lane){.has_work = true, .hold_ms = 60000});

@@ -65,6 +65,10 @@ TEST(numbers_since_1970_are_told_apart_by_their_size)
     expect("1766498401234", now_ms);
     expect("1766498401234567", now_ms);
     expect("0", 0);
+    expect("601.0", 601000);
+    expect("@601", 601000);
+    refuse("601", "two readings");
+    refuse("999999999", "offset 999999999");
 }
 
 TEST(the_local_zone_counts_where_none_is_given)

@@ -59,10 +59,10 @@ export type SqlRow = { stream: string | null; rowtime: string; columns: string[]
 export type Progress = { watch: string; /** read so far */ records: number; bytes: number | null; found: number; /** of a query */ window_closes_ms: number | null; /** new warnings and record errors of a query */ notes: string[] };
 export type End = { watch: string; reason: "done" | "limit" | "stopped" | "error"; /** continues a search that has the same filters */ cursor: string | null; error: ApiError | null };
 export type Apps = Paged & { applications: AppRow[] };
-export type AppRow = { application: string; kind: "weir" | "kcl" | "fan-out"; streams: string[]; /** whether a fan-out consumer is being sent events */ reading: boolean | null; workers: number | null; unowned: number | null; lag_ms: number | null; lag_records: number | null; lag_is_upper_bound: boolean; /** positive: it falls behind */ trend_records_per_s: number | null; caught_up_in_ms: number | null; loses_records_in_ms: number | null; /** lag in records: 15 values over the last 5 minutes */ spark: (number | null)[] };
+export type AppRow = { application: string; kind: "weir" | "kcl" | "fan-out"; streams: string[]; /** of the kind kcl: its version, nifi or spring */ library: string | null; /** whether a fan-out consumer is being sent events */ reading: boolean | null; workers: number | null; unowned: number | null; lag_ms: number | null; lag_records: number | null; lag_is_upper_bound: boolean; /** positive: it falls behind */ trend_records_per_s: number | null; caught_up_in_ms: number | null; loses_records_in_ms: number | null; /** lag in records: 15 values over the last 5 minutes */ spark: (number | null)[] };
 export type App = AppRow & { created_ms: number; worker_list: AppWorker[]; leases: Lease[] };
 export type AppWorker = { worker: string; joined_ms: number; leases: number; bytes_per_s: number; draining: boolean };
-export type Lease = { stream: string | null; shard: number; owner: string | null; checkpoint: string; checkpoint_ms: number | null; lag_ms: number | null; lag_records: number | null; lag_is_upper_bound: boolean; stuck: string | null; /** the first unread record is at or after it */ next_sequence_number: string | null };
+export type Lease = { stream: string | null; shard: number; owner: string | null; checkpoint: string; offset: number | null; checkpoint_ms: number | null; lag_ms: number | null; lag_records: number | null; lag_is_upper_bound: boolean; stuck: string | null; /** the first unread record is at or after it */ next_sequence_number: string | null };
 export type ResetPreview = { shards: number; repeated: number | null; skipped: number | null; is_upper_bound: boolean };
 export type FlowCounts = { /** the sum of the next five */ read: number; delivered: number; filtered: number; rejected: number; given_up: number; pending: number; pending_is_inexact: boolean; /** of the last record that was rejected or given up */ reason: string };
 export type Deliveries = { deliveries: Delivery[] };
@@ -174,6 +174,9 @@ export interface Routes {
   "GET /apps/:app": { path: { app: string }; params: { kind?: "weir" | "kcl" }; reply: Envelope & App };
   "GET /apps/:app/reset": { path: { app: string }; params: { from: string; stream?: string; shard?: number }; reply: Envelope & ResetPreview };
   "POST /apps/:app/reset": { path: { app: string }; params: { from: string; stream?: string; shard?: number }; reply: Envelope & Done };
+  "POST /apps/:app/skip": { path: { app: string }; params: { stream?: string; shard?: number }; reply: Envelope & Done };
+  "POST /apps/:app/undo": { path: { app: string }; params: Record<never, never>; reply: Envelope & Done };
+  "DELETE /apps/:app/streams/:stream": { path: { app: string; stream: string }; params: Record<never, never>; reply: Envelope & Done };
   "DELETE /apps/:app": { path: { app: string }; params: { force?: boolean }; reply: Envelope & Done };
   "GET /deliveries": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Deliveries };
   "GET /deliveries/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Delivery };
@@ -265,6 +268,9 @@ export const commands = {
   "POST /streams/:stream/move-leader": "weirctl leader move {stream} {shard} {broker}",
   "DELETE /streams/:stream/consumers/:name": "weirctl consumer deregister {stream} {name}",
   "POST /apps/:app/reset": "weirctl app reset {app}",
+  "POST /apps/:app/skip": "weirctl app skip {app}",
+  "POST /apps/:app/undo": "weirctl app undo {app}",
+  "DELETE /apps/:app/streams/:stream": "weirctl app remove-stream {app} {stream}",
   "DELETE /apps/:app": "weirctl app delete {app}",
   "POST /deliveries": "weirctl delivery create {name}",
   "PUT /deliveries/:name": "weirctl delivery update {name}",

@@ -14,9 +14,9 @@ import { Loaded } from "@/ui/Loaded";
 import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
-import { Delete, Reset } from "./actions";
+import { Delete, RemoveStream, Reset, Skip, Undo } from "./actions";
 import { recordsBehind } from "./ConsumersPage";
-import { KINDS, Outlook } from "./Outlook";
+import { kindOf, Outlook } from "./Outlook";
 
 function Owner({ lease: { owner, stuck } }: { lease: Lease }) {
   const text = visible([owner, stuck].filter(Boolean).join(": "));
@@ -31,7 +31,9 @@ function FirstUnread({ lease: { stream, shard, next_sequence_number: next, lag_r
   ) : null;
 }
 
-const LEASE_COLUMNS: Column<Lease>[] = [
+const canSkip = (app: App, lease: Lease) => app.kind === "weir" && Boolean(lease.stuck && lease.lag_records);
+
+const leaseColumns = (app: App): Column<Lease>[] => [
   { title: "Shard", width: 144, cell: ({ stream, shard }) => `${stream ? `${stream} / ` : ""}${shard}` },
   { title: "Owner", cell: (lease) => <Owner lease={lease} /> },
   {
@@ -40,10 +42,21 @@ const LEASE_COLUMNS: Column<Lease>[] = [
     cell: ({ checkpoint }) =>
       /^\d/.test(checkpoint) ? <LongId id={checkpoint} what="checkpoint" /> : humanize(checkpoint),
   },
+  { title: "Offset", width: 112, kind: "number", minor: true, cell: ({ offset }) => String(offset ?? "") },
   { title: "Saved", width: 96, kind: "number", cell: (lease) => <Ago ms={lease.checkpoint_ms} /> },
   { title: "Lag", width: 96, kind: "number", cell: (lease) => duration(lease.lag_ms) },
   { title: "Records behind", width: 116, kind: "number", cell: recordsBehind },
-  { title: "Actions", width: 128, kind: "actions", cell: (lease) => <FirstUnread lease={lease} /> },
+  {
+    title: "Actions",
+    width: app.leases.some((lease) => canSkip(app, lease)) ? 196 : 128,
+    kind: "actions",
+    cell: (lease) => (
+      <>
+        {canSkip(app, lease) && <Skip app={app.application} lease={lease} />}
+        <FirstUnread lease={lease} />
+      </>
+    ),
+  },
 ];
 
 const WORKER_COLUMNS: Column<AppWorker>[] = [
@@ -89,7 +102,12 @@ function Details({ app }: { app: App }) {
         )}
       </Loaded>
       <Card title="Shards" flush>
-        <Table label="Shards" columns={LEASE_COLUMNS} rows={leases} id={({ stream, shard }) => `${stream}/${shard}`} />
+        <Table
+          label="Shards"
+          columns={leaseColumns(app)}
+          rows={leases}
+          id={({ stream, shard }) => `${stream}/${shard}`}
+        />
       </Card>
       <Card title="Workers" flush>
         <Table
@@ -111,7 +129,7 @@ export function ConsumerPage({ name }: { name: string }) {
   const summary = app && (
     <>
       <Outlook app={app} />
-      <span>{KINDS[app.kind]}</span>
+      <span>{kindOf(app)}</span>
       {app.streams.map((stream) => (
         <Link key={stream} to={pageOf("stream", stream)}>
           {stream}
@@ -125,6 +143,8 @@ export function ConsumerPage({ name }: { name: string }) {
       {app.kind === "weir" && (
         <>
           <Reset app={app} />
+          <Undo app={app} />
+          {app.streams.length > 1 && <RemoveStream app={app} />}
           <Delete app={app} />
         </>
       )}

@@ -13,7 +13,7 @@ import { Loaded } from "@/ui/Loaded";
 import { Panel } from "@/ui/Overlay";
 import { Pager, useListing, useListParam } from "@/ui/Paging";
 import { type Column, Table } from "@/ui/Table";
-import { KINDS, Outlook } from "./Outlook";
+import { kindOf, Outlook } from "./Outlook";
 
 export const recordsBehind = (row: Pick<AppRow, "lag_records" | "lag_is_upper_bound">) =>
   mark(row.lag_is_upper_bound) + count(row.lag_records);
@@ -21,7 +21,7 @@ export const recordsBehind = (row: Pick<AppRow, "lag_records" | "lag_is_upper_bo
 const COLUMNS: Column<AppRow>[] = [
   { title: "Name", sort: "application", cell: (app) => app.application },
   { title: "Outlook", width: 232, cell: (app) => <Outlook app={app} /> },
-  { title: "Kind", width: 80, cell: (app) => KINDS[app.kind] },
+  { title: "Kind", width: 80, cell: kindOf },
   { title: "Streams", cell: (app) => app.streams.join(", ") },
   { title: "Workers", width: 84, kind: "number", sort: "workers", cell: (app) => count(app.workers) },
   { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (app) => atLeast(app.lag_ms) },

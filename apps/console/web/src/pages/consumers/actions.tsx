@@ -1,4 +1,4 @@
-import type { App } from "@/api/types";
+import type { App, Lease } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
 import { count, plural } from "@/lib/format";
 import { useDebounced } from "@/lib/hooks";
@@ -45,13 +45,62 @@ export function Reset({ app: { application: app, streams } }: { app: App }) {
     >
       {({ values, bind }) => (
         <>
-          <Field label="Continue from" required hint={POSITION_HINT} {...bind("from")} />
+          <Field
+            label="Continue from"
+            required
+            hint={`${POSITION_HINT}; in one shard also offset N, or a sequence number`}
+            {...bind("from")}
+          />
           <div className="fields">
             <Field label="Stream" placeholder="all" suggestions={streams} {...bind("stream")} />
             <Field label="Shard" type="number" min={0} placeholder="all" {...bind("shard")} />
           </div>
           <ResetPreview args={args(values)} />
         </>
+      )}
+    </Action>
+  );
+}
+
+export function Undo({ app: { application: app } }: { app: App }) {
+  return (
+    <Action label="Undo" title={`Undo the last change of ${app}`} route="POST /apps/:app/undo" args={() => ({ app })}>
+      <p>The checkpoints return to where they were before the last reset, skip, removal of a stream or undo.</p>
+    </Action>
+  );
+}
+
+export function Skip({ app, lease: { stream, shard } }: { app: string; lease: Lease }) {
+  return (
+    <Action
+      label="Skip"
+      kind="quiet"
+      title={`Skip one record of shard ${shard}`}
+      route="POST /apps/:app/skip"
+      args={() => ({ app, stream: stream ?? undefined, shard })}
+    >
+      <p>The application will never process the first unread record of this shard.</p>
+    </Action>
+  );
+}
+
+export function RemoveStream({ app: { application: app, streams } }: { app: App }) {
+  return (
+    <Action
+      label="Remove stream"
+      title={`Remove a stream from ${app}`}
+      route="DELETE /apps/:app/streams/:stream"
+      initial={{ stream: "" }}
+      args={({ stream }) => ({ app, stream })}
+    >
+      {({ bind }) => (
+        <Field
+          label="Stream"
+          required
+          hint="one that no worker reads any more"
+          suggestions={streams}
+          {...bind("stream")}
+        />
       )}
     </Action>
   );

@@ -1,0 +1,489 @@
+/* The commands that move checkpoints: reset, skip, remove-stream and undo. */
+#include <inttypes.h>
+#include <math.h>
+
+#include "apps/cli/common/text.h"
+#include "apps/cli/stream/apps.h"
+#include "apps/cli/stream/reset_plan.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/random.h"
+#include "client/admin/app_group.h"
+
+static bool is_dry_run(const struct program *program)
+{
+    return args_given(&program->args, "--dry-run", 0) != NULL;
+}
+
+static int send_change(struct program *program, const struct weir_app_request *request,
+                       uint32_t *out_count)
+{
+    struct weir_error error;
+    struct weir_apps *apps;
+    if (weir_app(program->client, request, program->timeout_ms, &apps, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    *out_count = apps->changed;
+    weir_apps_free(apps);
+    return EXIT_CODE_OK;
+}
+
+/* *out points to `room` if --shard is given, and is NULL otherwise. */
+static int take_shard_option(const struct program *program, uint32_t *room, const uint32_t **out)
+{
+    *out = program->shard != NULL ? room : NULL;
+    if (program->shard != NULL && weir_shard_parse(program->shard, room) != WEIR_OK) {
+        return program_fail(program, WEIR_INVALID,
+                            "--shard must be like shardId-000000000003, or just 3, not '%.60s'",
+                            program->shard);
+    }
+    return EXIT_CODE_OK;
+}
+
+/* ---- showing a plan ---- */
+
+enum { RECORDS_TEXT_BYTES = 40, EFFECT_BYTES = 160 };
+
+static const char *records_text(double records, bool is_upper_bound, char out[RECORDS_TEXT_BYTES])
+{
+    (void)snprintf(out, RECORDS_TEXT_BYTES, "%s%.0f", is_upper_bound && records > 0 ? "<=" : "",
+                   fabs(records));
+    return isnan(records) ? "?" : out;
+}
+
+static void write_effect(const struct reset_plan *plan, char out[EFFECT_BYTES])
+{
+    char repeated[RECORDS_TEXT_BYTES], skipped[RECORDS_TEXT_BYTES];
+    (void)snprintf(
+        out, EFFECT_BYTES, "in %zu shard%s, %s record%s would be read again and %s skipped",
+        plan->count, plan->count == 1 ? "" : "s",
+        records_text(plan->repeated, plan->is_upper_bound, repeated),
+        plan->repeated == 1 ? "" : "s", records_text(plan->skipped, plan->is_upper_bound, skipped));
+}
+
+static void write_records(struct json *json, const char *key, double records)
+{
+    if (isnan(records)) {
+        json_null(json, key);
+    } else {
+        json_number(json, key, (uint64_t)fmax(records, 0));
+    }
+}
+
+static void add_move_row(const struct reset_move *move, bool is_upper_bound, struct json *json,
+                         struct table *table)
+{
+    char from[APP_POSITION_BYTES], to[APP_POSITION_BYTES], records[RECORDS_TEXT_BYTES];
+    char shard[WEIR_SHARD_ID_BYTES];
+    weir_shard_id(move->shard, shard);
+    app_position_text(&move->from, from);
+    app_position_text(&move->to, to);
+    json_object_begin(json, NULL);
+    json_string(json, "stream", move->stream);
+    json_string(json, "shard", shard);
+    json_string(json, "old", from);
+    json_string(json, "new", to);
+    write_records(json, "repeated", move->more);
+    write_records(json, "skipped", -move->more);
+    json_object_end(json);
+    table_add(table, TABLE_PLAIN, "%s", move->stream[0] != '\0' ? move->stream : "-");
+    table_add(table, TABLE_PLAIN, "%s", shard);
+    table_add(table, TABLE_PLAIN, "%s", from);
+    table_add(table, TABLE_PLAIN, "%s", to);
+    table_add(table, TABLE_PLAIN, "%s",
+              records_text(move->more < 0 ? 0 : move->more, is_upper_bound, records));
+    table_add(table, move->more < 0 ? TABLE_BAD : TABLE_PLAIN, "%s",
+              records_text(move->more > 0 ? 0 : -move->more, is_upper_bound, records));
+}
+
+static int print_plan(const struct program *program, const char *name,
+                      const struct reset_plan *plan)
+{
+    static const char *const headings[] = {"STREAM", "SHARD",     "OLD",
+                                           "NEW",    ">REPEATED", ">SKIPPED"};
+    char effect[EFFECT_BYTES];
+    struct json json = {0};
+    struct table table;
+    table_init(&table, headings, sizeof(headings) / sizeof(*headings));
+    json_object_begin(&json, NULL);
+    json_string(&json, "application", name);
+    json_bool(&json, "dry_run", true);
+    write_records(&json, "repeated", plan->repeated);
+    write_records(&json, "skipped", plan->skipped);
+    json_bool(&json, "is_upper_bound", plan->is_upper_bound);
+    json_array_begin(&json, "leases");
+    for (size_t i = 0; i < plan->count; i++) {
+        add_move_row(&plan->moves[i], plan->is_upper_bound, &json, &table);
+    }
+    json_array_end(&json);
+    json_object_end(&json);
+    int code = program_print_either(program, &json, &table);
+    if (!program->json) {
+        write_effect(plan, effect);
+        (void)printf("%s\n", effect);
+    }
+    return code;
+}
+
+/* Prints the plan for --dry-run, or asks. *out_proceeds says whether the change is to be made. */
+static int review(struct program *program, const struct weir_app_request *request,
+                  bool *out_proceeds)
+{
+    AUTO(description_release) struct description d = {0};
+    AUTO(reset_plan_release) struct reset_plan plan = {0};
+    const struct probe probe = app_probe(program);
+    struct weir_error error;
+    char effect[EFFECT_BYTES] = "records may be read again or skipped";
+    *out_proceeds = !is_dry_run(program) && !program_asks(program);
+    if (*out_proceeds) {
+        return EXIT_CODE_OK;
+    }
+    if (description_get(&probe, WEIR_APP_DESCRIBE, request->application, &d, &error) == WEIR_OK &&
+        reset_plan_make(&probe, &d, request, &plan, &error) == WEIR_OK) {
+        write_effect(&plan, effect);
+    } else if (error.status != WEIR_DENIED || is_dry_run(program)) {
+        return program_error(program, &error);
+    }
+    if (is_dry_run(program)) {
+        return print_plan(program, request->application, &plan);
+    }
+    *out_proceeds = program_confirm(program, "Move the checkpoints of application %s (%s)?",
+                                    request->application, effect);
+    return *out_proceeds ? EXIT_CODE_OK : EXIT_CODE_FAILED;
+}
+
+static int print_moved(const struct program *program, const char *name, uint32_t count)
+{
+    if (program->json) {
+        return app_print_changed(program, name, "shards_reset", count);
+    }
+    (void)printf(count == 1 ? "%u shard begins again\n" : "%u shards begin again\n", count);
+    return EXIT_CODE_OK;
+}
+
+/* ---- Amazon's client library, which keeps places and no times ---- */
+
+/* The first record of a shard that arrived at that time or later; where the shard ends when there is
+ * none yet, or for LATEST. */
+static enum weir_status find_offset(struct program *program, const struct weir_app_lease *lease,
+                                    struct weir_app_position to, uint64_t *out,
+                                    struct weir_error *error)
+{
+    const struct weir_reader_options options = {
+        .from = to.type == WEIR_APP_LATEST ? WEIR_LATEST : WEIR_AT_TIMESTAMP,
+        .timestamp_ms = to.timestamp_ms,
+        .confirm_tip = true};
+    struct weir_reader *reader = NULL;
+    struct weir_records *records = NULL;
+    enum weir_status status = weir_reader_open(program->client, lease->stream, lease->shard,
+                                               &options, program_left_ms(program), &reader, error);
+    if (status == WEIR_OK) {
+        status = weir_reader_get(reader, 0, &records, error);
+    }
+    if (status == WEIR_OK) {
+        *out = records->count > 0 ? records->records[0].position.offset : records->next_offset;
+        weir_records_free(records);
+    }
+    weir_reader_close(reader);
+    return status;
+}
+
+static int reset_to_time(struct program *program, struct weir_app_request *request,
+                         const struct description *d, uint32_t *count)
+{
+    const struct weir_app_position to = request->position;
+    const struct weir_app_request given = *request;
+    const uint64_t group = random_u64();
+    if (to.type == WEIR_APP_AT_TIMESTAMP && to.timestamp_ms > clock_unix_ms() + 1000) {
+        (void)program_fail(
+            program, WEIR_INVALID,
+            "warning: a KCL application cannot wait for a time in the future, and continues with the next record");
+    }
+    for (size_t i = 0; i < d->lease_count; i++) {
+        const struct weir_app_lease *lease = &d->leases[i];
+        struct weir_error error;
+        struct weir_apps *apps;
+        if ((to.type == WEIR_APP_LATEST && lease->checkpoint.type == WEIR_APP_SHARD_END) ||
+            (given.has_shard &&
+             (lease->shard != given.shard || lease->stream_id != given.stream_id)) ||
+            (program->stream != NULL && strcmp(program->stream, lease->stream) != 0)) {
+            continue;
+        }
+        if (lease->stream[0] == '\0') {
+            return program_fail(program, WEIR_INVALID,
+                                "%s has checkpointed nothing yet, so its stream is not known: "
+                                "reset it to trim-horizon or latest",
+                                d->app.name);
+        }
+        request->has_shard = true;
+        request->stream_id = lease->stream_id;
+        request->shard = lease->shard;
+        enum weir_status found = find_offset(program, lease, to, &request->position.offset, &error);
+        bool may_not_read = found == WEIR_DENIED && to.type == WEIR_APP_LATEST;
+        request->position.type = may_not_read ? WEIR_APP_LATEST : WEIR_APP_AT_OFFSET;
+        if ((found != WEIR_OK && !may_not_read) ||
+            admin_app_in_group(program->client, request, group, program->timeout_ms, &apps,
+                               &error) != WEIR_OK) {
+            return program_error(program, &error);
+        }
+        *count += apps->changed;
+        weir_apps_free(apps);
+    }
+    return EXIT_CODE_OK;
+}
+
+/* The stream is inferred from the second in which it was created, so the offsets could be those of
+ * another one from that second. */
+static bool is_stream_certain(const struct probe *probe, const struct description *d)
+{
+    struct weir_stream_list *list = NULL;
+    uint64_t created_s = 0;
+    size_t candidates = 0;
+    if (d->lease_count == 0 ||
+        weir_stream_list(probe->client, probe_left_ms(probe), &list, NULL) != WEIR_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->streams[i].id == d->leases[0].stream_id) {
+            created_s = list->streams[i].created_ms / 1000;
+        }
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        candidates += list->streams[i].created_ms / 1000 == created_s;
+    }
+    weir_stream_list_free(list);
+    return candidates == 1;
+}
+
+/* ---- reset ---- */
+
+/* A reset of all shards to TRIM_HORIZON or LATEST works without the permission to describe. */
+static int describe_for_reset(struct program *program, const char *name,
+                              const struct read_place *place, struct description *d)
+{
+    const struct probe probe = app_probe(program);
+    struct weir_error error;
+    if ((program->shard == NULL && place->from == WEIR_TRIM_HORIZON) ||
+        description_get(&probe, WEIR_APP_DESCRIBE, name, d, &error) == WEIR_OK ||
+        (program->shard == NULL && place->from == WEIR_LATEST && error.status == WEIR_DENIED)) {
+        return EXIT_CODE_OK;
+    }
+    return program_error(program, &error);
+}
+
+static int send_reset(struct program *program, struct weir_app_request *request,
+                      const struct description *d)
+{
+    const struct probe probe = app_probe(program);
+    enum weir_app_position_type to = request->position.type;
+    uint32_t count = 0;
+    bool needs_offsets = d->is_kcl && (to == WEIR_APP_AT_TIMESTAMP ||
+                                       (to == WEIR_APP_LATEST && is_stream_certain(&probe, d)));
+    int code = needs_offsets ? reset_to_time(program, request, d, &count)
+                             : send_change(program, request, &count);
+    return code == EXIT_CODE_OK ? print_moved(program, request->application, count) : code;
+}
+
+int run_app_reset(struct program *program, const char *const *words)
+{
+    AUTO(description_release) struct description d = {0};
+    const struct probe probe = app_probe(program);
+    struct weir_app_request request = {
+        .action = WEIR_APP_RESET, .application = words[0], .stream = program->stream};
+    struct read_place place;
+    struct error bad;
+    struct weir_error error;
+    uint32_t number;
+    const uint32_t *shard;
+    bool proceeds = false;
+    if (program->from == NULL) {
+        return program_fail(program, WEIR_INVALID,
+                            "app reset needs --from trim-horizon, latest or a time");
+    }
+    if (place_read_in_shard(program->from, program->from_what, &place, &bad) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
+    }
+    int code = take_shard_option(program, &number, &shard);
+    code = code == EXIT_CODE_OK ? describe_for_reset(program, words[0], &place, &d) : code;
+    if (code == EXIT_CODE_OK && reset_aim(&probe, &d, place, shard, &request, &error) != WEIR_OK) {
+        code = program_error(program, &error);
+    }
+    code = code == EXIT_CODE_OK ? review(program, &request, &proceeds) : code;
+    return proceeds ? send_reset(program, &request, &d) : code;
+}
+
+/* ---- skip ---- */
+
+enum { SKIP_READ_MS = 10000 };
+
+static enum weir_status open_at_checkpoint(struct program *program,
+                                           const struct weir_app_lease *lease, bool deaggregate,
+                                           struct weir_reader **out, struct weir_error *error)
+{
+    const struct weir_app_position *at = &lease->checkpoint;
+    struct place_in_shard shard;
+    struct read_place place = {.is_offset = true, .position.offset = at->offset};
+    struct weir_reader_options options = {
+        .from = at->type == WEIR_APP_AT_TIMESTAMP ? WEIR_AT_TIMESTAMP
+                : at->type == WEIR_APP_AT_OFFSET  ? WEIR_AT_SEQUENCE_NUMBER
+                                                  : WEIR_TRIM_HORIZON,
+        .timestamp_ms = at->timestamp_ms,
+        .deaggregate = deaggregate,
+        .confirm_tip = true,
+        .uncounted = true};
+    if (at->type == WEIR_APP_AT_OFFSET &&
+        place_locate(program->client, lease->stream, lease->shard, program->timeout_ms, &place,
+                     &shard, error) != WEIR_OK) {
+        return error->status;
+    }
+    options.sequence_number = place.sequence_number;
+    return weir_reader_open(program->client, lease->stream, lease->shard, &options,
+                            program->timeout_ms, out, error);
+}
+
+/* Only the position of *out is valid. A checkpoint may be inside an aggregated record, or at its end. */
+static int find_unprocessed(struct program *program, const struct weir_app_lease *lease,
+                            bool deaggregate, struct weir_read_record *out)
+{
+    const struct weir_app_position *at = &lease->checkpoint;
+    struct weir_reader *reader = NULL;
+    struct weir_error error;
+    bool is_found = false, has_more = true, is_at_end = at->type == WEIR_APP_SHARD_END;
+    if (at->type == WEIR_APP_LATEST || lease->stream[0] == '\0') {
+        return program_fail(program, WEIR_INVALID, "shard %u has no checkpoint yet", lease->shard);
+    }
+    enum weir_status status =
+        is_at_end ? WEIR_OK : open_at_checkpoint(program, lease, deaggregate, &reader, &error);
+    while (status == WEIR_OK && has_more && !is_found && !is_at_end) {
+        struct weir_records *records = NULL;
+        status = weir_reader_get(reader, SKIP_READ_MS, &records, &error);
+        for (size_t i = 0; status == WEIR_OK && i < records->count && !is_found; i++) {
+            *out = records->records[i];
+            is_found = out->position.offset > at->offset || out->sub_sequence >= at->sub_sequence;
+        }
+        has_more = status == WEIR_OK && records->count > 0;
+        is_at_end = status == WEIR_OK && (records->at_tip || records->ended);
+        weir_records_free(records);
+    }
+    weir_reader_close(reader);
+    if (status != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    return is_found ? EXIT_CODE_OK
+           : is_at_end
+               ? program_fail(program, WEIR_NOT_FOUND, "no record waits in shard %u of %s",
+                              lease->shard, lease->stream)
+               : program_fail(program, WEIR_UNAVAILABLE, "shard %u of %s cannot be read now",
+                              lease->shard, lease->stream);
+}
+
+static int print_skipped(const struct program *program, const char *name, const char *stream,
+                         const struct weir_read_record *record, const char *described)
+{
+    char shard[WEIR_SHARD_ID_BYTES], number[WEIR_SEQUENCE_NUMBER_BYTES];
+    struct json json = {0};
+    if (!program->json) {
+        (void)printf("%s %s\n", is_dry_run(program) ? "this would skip" : "skipped", described);
+        return EXIT_CODE_OK;
+    }
+    weir_shard_id(record->position.shard, shard);
+    weir_sequence_number(&record->position, number);
+    json_object_begin(&json, NULL);
+    json_string(&json, "application", name);
+    json_bool(&json, "dry_run", is_dry_run(program));
+    json_string(&json, "stream", stream);
+    json_string(&json, "shard", shard);
+    json_string(&json, "sequence_number", number);
+    json_number(&json, "offset", record->position.offset);
+    json_number(&json, "sub_sequence", record->sub_sequence);
+    json_object_end(&json);
+    return program_print_json(program, &json);
+}
+
+static int skip_record(struct program *program, const char *name,
+                       const struct weir_app_lease *lease, const struct weir_read_record *record)
+{
+    char number[WEIR_SEQUENCE_NUMBER_BYTES], part[48] = "", described[WEIR_ERROR_TEXT_BYTES + 64];
+    uint32_t count;
+    const struct weir_app_request request = {
+        .action = WEIR_APP_RESET,
+        .application = name,
+        .has_shard = true,
+        .stream_id = lease->stream_id,
+        .shard = lease->shard,
+        .position = {.type = WEIR_APP_AT_OFFSET,
+                     .offset = record->position.offset + !record->aggregated,
+                     .sub_sequence = record->aggregated ? record->sub_sequence + 1 : 0}};
+    weir_sequence_number(&record->position, number);
+    if (record->aggregated) {
+        (void)snprintf(part, sizeof(part), "user record %u of ", record->sub_sequence);
+    }
+    (void)snprintf(described, sizeof(described),
+                   "%srecord %s (offset %" PRIu64 " in shard %u of %s)", part, number,
+                   record->position.offset, lease->shard, lease->stream);
+    int code = is_dry_run(program) ? EXIT_CODE_OK
+               : program_confirm(program, "Make application %s skip %s?", name, described)
+                   ? send_change(program, &request, &count)
+                   : EXIT_CODE_FAILED;
+    return code == EXIT_CODE_OK ? print_skipped(program, name, lease->stream, record, described)
+                                : code;
+}
+
+int run_app_skip(struct program *program, const char *const *words)
+{
+    AUTO(description_release) struct description d = {0};
+    const struct weir_app_lease *lease = NULL;
+    struct weir_read_record record = {0};
+    struct weir_error error;
+    uint32_t number;
+    const uint32_t *shard;
+    int code = take_shard_option(program, &number, &shard);
+    code = code == EXIT_CODE_OK ? app_describe(program, words[0], &d) : code;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    if (reset_find_lease(&d, program->stream, shard, &lease, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    code = find_unprocessed(program, lease, !d.is_kcl, &record);
+    return code == EXIT_CODE_OK ? skip_record(program, words[0], lease, &record) : code;
+}
+
+/* ---- remove-stream and undo ---- */
+
+int run_app_remove_stream(struct program *program, const char *const *words)
+{
+    const struct weir_app_request request = {
+        .action = WEIR_APP_REMOVE_STREAM, .application = words[0], .stream = words[1]};
+    uint32_t count = 0;
+    if (is_dry_run(program)) {
+        return review(program, &request, &(bool){false});
+    }
+    int code = send_change(program, &request, &count);
+    return code == EXIT_CODE_OK && program->json
+               ? app_print_changed(program, words[0], "shards_removed", count)
+               : code;
+}
+
+int run_app_undo(struct program *program, const char *const *words)
+{
+    struct weir_app_request request = {.action = WEIR_APP_UNDO, .application = words[0]};
+    struct read_place place;
+    struct error bad = {.text = "it must be a time, such as 1h or 14:00"};
+    uint32_t count = 0;
+    bool proceeds = false;
+    if (program->from != NULL) {
+        if (place_read(program->from, program->from_what, &place, &bad) != STATUS_OK ||
+            place.from != WEIR_AT_TIMESTAMP) {
+            return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
+        }
+        request.position.type = WEIR_APP_AT_TIMESTAMP;
+        request.position.timestamp_ms = place.timestamp_ms;
+    }
+    int code = review(program, &request, &proceeds);
+    if (!proceeds) {
+        return code;
+    }
+    code = send_change(program, &request, &count);
+    return code == EXIT_CODE_OK ? print_moved(program, words[0], count) : code;
+}
