@@ -119,7 +119,7 @@ bool aws_ports_check(struct judge *judge, const struct processes *processes, uin
             are_checked = false;
             continue;
         }
-        judge_add(judge, ABOUT("aws_port_unreachable", "broker", one->broker->name), PROBLEM,
+        judge_add(judge, ABOUT(CODE(aws_port_unreachable), "broker", one->broker->name), PROBLEM,
                   "open that port in its firewall; until then, send AWS clients to other brokers",
                   "the AWS APIs of %s cannot be reached from here at %s:%u: %s", one->broker->name,
                   one->broker->host, one->port, strerror(one->error));

@@ -6,6 +6,10 @@
 
 #include "apps/status/rules.h"
 
+#define HEALTH_CODE(name, cause, way_out) const char health_code_##name[] = #name;
+#include "apps/status/codes.def"
+#undef HEALTH_CODE
+
 void judge_add(struct judge *judge, const struct about *about, enum severity severity,
                const char *todo, const char *format, ...)
 {

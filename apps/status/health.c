@@ -129,7 +129,7 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
         /* Nor does each of the others need to say that they miss it. */
         if (!is_said(processes->cluster, ask->name, judge_says_expired(answer)) &&
             !(answers && one_is_away && answer->failure != WEIR_PROCESS_CANNOT_RESTART) &&
-            !judge_has(judge, "descriptors_exhausted", ask->name)) {
+            !judge_has(judge, CODE(descriptors_exhausted), ask->name)) {
             judge_process(judge, ask->name, ask->host, ask->port, answer);
         }
         if (answers) {
@@ -165,7 +165,7 @@ static enum weir_status check_queues(const struct health_options *options,
     struct weir_error error;
     enum weir_status status = weir_queue_admin(options->client, &request, timeout_ms, &all, &error);
     if (has_check_failed(status)) {
-        judge_add(judge, ABOUT("queues_unknown", "queue", "", "weirctl broker list"), WARNING,
+        judge_add(judge, ABOUT(CODE(queues_unknown), "queue", "", "weirctl broker list"), WARNING,
                   "check that the controllers and brokers are up", "queues cannot be checked: %s",
                   error.text);
     }
@@ -198,14 +198,14 @@ static void check_drains(const struct health_options *options, const struct weir
     }
     enum weir_status status = weir_moves_status(options->client, timeout_ms, &moves, NULL);
     if (has_check_failed(status)) {
-        add_unchecked(judge, "drains_unknown", "the drains", status);
+        add_unchecked(judge, CODE(drains_unknown), "the drains", status);
     }
     if (status != WEIR_OK) {
         return;
     }
     if (moves->move_count == 0 && moves->waits_for[0] != '\0') {
         judge_add(
-            judge, ABOUT("drain_blocked", "cluster", "", "weirctl moves list"), WARNING,
+            judge, ABOUT(CODE(drain_blocked), "cluster", "", "weirctl moves list"), WARNING,
             "add a broker or a disk in that zone, or cancel a drain: weirctl broker undrain, or disk undrain",
             "a drain makes no progress: %s", moves->waits_for);
     }
@@ -223,12 +223,12 @@ static bool check_cluster(const struct health_options *options, const struct wei
         enum weir_status status = weir_archive_status(options->client, timeout_ms, &archive, NULL);
         out->archive = status == WEIR_UNSUPPORTED ? WEIR_OK : status; /* a release without one */
         if (has_check_failed(status)) {
-            add_unchecked(&out->judge, "archive_unknown", "the archive", status);
+            add_unchecked(&out->judge, CODE(archive_unknown), "the archive", status);
         }
         check_drains(options, cluster, timeout_ms, &out->judge);
         status = risks_get(options->client, timeout_ms, &arena, &risks, NULL);
         if (status != WEIR_OK && status != WEIR_UNSUPPORTED) {
-            add_unchecked(&out->judge, "risks_unknown", "the replicas", status);
+            add_unchecked(&out->judge, CODE(risks_unknown), "the replicas", status);
         }
     }
     const struct processes *all = &out->processes;

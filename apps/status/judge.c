@@ -105,7 +105,7 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
     }
     if (lacking[0] != '\0') {
         judge_add(
-            judge, ABOUT("disks_missing", "cluster", "", "weirctl disk list"), OUTAGE,
+            judge, ABOUT(CODE(disks_missing), "cluster", "", "weirctl disk list"), OUTAGE,
             "check that every data-dir is mounted and works, and restart those brokers; if they "
             "ran without a mount, it may now hide their replicas. If the disks are lost, see "
             "weirctl shard force-recover --help",
@@ -113,19 +113,20 @@ static void judge_lost_shards(struct judge *judge, const struct weir_cluster *cl
         return;
     }
     if (away->count == 0 && risks != NULL && risks->n_streams > 0) {
-        judge_add(judge, ABOUT("replicas_lost", "cluster", ""), OUTAGE,
+        judge_add(judge, ABOUT(CODE(replicas_lost), "cluster", ""), OUTAGE,
                   "see the findings on their streams and queues",
                   "%s records: replicas are damaged or missing", which);
         return;
     }
     if (away->count == 0) {
-        judge_add(judge, ABOUT("brokers_partitioned", "cluster", ""), OUTAGE,
+        judge_add(judge, ABOUT(CODE(brokers_partitioned), "cluster", ""), OUTAGE,
                   "see 'weirctl health': names that do not resolve, or a firewall",
                   "%s records: the brokers cannot reach each other%s", which,
                   risks == NULL ? ", or have lost replicas" : "");
         return;
     }
-    judge_add(judge, ABOUT("shards_without_majority", "cluster", "", "systemctl start weir-broker"),
+    judge_add(judge,
+              ABOUT(CODE(shards_without_majority), "cluster", "", "systemctl start weir-broker"),
               OUTAGE, todo, "%s records: %s %s down", which, away->names,
               away->count == 1 ? "is" : "are");
 }
@@ -144,7 +145,7 @@ static void judge_awaited(struct judge *judge, const struct weir_cluster *cluste
     }
     if (names[0] != '\0') {
         judge_add(
-            judge, ABOUT("brokers_awaited", "cluster", ""), absent > 1 ? PROBLEM : WARNING,
+            judge, ABOUT(CODE(brokers_awaited), "cluster", ""), absent > 1 ? PROBLEM : WARNING,
             "check again: it waits no longer than broker-timeout",
             "the controller has just become active, and waits for %s: the state of some replicas is not known",
             names);
@@ -169,7 +170,7 @@ static void judge_shards(struct judge *judge, const struct weir_cluster *cluster
     if (cluster->shards_without_leader > 0) {
         judge_add(
             judge,
-            ABOUT("shards_without_leader", "cluster", "",
+            ABOUT(CODE(shards_without_leader), "cluster", "",
                   away.held ? "weirctl cluster consent-failover" : NULL),
             OUTAGE,
             away.held
@@ -179,18 +180,19 @@ static void judge_shards(struct judge *judge, const struct weir_cluster *cluster
             cluster->shards);
     }
     if (away.count == 1 && away.is_replaced) {
-        judge_add(judge, ABOUT("broker_being_replaced", "broker", away.names, "weirctl moves list"),
+        judge_add(judge,
+                  ABOUT(CODE(broker_being_replaced), "broker", away.names, "weirctl moves list"),
                   WARNING, "wait: weirctl moves list shows the progress, or what blocks it",
                   "%s is down and is being replaced: shards are under-replicated", away.names);
     } else if (away.count == 1) {
         (void)snprintf(todo, sizeof(todo),
                        "start it, or rebuild its replicas elsewhere: weirctl broker replace %s",
                        away.names);
-        judge_add(judge, ABOUT("broker_down", "broker", away.names, "weirctl broker replace "),
+        judge_add(judge, ABOUT(CODE(broker_down), "broker", away.names, "weirctl broker replace "),
                   WARNING, todo, "%s is down: shards are under-replicated", away.names);
     } else if (away.count > 1) {
         (void)snprintf(todo, sizeof(todo), "start %s again", away.names);
-        judge_add(judge, ABOUT("brokers_down", "cluster", "", "systemctl start weir-broker"),
+        judge_add(judge, ABOUT(CODE(brokers_down), "cluster", "", "systemctl start weir-broker"),
                   WARNING, todo,
                   "%s are down: shards are under-replicated, and another failure stops some",
                   away.names);
@@ -241,23 +243,23 @@ static void judge_space(struct judge *judge, const struct weir_broker_status *br
     bool is_full = strcmp(broker->disk_state, "full") == 0;
     enum severity if_full = is_full ? severity_of_full_disk(cluster) : PROBLEM;
     if (is_full && reserve_bytes == 0) {
-        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
+        judge_add(judge, ABOUT(CODE(disk_full), "broker", broker->name), if_full, todo,
                   "%s rejects records: its disk is full", broker->name);
     } else if (is_full && broker->disk_free_bytes >= reserve_bytes) {
-        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full,
+        judge_add(judge, ABOUT(CODE(disk_full), "broker", broker->name), if_full,
                   "check the inodes (df -i) and the quota of that filesystem",
                   "%s rejects records: its filesystem refuses writes, though %s are free",
                   broker->name, free_text);
     } else if (is_full) {
-        judge_add(judge, ABOUT("disk_full", "broker", broker->name), if_full, todo,
+        judge_add(judge, ABOUT(CODE(disk_full), "broker", broker->name), if_full, todo,
                   "%s rejects records: %s are free, disk-reserve is %s", broker->name, free_text,
                   reserve);
     } else if (broker->disk_free_bytes < reserve_bytes + reserve_bytes / 4) {
-        judge_add(judge, ABOUT("disk_near_reserve", "broker", broker->name), WARNING, todo,
+        judge_add(judge, ABOUT(CODE(disk_near_reserve), "broker", broker->name), WARNING, todo,
                   "%s will soon reject records: %s are free, disk-reserve is %s", broker->name,
                   free_text, reserve);
     } else if (broker->disk_free_bytes < broker->disk_bytes / 100 * DISK_LOW_PERCENT) {
-        judge_add(judge, ABOUT("disk_low", "broker", broker->name), WARNING,
+        judge_add(judge, ABOUT(CODE(disk_low), "broker", broker->name), WARNING,
                   "free space on that disk, or add a broker; 'weirctl space' shows what fills it",
                   "%s has %" PRIu64 " percent of its disk free", broker->name,
                   broker->disk_free_bytes * 100 / broker->disk_bytes);
@@ -293,22 +295,22 @@ static void judge_disk(struct judge *judge, const struct weir_cluster *cluster,
     if (differs && is_full) {
         enum severity severity = severity_of_full_disk(cluster);
         judge_add(
-            judge, ABOUT("disk_full", "broker", broker->name, "weirctl disk list"), severity,
+            judge, ABOUT(CODE(disk_full), "broker", broker->name, "weirctl disk list"), severity,
             make_room, "%s rejects records for %s: that disk is full%s", broker->name, disk->path,
             severity == OUTAGE ? ", and shards on two full or unavailable disks take no records"
                                : "");
     } else if (differs) {
-        judge_add(judge, ABOUT("disk_lost", "broker", broker->name, "weirctl disk list"), WARNING,
-                  advice_for_failed_disk(may_wipe), "%s runs without %s: %s", broker->name,
+        judge_add(judge, ABOUT(CODE(disk_lost), "broker", broker->name, "weirctl disk list"),
+                  WARNING, advice_for_failed_disk(may_wipe), "%s runs without %s: %s", broker->name,
                   disk->path, disk->error[0] != '\0' ? disk->error : "a read or write failed");
     } else if (disk->slow && broker->unfit[0] == '\0') {
-        judge_add(judge, ABOUT("disk_slow", "broker", broker->name, "weirctl disk list"), WARNING,
-                  "check for other load on that disk", "%s has a slow disk: %s", broker->name,
-                  disk->path);
+        judge_add(judge, ABOUT(CODE(disk_slow), "broker", broker->name, "weirctl disk list"),
+                  WARNING, "check for other load on that disk", "%s has a slow disk: %s",
+                  broker->name, disk->path);
     } else if (is_nearly_full(disk->free_bytes, disk->bytes) &&
                !is_nearly_full(broker->disk_free_bytes, broker->disk_bytes)) {
-        judge_add(judge, ABOUT("disk_low", "broker", broker->name, "weirctl disk list"), WARNING,
-                  make_room, "%s has %" PRIu64 " percent of %s free", broker->name,
+        judge_add(judge, ABOUT(CODE(disk_low), "broker", broker->name, "weirctl disk list"),
+                  WARNING, make_room, "%s has %" PRIu64 " percent of %s free", broker->name,
                   disk->free_bytes * 100 / disk->bytes, disk->path);
     }
 }
@@ -337,7 +339,8 @@ static void judge_empty_broker(struct judge *judge, const struct weir_broker_sta
     char todo[JUDGE_TEXT_BYTES];
     (void)snprintf(todo, sizeof(todo), "%stake it out of the cluster: weirctl broker remove %s",
                    leaves ? "" : "start it, or ", broker->name);
-    judge_add(judge, ABOUT("empty_broker_down", "broker", broker->name, "weirctl broker remove "),
+    judge_add(judge,
+              ABOUT(CODE(empty_broker_down), "broker", broker->name, "weirctl broker remove "),
               WARNING, todo, "%s is down and holds no replicas", broker->name);
 }
 
@@ -352,12 +355,13 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
         return; /* said for all of them together */
     }
     if (judge_has_expired(cluster, at, now_ms)) {
-        judge_add(
-            judge, ABOUT("certificate_expired", "broker", broker->name), OUTAGE, RENEW_CERTIFICATE,
-            "the certificate of %s has expired: new clients cannot connect to it", broker->name);
+        judge_add(judge, ABOUT(CODE(certificate_expired), "broker", broker->name), OUTAGE,
+                  RENEW_CERTIFICATE,
+                  "the certificate of %s has expired: new clients cannot connect to it",
+                  broker->name);
     }
     if (strcmp(broker->disk_state, "out") == 0) {
-        judge_add(judge, ABOUT("disk_lost", "broker", broker->name), WARNING,
+        judge_add(judge, ABOUT(CODE(disk_lost), "broker", broker->name), WARNING,
                   advice_for_failed_disk(may_wipe), "%s has lost its disk: a read or write failed",
                   broker->name);
     } else {
@@ -369,7 +373,8 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     judge_disks(judge, cluster, broker, may_wipe);
     if (lacks_a_disk(cluster, at) && cluster->shards_without_majority == 0) {
         judge_add(
-            judge, ABOUT("replicas_missing", "broker", broker->name, "weirctl moves list"), WARNING,
+            judge, ABOUT(CODE(replicas_missing), "broker", broker->name, "weirctl moves list"),
+            WARNING,
             "weirctl moves list shows the progress; if there is no room, add a disk or a broker",
             "the replicas of a lost disk of %s are not rebuilt yet: shards are under-replicated",
             broker->name);
@@ -377,14 +382,14 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     if (strcmp(broker->unfit, "clock off") == 0) {
         /* It stays unfit for a while after its clock was set, and then nothing is left to do. */
         if (llabs(broker->clock_offset_ms) > CLOCK_SET_MS) {
-            judge_add(judge, ABOUT("clock_off", "broker", broker->name), WARNING,
+            judge_add(judge, ABOUT(CODE(clock_off), "broker", broker->name), WARNING,
                       "set its clock and keep it synchronized (chrony, systemd-timesyncd)",
                       "%s: its clock is off by %" PRIi64 " ms, so it leads no shards", broker->name,
                       broker->clock_offset_ms);
         }
     } else if (broker->unfit[0] != '\0' && strcmp(broker->unfit, "disk full") != 0 &&
                strcmp(broker->unfit, "cert expired") != 0) {
-        judge_add(judge, ABOUT("broker_unfit", "broker", broker->name), WARNING,
+        judge_add(judge, ABOUT(CODE(broker_unfit), "broker", broker->name), WARNING,
                   strcmp(broker->unfit, "unreachable") == 0
                       ? CHECK_NETWORK
                       : "check for other load on that machine or disk",
@@ -392,7 +397,7 @@ static void judge_broker(struct judge *judge, const struct weir_cluster *cluster
     }
     if (broker->holes > 0) {
         judge_add(
-            judge, ABOUT("replicas_damaged", "broker", broker->name), OUTAGE,
+            judge, ABOUT(CODE(replicas_damaged), "broker", broker->name), OUTAGE,
             "start the brokers that are down: their replicas may be intact. If all are up, another finding names a damaged stream. For queues, weirctl queue give-up LEDGER --damage --dry-run shows what a ledger has lost",
             "%s has %u damaged replicas that no other one can repair now", broker->name,
             broker->holes);
@@ -419,17 +424,17 @@ static void judge_zones(struct judge *judge, const struct weir_cluster *cluster,
     size_t zones = count_zones(cluster, true);
     if (zones >= REPLICAS && count_zones(cluster, false) < REPLICAS) {
         judge_add(
-            judge, ABOUT("too_many_drained", "cluster", "", "weirctl moves list"), WARNING,
+            judge, ABOUT(CODE(too_many_drained), "cluster", "", "weirctl moves list"), WARNING,
             "add a broker in the drained zone, or cancel a drain: weirctl broker undrain",
             "the brokers that are not drained are in fewer than three zones: new streams are rejected");
     }
     if (cluster->broker_count >= REPLICAS && zones < REPLICAS) {
-        judge_add(judge, ABOUT("too_few_zones", "cluster", ""), WARNING,
+        judge_add(judge, ABOUT(CODE(too_few_zones), "cluster", ""), WARNING,
                   "give the brokers of each rack or room a zone of their own",
                   "the brokers are in %zu zone%s: the loss of one may stop shards", zones,
                   zones == 1 ? "" : "s");
     } else if (cluster->broker_count < REPLICAS) {
-        judge_add(judge, ABOUT("too_few_brokers", "cluster", ""), OUTAGE, "start more brokers",
+        judge_add(judge, ABOUT(CODE(too_few_brokers), "cluster", ""), OUTAGE, "start more brokers",
                   "there are %zu brokers; a stream needs three", cluster->broker_count);
     } else {
         judge_placement(judge, cluster, risks);
@@ -450,7 +455,7 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
             "start %s again: a majority has to run. If one exits again, see its log and the free space of its disk",
             away[0] != '\0' ? away : "those that are down");
         judge_add(
-            judge, ABOUT("no_controller", "cluster", "", "systemctl start weir-controller"),
+            judge, ABOUT(CODE(no_controller), "cluster", "", "systemctl start weir-controller"),
             PROBLEM, todo,
             "no controller is active: brokers still take records, but nothing can be changed, and "
             "no shard gets a new leader");
@@ -459,20 +464,20 @@ static void judge_controllers(struct judge *judge, const struct weir_cluster *cl
         const struct weir_controller_status *controller = &cluster->controllers[i];
         if (cluster->active_controller != 0 && strcmp(controller->state, "unreachable") == 0) {
             judge_add(judge,
-                      ABOUT("controller_down", "controller", controller->name,
+                      ABOUT(CODE(controller_down), "controller", controller->name,
                             "systemctl start weir-controller"),
                       WARNING, "start it, or replace it: weirctl controller replace",
                       "%s is down: another controller failure may block all changes",
                       controller->name);
         }
         if (controller->differs) {
-            judge_add(judge, ABOUT("controller_diverged", "controller", controller->name), WARNING,
-                      "replace it by a new one with an empty directory",
+            judge_add(judge, ABOUT(CODE(controller_diverged), "controller", controller->name),
+                      WARNING, "replace it by a new one with an empty directory",
                       "%s has diverged from the active controller", controller->name);
         }
         if (controller->closed_secrets > 0) {
             judge_add(
-                judge, ABOUT("wrong_cluster_key", "controller", controller->name), OUTAGE,
+                judge, ABOUT(CODE(wrong_cluster_key), "controller", controller->name), OUTAGE,
                 "give it the cluster-key-file of the other controllers",
                 "%s cannot decrypt %u secrets of the cluster: access keys and encrypted streams fail",
                 controller->name, controller->closed_secrets);

@@ -38,7 +38,7 @@ static void judge_store(struct judge *judge, const struct weir_archive *archive,
         return;
     }
     if (weir_archive_is_withheld(archive)) {
-        judge_add(judge, ABOUT("archive_behind", "cluster", "", STATUS_COMMAND), PROBLEM,
+        judge_add(judge, ABOUT(CODE(archive_behind), "cluster", "", STATUS_COMMAND), PROBLEM,
                   longest->error, "plaintext is held back from the archive: %s", stakes);
         return;
     }
@@ -47,8 +47,8 @@ static void judge_store(struct judge *judge, const struct weir_archive *archive,
     (void)snprintf(todo, sizeof(todo),
                    "check the store, and the address and keys of target %.64s; %.64s reports: %s",
                    archive->target, longest->name, longest->error);
-    judge_add(judge, ABOUT("archive_store_failing", "cluster", "", STATUS_COMMAND), PROBLEM, todo,
-              "the archive's store has failed for %s at %zu of %zu workers: %s", since, count,
+    judge_add(judge, ABOUT(CODE(archive_store_failing), "cluster", "", STATUS_COMMAND), PROBLEM,
+              todo, "the archive's store has failed for %s at %zu of %zu workers: %s", since, count,
               archive->worker_count, stakes);
 }
 
@@ -57,12 +57,13 @@ void judge_uploads(struct judge *judge, const struct weir_archive *archive, enum
     char stakes[STAKES_BYTES];
     stakes_text(archive, stakes);
     if (state == FLOW_UNATTENDED) {
-        judge_add(judge,
-                  ABOUT("archive_without_worker", "cluster", "", "systemctl start weir-archivist"),
-                  PROBLEM, "start a weir-archivist",
-                  "the archive has no worker, so nothing is uploaded and old records cannot be "
-                  "read: %s",
-                  stakes);
+        judge_add(
+            judge,
+            ABOUT(CODE(archive_without_worker), "cluster", "", "systemctl start weir-archivist"),
+            PROBLEM, "start a weir-archivist",
+            "the archive has no worker, so nothing is uploaded and old records cannot be "
+            "read: %s",
+            stakes);
         return;
     }
     if (state == FLOW_FAILING) {
@@ -73,7 +74,7 @@ void judge_uploads(struct judge *judge, const struct weir_archive *archive, enum
     }
     bool is_urgent = archive->lag_ms > archive->wanted_lag_ms + LAG_PROBLEM_MS ||
                      archive->disks_last_s < DISKS_PROBLEM_S;
-    judge_add(judge, ABOUT("archive_behind", "cluster", "", STATUS_COMMAND),
+    judge_add(judge, ABOUT(CODE(archive_behind), "cluster", "", STATUS_COMMAND),
               is_urgent ? PROBLEM : WARNING,
               "see which streams in " STATUS_COMMAND
               "; add a weir-archivist, or check the network to the store",
@@ -98,20 +99,22 @@ void judge_restore(struct judge *judge, const struct weir_archive *archive)
         }
     }
     if (archive->shards_restoring > 0) {
-        judge_add(judge, ABOUT("shards_restoring", "cluster", "", "weirctl archive restore status"),
+        judge_add(judge,
+                  ABOUT(CODE(shards_restoring), "cluster", "", "weirctl archive restore status"),
                   OUTAGE, todo, "%u shard%s being restored from the archive, and take%s no records",
                   archive->shards_restoring, archive->shards_restoring == 1 ? " is" : "s are",
                   archive->shards_restoring == 1 ? "s" : "");
     }
     if (archive->shards_behind > 0) {
-        judge_add(
-            judge, ABOUT("archive_catching_up", "cluster", "", "weirctl archive restore status"),
-            WARNING,
-            archive->worker_count == 0 ? "start a weir-archivist"
-                                       : "wait; if it persists, see the log of weir-archivist",
-            "the controllers were restored, and the archive of %u shard%s has not been "
-            "checked since: old records may be unreadable until then",
-            archive->shards_behind, archive->shards_behind == 1 ? "" : "s");
+        judge_add(judge,
+                  ABOUT(CODE(archive_catching_up), "cluster", "", "weirctl archive restore status"),
+                  WARNING,
+                  archive->worker_count == 0
+                      ? "start a weir-archivist"
+                      : "wait; if it persists, see the log of weir-archivist",
+                  "the controllers were restored, and the archive of %u shard%s has not been "
+                  "checked since: old records may be unreadable until then",
+                  archive->shards_behind, archive->shards_behind == 1 ? "" : "s");
     }
 }
 
@@ -153,18 +156,19 @@ static void judge_kind(struct judge *judge, const struct weir_archive *archive,
 
 void judge_archive_problems(struct judge *judge, const struct weir_archive *archive)
 {
-    judge_kind(judge, archive, WEIR_ARCHIVE_DAMAGED, "archive_damaged");
-    judge_kind(judge, archive, WEIR_ARCHIVE_GAP, "archive_gap");
-    judge_kind(judge, archive, WEIR_ARCHIVE_FORK, "archive_fork");
+    judge_kind(judge, archive, WEIR_ARCHIVE_DAMAGED, CODE(archive_damaged));
+    judge_kind(judge, archive, WEIR_ARCHIVE_GAP, CODE(archive_gap));
+    judge_kind(judge, archive, WEIR_ARCHIVE_FORK, CODE(archive_fork));
     if (archive->needs_adoption && archive->shards_restoring == 0 &&
         archive->restore_error[0] != '\0') {
-        judge_add(judge, ABOUT("archive_has_newer_state", "cluster", "", STATUS_COMMAND), WARNING,
+        judge_add(judge, ABOUT(CODE(archive_has_newer_state), "cluster", "", STATUS_COMMAND),
+                  WARNING,
                   "split such shards again, and read the missing records in a drill from that "
                   "state; then give it up: weirctl archive adopt --accept-loss",
                   "%s", archive->restore_error);
     }
     if (archive->is_set && archive->delete_error[0] != '\0') {
-        judge_add(judge, ABOUT("archive_not_deleting", "cluster", "", STATUS_COMMAND), WARNING,
+        judge_add(judge, ABOUT(CODE(archive_not_deleting), "cluster", "", STATUS_COMMAND), WARNING,
                   "let the target's key delete objects, or wait until their lock ends",
                   "the archive's store rejects deletions, so expired objects stay: %s",
                   archive->delete_error);

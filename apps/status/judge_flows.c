@@ -19,13 +19,13 @@ struct wording {
     const char *codes[FLOW_STATES]; /* where they differ from the common ones */
 };
 
-#define APPLICATION                                                                   \
-    {                                                                                 \
-        "application", "app", "record", "weirctl app describe ", NULL,                \
-            "check that its workers run, process records and checkpoint",             \
-        {                                                                             \
-            [FLOW_UNATTENDED] = "app_idle", [FLOW_UNREPORTED] = "app_backlog_unknown" \
-        }                                                                             \
+#define APPLICATION                                                                           \
+    {                                                                                         \
+        "application", "app", "record", "weirctl app describe ", NULL,                        \
+            "check that its workers run, process records and checkpoint",                     \
+        {                                                                                     \
+            [FLOW_UNATTENDED] = CODE(app_idle), [FLOW_UNREPORTED] = CODE(app_backlog_unknown) \
+        }                                                                                     \
     }
 
 static const struct wording wordings[FLOW_KINDS + 1] = {
@@ -37,7 +37,7 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                              "weirctl delivery describe ",
                              "weir-delivery",
                              "check that it is not paused and that its target responds",
-                             {[FLOW_FAILING] = "delivery_failing"}},
+                             {[FLOW_FAILING] = CODE(delivery_failing)}},
     [FLOW_KIND(SQL)] = {"SQL application",
                         "sql",
                         "record",
@@ -52,10 +52,10 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                     "weirctl topic streams",
                     "weir-delivery",
                     "see the log of weir-delivery; add workers, or use weirctl topic isolate",
-                    {[FLOW_UNATTENDED] = "topics_without_worker",
-                     [FLOW_BEHIND] = "topics_late",
-                     [FLOW_STALLED] = "topics_late",
-                     [FLOW_EXPIRING] = "topics_late"}},
+                    {[FLOW_UNATTENDED] = CODE(topics_without_worker),
+                     [FLOW_BEHIND] = CODE(topics_late),
+                     [FLOW_STALLED] = CODE(topics_late),
+                     [FLOW_EXPIRING] = CODE(topics_late)}},
     [FLOW_KIND(
         SUBSCRIPTION)] = {"a subscriber of topic",
                           "topic",
@@ -63,10 +63,10 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                           "weirctl topic describe ",
                           "weir-delivery",
                           "fix the subscriber; weirctl topic replay sends retained messages again",
-                          {[FLOW_BEHIND] = "subscriber_behind",
-                           [FLOW_STALLED] = "subscriber_behind",
-                           [FLOW_FAILING] = "subscriber_behind",
-                           [FLOW_EXPIRING] = "subscriber_behind"}},
+                          {[FLOW_BEHIND] = CODE(subscriber_behind),
+                           [FLOW_STALLED] = CODE(subscriber_behind),
+                           [FLOW_FAILING] = CODE(subscriber_behind),
+                           [FLOW_EXPIRING] = CODE(subscriber_behind)}},
     [FLOW_KIND(FIFO_TOPIC)] = {"FIFO topic",
                                "topic",
                                "message",
@@ -101,7 +101,7 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                            "weirctl queue ledgers",
                            NULL,
                            "see its problem and its queues, and the log of that broker",
-                           {[FLOW_FAILING] = "ledger_failed"}},
+                           {[FLOW_FAILING] = CODE(ledger_failed)}},
     [FLOW_KIND(ARCHIVE)] = {"the archive of",
                             "stream",
                             "byte",
@@ -113,12 +113,12 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
     [FLOW_KINDS] = {"flow", "cluster", "record", NULL, NULL, "a newer weirctl tells more", {0}},
 };
 
-static const char *const common_codes[FLOW_STATES] = {[FLOW_BEHIND] = "flow_behind",
-                                                      [FLOW_STALLED] = "flow_stalled",
-                                                      [FLOW_UNREPORTED] = "flow_unreported",
-                                                      [FLOW_FAILING] = "flow_failing",
-                                                      [FLOW_UNATTENDED] = "flow_without_worker",
-                                                      [FLOW_EXPIRING] = "records_expiring"};
+static const char *const common_codes[FLOW_STATES] = {[FLOW_BEHIND] = CODE(flow_behind),
+                                                      [FLOW_STALLED] = CODE(flow_stalled),
+                                                      [FLOW_UNREPORTED] = CODE(flow_unreported),
+                                                      [FLOW_FAILING] = CODE(flow_failing),
+                                                      [FLOW_UNATTENDED] = CODE(flow_without_worker),
+                                                      [FLOW_EXPIRING] = CODE(records_expiring)};
 
 /* The parts that the sentences about one flow share. */
 struct phrases {
@@ -325,7 +325,7 @@ static void add_flaws(struct judge *judge, struct phrases *p, const Weir__TableF
     if (flaws->dropped_values > 0) {
         (void)snprintf(advice, sizeof(advice), "%s%s%s", flaws->remedy,
                        flaws->has_keys ? "; fill them with " : "", flaws->has_keys ? rewind : "");
-        p->about.code = "table_lacks_columns";
+        p->about.code = CODE(table_lacks_columns);
         judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
                   "%s has dropped %" PRIu64 " value%s without a column since %s: %s", p->who,
                   flaws->dropped_values, flaws->dropped_values == 1 ? "" : "s", since,
@@ -336,7 +336,7 @@ static void add_flaws(struct judge *judge, struct phrases *p, const Weir__TableF
             advice, sizeof(advice),
             "change the row at its source again, or correct the table or the delivery and run %s",
             rewind);
-        p->about.code = "table_lacks_changes";
+        p->about.code = CODE(table_lacks_changes);
         judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
                   "the table of %s lacks %" PRIu64 " rejected change%s%s %s", p->who,
                   flaws->rejected_changes, flaws->rejected_changes == 1 ? "" : "s",
@@ -351,7 +351,7 @@ static void add_old_rules(struct judge *judge, const struct phrases *p)
                    "weirctl sql upgrade %s; with --dry-run, it shows which state is kept",
                    p->flow->name);
     judge_add(
-        judge, ABOUT("sql_old_rules", p->about.kind, p->about.name, p->about.command), WARNING,
+        judge, ABOUT(CODE(sql_old_rules), p->about.kind, p->about.name, p->about.command), WARNING,
         todo,
         "%s runs under the SQL rules of an earlier release, under which some results are wrong",
         p->who);
@@ -364,7 +364,7 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
     for (size_t i = 0; i < sizeof(key_users) / sizeof(*key_users); i++) {
         if (strcmp(flow->detail, key_users[i]) == 0) {
             judge_add(
-                judge, ABOUT("key_unusable", key_users[i], flow->name, "weirctl keyring list"),
+                judge, ABOUT(CODE(key_unusable), key_users[i], flow->name, "weirctl keyring list"),
                 PROBLEM,
                 "weirctl keyring enable, after cancel-deletion if needed; or name another key",
                 "%s", flow->error);
@@ -373,31 +373,34 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
     }
     if (strcmp(flow->detail, FLOW_ROLE_RESHARD) == 0) {
         judge_add(
-            judge, ABOUT("shards_without_children", "stream", flow->name, "weirctl shard list "),
+            judge,
+            ABOUT(CODE(shards_without_children), "stream", flow->name, "weirctl shard list "),
             PROBLEM,
             "restore a newer backup; or split each such shard again, which gives up the records of its former children",
             "%s (%u such shard%s)", flow->error, flow->lanes, flow->lanes == 1 ? "" : "s");
     } else if (strcmp(flow->detail, FLOW_ROLE_RESTORE) == 0) {
         judge_add(
-            judge, ABOUT("stream_without_archive", "stream", flow->name), PROBLEM,
+            judge, ABOUT(CODE(stream_without_archive), "stream", flow->name), PROBLEM,
             "restore the controllers again, from the backup of weir-archivist fetch-state; or give those records up: weirctl stream archive NAME --off --accept-loss",
             "stream %s: %s", flow->name, flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_ESCROW) == 0) {
         judge_add(
-            judge, ABOUT("escrow_failing", "broker", flow->name, "weirctl broker list"), WARNING,
+            judge, ABOUT(CODE(escrow_failing), "broker", flow->name, "weirctl broker list"),
+            WARNING,
             "check its disks; it retries by itself. A restore of the controllers needs these copies",
             "%s", flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
-        judge_add(judge, ABOUT("restart_would_fail", "cluster", flow->name), PROBLEM, CORRECT_FILE,
-                  "worker %s runs, but it could not start again: %s", flow->name, flow->error);
+        judge_add(judge, ABOUT(CODE(restart_would_fail), "cluster", flow->name), PROBLEM,
+                  CORRECT_FILE, "worker %s runs, but it could not start again: %s", flow->name,
+                  flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0 && flow->name[0] != '\0') {
         judge_add(
-            judge, ABOUT("cluster_keys_differ", "controller", flow->name), WARNING,
+            judge, ABOUT(CODE(cluster_keys_differ), "controller", flow->name), WARNING,
             "keep all lines of both files, and run every controller with the same cluster-key-file",
             "%s", flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0) {
         judge_add(
-            judge, ABOUT("former_cluster_key_needed", "cluster", "", "weirctl cluster status"),
+            judge, ABOUT(CODE(former_cluster_key_needed), "cluster", "", "weirctl cluster status"),
             WARNING,
             "keep all lines of cluster-key-file, and run every controller with the same file and release",
             "%s", flow->error);
@@ -421,7 +424,7 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     if (flow->kind == FLOW_KIND(QUEUE) && state == FLOW_FAILING &&
         strcmp(flow->detail, FLOW_UNREAD) == 0) {
         judge_add(
-            judge, ABOUT("queue_not_searched", "queue", flow->name, "weirctl queue ledgers"),
+            judge, ABOUT(CODE(queue_not_searched), "queue", flow->name, "weirctl queue ledgers"),
             WARNING,
             "enable its keys, and check that the leaders of its ledgers serve and run this release; a long queue only needs time",
             "queue %s is not searched for the sources of its dead letters yet: callers with a Deny of kms:Decrypt by context cannot redrive it or create deliveries from it",
@@ -431,19 +434,19 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     if (flow->kind == FLOW_KIND(SQL) && state == FLOW_FAILING &&
         strcmp(flow->error, FLOW_SQL_ENDED_UNSAVED) == 0) {
         judge_add(
-            judge, ABOUT("sql_state_not_saved", "sql", flow->name, "weirctl sql start "), WARNING,
-            "start it, and stop it again once it runs",
+            judge, ABOUT(CODE(sql_state_not_saved), "sql", flow->name, "weirctl sql start "),
+            WARNING, "start it, and stop it again once it runs",
             "SQL application %s is stopped, but its latest state is not saved, and is lost if its input expires",
             flow->name);
         return;
     }
     write_phrases(flow, &p);
     if (flow_is_dropping(flow)) {
-        p.about.code = "flow_dropping";
+        p.about.code = CODE(flow_dropping);
         add_loss(judge, &p);
     }
     if (flow->is_rejecting && flow->counts != NULL) {
-        p.about.code = "flow_rejecting";
+        p.about.code = CODE(flow_rejecting);
         add_rejecting(judge, &p);
     }
     if (flow->counts != NULL && flow->counts->flaws != NULL) {
@@ -458,7 +461,7 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
 
 void judge_flows_unknown(struct judge *judge, const char *why)
 {
-    judge_add(judge, ABOUT("flows_unknown", "cluster", "", "weirctl health --timeout 30s"), WARNING,
-              "resolve the other findings, and check again",
+    judge_add(judge, ABOUT(CODE(flows_unknown), "cluster", "", "weirctl health --timeout 30s"),
+              WARNING, "resolve the other findings, and check again",
               "not all flows of data were checked: %s", why);
 }

@@ -23,7 +23,7 @@ static struct slow_links find_slow_links(const struct judge *judge,
     char peer[PROM_LABEL_BYTES];
     double seconds = 0;
     while (prom_next(&at, round_trip_metric, "peer", peer, &seconds)) {
-        if (seconds * 1000 < SLOW_LINK_MS || judge_has(judge, "link_slow", peer)) {
+        if (seconds * 1000 < SLOW_LINK_MS || judge_has(judge, CODE(link_slow), peer)) {
             continue;
         }
         slow.count++;
@@ -44,7 +44,7 @@ void judge_links(struct judge *judge, const struct weir_process_ask *asks,
         const char *name = NULL;
         for (size_t i = 0; i < count; i++) {
             const struct slow_links slow = find_slow_links(judge, &answers[i]);
-            if (slow.count > worst.count && !judge_has(judge, "link_slow", asks[i].name)) {
+            if (slow.count > worst.count && !judge_has(judge, CODE(link_slow), asks[i].name)) {
                 worst = slow;
                 name = asks[i].name;
             }
@@ -53,7 +53,7 @@ void judge_links(struct judge *judge, const struct weir_process_ask *asks,
             return;
         }
         judge_add(
-            judge, ABOUT("link_slow", "broker", name), WARNING,
+            judge, ABOUT(CODE(link_slow), "broker", name), WARNING,
             "check the network between them for congestion or a detour, or move that broker closer",
             "%s has a slow link to %zu broker%s: a round trip to %s takes %.0f ms, and should take less than %d",
             name, worst.count, worst.count == 1 ? "" : "s", worst.peer, worst.longest_ms,

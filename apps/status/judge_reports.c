@@ -46,7 +46,7 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
     }
     judge_add(
         judge,
-        ABOUT("no_controller", "cluster", "",
+        ABOUT(CODE(no_controller), "cluster", "",
               expired > 0 ? NULL : "systemctl start weir-controller"),
         PROBLEM,
         expired > 0     ? RENEW_CERTIFICATE
@@ -58,7 +58,7 @@ void judge_bootstrap(struct judge *judge, const struct weir_process_ask *asks,
         const struct weir_error *error = &answers[i].error;
         if (error->status != WEIR_OK) {
             judge_add(
-                judge, ABOUT("controller_down", "controller", ""), PROBLEM,
+                judge, ABOUT(CODE(controller_down), "controller", ""), PROBLEM,
                 judge_says_expired(&answers[i])
                     ? RENEW_CERTIFICATE
                     : "start it; if it exits again, see its log and the free space of its disk; if it is running, check the network",
@@ -73,12 +73,12 @@ static void judge_not_ready(struct judge *judge, const char *name,
 {
     const char *why = answer->why;
     if (answer->failure == WEIR_PROCESS_CANNOT_RESTART) {
-        judge_add(judge, ABOUT("restart_would_fail", judge_kind_of(name), name), PROBLEM,
+        judge_add(judge, ABOUT(CODE(restart_would_fail), judge_kind_of(name), name), PROBLEM,
                   CORRECT_FILE, "%s runs, but %s", name, why);
         return;
     }
     judge_add(
-        judge, ABOUT("process_not_ready", judge_kind_of(name), name), WARNING,
+        judge, ABOUT(CODE(process_not_ready), judge_kind_of(name), name), WARNING,
         "stop no other process yet; if this lasts and no other finding explains it, see its log",
         "%s is not ready: %s", name, why);
 }
@@ -88,12 +88,12 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
 {
     bool is_broker = strncmp(name, "broker", 6) == 0;
     if (judge_says_expired(answer)) {
-        judge_add(judge, ABOUT("certificate_expired", judge_kind_of(name), name),
+        judge_add(judge, ABOUT(CODE(certificate_expired), judge_kind_of(name), name),
                   is_broker ? OUTAGE : PROBLEM, RENEW_CERTIFICATE,
                   "the certificate of %s has expired: new clients cannot connect to it", name);
     } else if (answer->error.status != WEIR_OK) {
         judge_add(
-            judge, ABOUT("process_unreachable", judge_kind_of(name), name),
+            judge, ABOUT(CODE(process_unreachable), judge_kind_of(name), name),
             is_broker ? OUTAGE : WARNING,
             answer->error.status == WEIR_DENIED
                 ? "its certificate and this client's must be valid and from the same CA, and this client needs permission to read metrics"
@@ -111,12 +111,12 @@ void judge_certificate(struct judge *judge, const char *whose, uint64_t end_ms, 
 {
     char left[DURATION_BYTES];
     if (end_ms <= now_ms) {
-        judge_add(judge, ABOUT("certificate_expired", "cluster", ""), OUTAGE, RENEW_CERTIFICATE,
+        judge_add(judge, ABOUT(CODE(certificate_expired), "cluster", ""), OUTAGE, RENEW_CERTIFICATE,
                   "the certificate of %s has expired", whose);
     } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
         judge_duration(end_ms - now_ms, left);
-        judge_add(judge, ABOUT("certificate_expiring", "cluster", ""), WARNING, RENEW_CERTIFICATE,
-                  "the certificate of %s expires in %s", whose, left);
+        judge_add(judge, ABOUT(CODE(certificate_expiring), "cluster", ""), WARNING,
+                  RENEW_CERTIFICATE, "the certificate of %s expires in %s", whose, left);
     }
 }
 
@@ -126,12 +126,12 @@ void judge_issuer(struct judge *judge, const char *process, uint64_t end_ms, uin
         "renew the root or intermediate CA (weirctl certificates renews its own), and give it to all processes and clients";
     char left[DURATION_BYTES];
     if (end_ms <= now_ms) {
-        judge_add(judge, ABOUT("issuer_expired", judge_kind_of(process), process), OUTAGE, todo,
+        judge_add(judge, ABOUT(CODE(issuer_expired), judge_kind_of(process), process), OUTAGE, todo,
                   "a CA above the certificate of %s has expired: new connections fail", process);
     } else if (end_ms - now_ms < CERTIFICATE_DAYS * day_ms) {
         judge_duration(end_ms - now_ms, left);
-        judge_add(judge, ABOUT("issuer_expiring", judge_kind_of(process), process), WARNING, todo,
-                  "a CA above the certificate of %s expires in %s", process, left);
+        judge_add(judge, ABOUT(CODE(issuer_expiring), judge_kind_of(process), process), WARNING,
+                  todo, "a CA above the certificate of %s expires in %s", process, left);
     }
 }
 
@@ -159,13 +159,13 @@ void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
             "%sweirctl shard list %.40s shows its replicas. If all their disks are lost for good: weirctl queue give-up %.40s --all --dry-run",
             is_one_away ? "start the brokers that are down; " : "", ledger->name, ledger->name);
         judge_add(judge,
-                  ABOUT("ledger_without_leader", "queue", ledger->queue,
+                  ABOUT(CODE(ledger_without_leader), "queue", ledger->queue,
                         is_one_away ? "systemctl start weir-broker" : "weirctl queue ledgers"),
                   PROBLEM, todo, "%s cannot be used: ledger %s has no leader", queues,
                   ledger->name);
     }
     if (ledger->orphans > 0) {
-        judge_add(judge, ABOUT("ledger_orphans", "queue", "", "weirctl queue adopt"), WARNING,
+        judge_add(judge, ABOUT(CODE(ledger_orphans), "queue", "", "weirctl queue adopt"), WARNING,
                   "recover them before their messages expire: weirctl queue adopt",
                   "ledger %s has %u parts of queues that the controllers do not know", ledger->name,
                   ledger->orphans);
@@ -189,7 +189,7 @@ void judge_limit(struct judge *judge, const char *where, const char *limit, doub
         (void)snprintf(todo, sizeof(todo),
                        "use less of it, or raise %s (docs/reference/configuration.md)", limit);
     }
-    judge_add(judge, ABOUT("limit_near", judge_kind_of(where), where),
+    judge_add(judge, ABOUT(CODE(limit_near), judge_kind_of(where), where),
               used >= 1 ? at_the_limit : WARNING, todo, "%s: %.0f percent of %s are used", where,
               used * 100, limit);
 }

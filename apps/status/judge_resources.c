@@ -23,7 +23,7 @@ static void judge_inodes(struct judge *judge, const char *name, const char *metr
     while (prom_next(&metrics, "weir_filesystem_inodes", "path", path, &all) &&
            prom_next(&again, "weir_filesystem_free_inodes", "path", path, &left)) {
         if (is_low(left, all) && left < AMPLE_INODES) {
-            judge_add(judge, ABOUT("inodes_low", judge_kind_of(name), name),
+            judge_add(judge, ABOUT(CODE(inodes_low), judge_kind_of(name), name),
                       left < 1 ? PROBLEM : WARNING,
                       "delete files of other programs on that filesystem, or enlarge it",
                       "%s has %.0f of %.0f inodes left in %s, and needs one for each new file",
@@ -41,7 +41,7 @@ static void judge_controller_space(struct judge *judge, const char *name, const 
     if (prom_next(&metrics, "weir_filesystem_free_bytes", "path", path, &left) &&
         (left < CONTROLLER_MIN_BYTES || (is_low(left, all) && left < controller_ample_bytes))) {
         text_size(left > 0 ? (uint64_t)left : 0, size);
-        judge_add(judge, ABOUT("controller_disk_low", "controller", name),
+        judge_add(judge, ABOUT(CODE(controller_disk_low), "controller", name),
                   left < CONTROLLER_MIN_BYTES ? PROBLEM : WARNING,
                   "free space on that disk, but delete nothing in the data directory",
                   "%s has %s free in %s, and exits when that disk is full", name, size, path);
@@ -55,7 +55,7 @@ static void judge_warm_throughput(struct judge *judge, const char *metrics)
     while (prom_next(&metrics, "weir_stream_warm_shards_needed", "stream", stream, &needed)) {
         judge_add(
             judge,
-            ABOUT("warm_throughput_unreachable", "stream", stream, "weirctl stream describe "),
+            ABOUT(CODE(warm_throughput_unreachable), "stream", stream, "weirctl stream describe "),
             WARNING, "lower the warm throughput, or raise scaling-shards-max at the controllers",
             "stream %s cannot reach its warm throughput, which needs %.0f shards", stream, needed);
     }
@@ -66,7 +66,7 @@ static void judge_history_divisor(struct judge *judge, const char *name, const c
     double divisor = prom_max(metrics, "weir_controller_history_divisor");
     if (divisor > 1) {
         judge_add(
-            judge, ABOUT("history_shortened", "controller", name), WARNING,
+            judge, ABOUT(CODE(history_shortened), "controller", name), WARNING,
             "remove test-history-divisor from its configuration, and restart it",
             "%s has test-history-divisor %.0f: retries can apply twice, and topics can lose messages",
             name, divisor);
@@ -78,7 +78,7 @@ static void judge_token_files(struct judge *judge, const char *name, const char 
     double failed = prom_max(metrics, "weir_failed_token_files");
     if (failed > 0) {
         judge_add(
-            judge, ABOUT("token_file_failed", "broker", name), WARNING,
+            judge, ABOUT(CODE(token_file_failed), "broker", name), WARNING,
             "its log names the error. Check its disks, and keep its limit on open files at four times what it uses",
             "%s could not use %.0f of its temporary files of call tokens: it needs more memory, or late retries of puts fail",
             name, failed);
@@ -89,8 +89,8 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
 {
     double most = prom_max(metrics, "process_max_fds"),
            used = prom_max(metrics, "process_open_fds");
-    if (is_low(most - used, most) && !judge_has(judge, "descriptors_exhausted", name)) {
-        judge_add(judge, ABOUT("descriptors_low", judge_kind_of(name), name), WARNING,
+    if (is_low(most - used, most) && !judge_has(judge, CODE(descriptors_exhausted), name)) {
+        judge_add(judge, ABOUT(CODE(descriptors_low), judge_kind_of(name), name), WARNING,
                   RAISE_DESCRIPTORS, "%s uses %.0f of its %.0f file descriptors", name, used, most);
     }
     judge_inodes(judge, name, metrics);
@@ -140,7 +140,7 @@ void judge_filesystems(struct judge *judge, const struct weir_process_ask *asks,
         if (first_label(&answers[i], "weir_filesystem_unsafe", "path", path) &&
             first_label(&answers[i], "weir_filesystem_unsafe", "kind", kind)) {
             judge_add(
-                judge, ABOUT("filesystem_unsafe", judge_kind_of(name), name), WARNING,
+                judge, ABOUT(CODE(filesystem_unsafe), judge_kind_of(name), name), WARNING,
                 strcmp(kind, "nobarrier") == 0
                     ? "remount it with -o remount,barrier, and remove nobarrier or barrier=0 from /etc/fstab"
                     : "check its mounts. Stop it, move that directory to a local disk with ext4 or XFS, and start it there, one process at a time",
@@ -216,9 +216,9 @@ void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
         for (size_t j = 0; j < count; j++) {
             const char *name = asks[j].name;
             if (would_reject(&answers[j], &issuers) &&
-                !judge_has(judge, "issuer_not_trusted", name)) {
+                !judge_has(judge, CODE(issuer_not_trusted), name)) {
                 judge_add(
-                    judge, ABOUT("issuer_not_trusted", judge_kind_of(name), name), PROBLEM,
+                    judge, ABOUT(CODE(issuer_not_trusted), judge_kind_of(name), name), PROBLEM,
                     "add that CA to its ca-file, and restart nothing before that",
                     "%s does not trust the CA of the certificate of %s: their next connection will fail",
                     name, asks[i].name);

@@ -97,7 +97,7 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
                 name, stream->first, stream->survivor);
         }
         judge_add(
-            judge, ABOUT("shards_need_recovery", "cluster", stream->name, "weirctl disk list"),
+            judge, ABOUT(CODE(shards_need_recovery), "cluster", stream->name, "weirctl disk list"),
             OUTAGE, todo,
             "stream %s has %u shard%s with too few usable replicas: the others have lost segments or their disks",
             name, stream->shards, plural);
@@ -105,7 +105,8 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
         return; /* judge_ledger() names its queues */
     } else if (stream->is_missing && has_quarantined(cluster)) {
         judge_add(
-            judge, ABOUT("stream_without_replicas", "cluster", stream->name, "weirctl broker list"),
+            judge,
+            ABOUT(CODE(stream_without_replicas), "cluster", stream->name, "weirctl broker list"),
             OUTAGE,
             "keep the stream, and copy the brokers' quarantine directories: their logs say which shards are there",
             "stream %s has no replica in service, but may have some in quarantine", name);
@@ -115,18 +116,19 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
             "brokers may run on old copies: bring back any unmounted disk, with an empty file accept-copy if it is rejected. "
             "Only if you deleted the stream after a restored backup: weirctl stream delete %s. If its disks are lost, force-recover each shard with %s",
             name, way);
-        judge_add(judge, ABOUT("stream_without_replicas", "cluster", stream->name), OUTAGE, todo,
-                  "stream %s is in the metadata, but no broker has a replica of it", name);
+        judge_add(judge, ABOUT(CODE(stream_without_replicas), "cluster", stream->name), OUTAGE,
+                  todo, "stream %s is in the metadata, but no broker has a replica of it", name);
     } else {
         (void)snprintf(
             todo, sizeof(todo),
             "bring back any failed or unmounted disk, or else old copies, each with an empty file accept-copy. Only if the replicas are lost for good, "
             "recover each shard, beginning with: weirctl shard force-recover %s %u %s --dry-run",
             name, stream->first, way);
-        judge_add(judge,
-                  ABOUT("shards_without_survivor", "cluster", stream->name, "weirctl disk list"),
-                  OUTAGE, todo, "stream %s has no replica left of %u shard%s", name, stream->shards,
-                  plural);
+        judge_add(
+            judge,
+            ABOUT(CODE(shards_without_survivor), "cluster", stream->name, "weirctl disk list"),
+            OUTAGE, todo, "stream %s has no replica left of %u shard%s", name, stream->shards,
+            plural);
     }
 }
 
@@ -135,7 +137,7 @@ static void judge_damage(struct judge *judge, const Weir__Risks__Damage *damage)
     const char *name = damage->stream[0] != '\0' ? damage->stream : "(hidden)";
     if (damage->records == 0) {
         judge_add(
-            judge, ABOUT("skipped_damage_remains", "cluster", damage->stream), PROBLEM,
+            judge, ABOUT(CODE(skipped_damage_remains), "cluster", damage->stream), PROBLEM,
             "brokers replace it within a minute if they can. Otherwise keep the shard's disks until those records expire, or copy the stream's records to a new stream and delete it",
             "shard %u of stream %s still has damage that was given up: its replicas cannot be rebuilt, moved or archived",
             damage->shard, name);
@@ -146,7 +148,7 @@ static void judge_damage(struct judge *judge, const Weir__Risks__Damage *damage)
         todo, sizeof(todo),
         "bring back any failed or unmounted disk. Otherwise give these records up, beginning with: weirctl shard skip %s %u --dry-run",
         name, damage->shard);
-    judge_add(judge, ABOUT("records_damaged", "cluster", damage->stream), OUTAGE, todo,
+    judge_add(judge, ABOUT(CODE(records_damaged), "cluster", damage->stream), OUTAGE, todo,
               "shard %u of stream %s has %" PRIu64
               " records that are damaged on all replicas: readers stop there, and puts may fail",
               damage->shard, name, damage->records);
@@ -157,14 +159,14 @@ static void judge_reported(struct judge *judge, const Weir__Risks__Broker *broke
     char name[WEIR_NODE_NAME_BYTES];
     (void)snprintf(name, sizeof(name), "broker-%u", broker->id);
     if (broker->exhausted_descriptors != 0) {
-        judge_add(judge, ABOUT("descriptors_exhausted", "broker", name), OUTAGE, RAISE_DESCRIPTORS,
-                  "%s has used up its %" PRIu64
-                  " file descriptors: it opens no new connections or files",
-                  name, broker->exhausted_descriptors);
+        judge_add(
+            judge, ABOUT(CODE(descriptors_exhausted), "broker", name), OUTAGE, RAISE_DESCRIPTORS,
+            "%s has used up its %" PRIu64 " file descriptors: it opens no new connections or files",
+            name, broker->exhausted_descriptors);
     }
     if (broker->unusable > 0) {
         judge_add(
-            judge, ABOUT("replicas_unusable", "broker", name), WARNING,
+            judge, ABOUT(CODE(replicas_unusable), "broker", name), WARNING,
             may_wipe
                 ? "see its log. Its shards have two current replicas elsewhere: to rebuild it, move its data directory aside and restart it. If another broker may have started from a snapshot, preserve that directory: it can have records that the snapshot lacked"
                 : "see its log, and keep its data: it may have the only copies of some records",
@@ -190,8 +192,8 @@ void judge_risks(struct judge *judge, const struct weir_cluster *cluster, const 
         const Weir__BrokenLink *link = risks->links[i];
         char name[WEIR_NODE_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "broker-%u", link->to);
-        if (!judge_has(judge, "descriptors_exhausted", name)) {
-            judge_add(judge, ABOUT("link_down", "broker", name), PROBLEM, CHECK_NETWORK,
+        if (!judge_has(judge, CODE(descriptors_exhausted), name)) {
+            judge_add(judge, ABOUT(CODE(link_down), "broker", name), PROBLEM, CHECK_NETWORK,
                       "broker-%u cannot reach %s, though both run: %s", link->from, name,
                       link->why);
         }
@@ -209,11 +211,12 @@ static void judge_learners(struct judge *judge, const struct weir_cluster *clust
                 todo, sizeof(todo),
                 "if this persists, repeat the interrupted 'controller replace', or run: weirctl controller add %u=%s:%u",
                 one->id, one->host, (unsigned)one->port);
-            judge_add(
-                judge,
-                ABOUT("controller_not_voting", "controller", one->name, "weirctl controller list"),
-                WARNING, todo,
-                "%s does not vote yet, so it cannot stand in for a failed controller", one->name);
+            judge_add(judge,
+                      ABOUT(CODE(controller_not_voting), "controller", one->name,
+                            "weirctl controller list"),
+                      WARNING, todo,
+                      "%s does not vote yet, so it cannot stand in for a failed controller",
+                      one->name);
         }
     }
 }
@@ -223,7 +226,7 @@ void judge_placement(struct judge *judge, const struct weir_cluster *cluster,
 {
     if (risks != NULL && risks->in_one_zone > 0) {
         judge_add(
-            judge, ABOUT("replicas_share_zone", "cluster", "", "weirctl moves list"), WARNING,
+            judge, ABOUT(CODE(replicas_share_zone), "cluster", "", "weirctl moves list"), WARNING,
             "wait: they are moved apart if a broker in a third zone has room (weirctl moves list)",
             "%u shards have most of their replicas in one zone: the loss of zone %s would stop some",
             risks->in_one_zone, risks->zone);
@@ -231,14 +234,14 @@ void judge_placement(struct judge *judge, const struct weir_cluster *cluster,
     const struct risk controllers = risks_of_controllers(cluster);
     if (controllers.level == RISK_ZONE) {
         judge_add(
-            judge, ABOUT("controllers_share_zone", "cluster", "", "weirctl controller list"),
+            judge, ABOUT(CODE(controllers_share_zone), "cluster", "", "weirctl controller list"),
             WARNING, "run a controller in each of three zones: weirctl controller add, or replace",
             "the controllers have no majority without zone %s: its loss would block all failovers",
             controllers.zone);
     } else if (controllers.level == RISK_DEGRADED && controllers.in_state[COPY_OFFLINE] == 0) {
         judge_add(
-            judge, ABOUT("too_few_controllers", "cluster", "", "weirctl controller list"), WARNING,
-            "add a third: weirctl controller add",
+            judge, ABOUT(CODE(too_few_controllers), "cluster", "", "weirctl controller list"),
+            WARNING, "add a third: weirctl controller add",
             "only two controllers vote: the loss of either would block all changes and failovers");
     } else if (controllers.in_state[COPY_CURRENT] > 0) {
         judge_learners(judge, cluster);

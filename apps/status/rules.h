@@ -9,6 +9,13 @@ enum severity { WARNING, PROBLEM, OUTAGE };
 struct about {
     const char *code, *kind, *name, *command;
 };
+/* CODE(broker_down) is "broker_down", and compiles only if codes.def has it. */
+#define HEALTH_AREA(title)
+#define HEALTH_CODE(name, cause, way_out) extern const char health_code_##name[];
+#include "apps/status/codes.def"
+#undef HEALTH_CODE
+#define CODE(name) health_code_##name
+
 #define ABOUT(...) (&(const struct about){.code = __VA_ARGS__})
 
 #define RENEW_CERTIFICATE "renew it with weirctl certificates; processes reload it automatically"

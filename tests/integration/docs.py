@@ -101,6 +101,16 @@ def figures():
     expect(cells and not stale, f"of the README's figures {cells}, docs/reference/performance.md lacks {stale}")
 
 
+def health_codes():
+    made = subprocess.run([os.path.join(TREE, "docs/man/make-health")], check=True, capture_output=True, text=True).stdout
+    expect(made == read("docs/reference/health-codes.md"), "run docs/man/make-health >docs/reference/health-codes.md")
+    sources = "".join(map(read, glob.glob("apps/status/*.c", root_dir=TREE) + glob.glob("apps/console/core/*.c", root_dir=TREE)))
+    listed = set(re.findall(r"^HEALTH_CODE\((\w+),", read("apps/status/codes.def"), re.M))
+    expect(listed == set(re.findall(r"\bCODE\((\w+)\)", sources)), "apps/status/codes.def has a code that no finding uses")
+    expect(not re.findall(r'ABOUT\(\s*"', sources), "a finding names its code without CODE()")
+    return f"{len(listed)} codes"
+
+
 def folders(path):
     return {entry.name for entry in os.scandir(os.path.join(TREE, path)) if entry.is_dir() and entry.name != ".git"}
 
@@ -125,7 +135,7 @@ def help_texts(bin_dir):
 def main():
     bin_dir = os.path.abspath(arguments_of(__doc__).bin)
     return run_all([("every configuration key is documented", lambda: configuration(bin_dir)), ("links lead somewhere", links),
-                    ("every format is documented", formats),
+                    ("every format is documented", formats), ("every finding and alert is documented", health_codes),
                     ("the index lists every page", index), ("named paths exist", paths), ("repeated figures agree", figures),
                     ("every program explains itself", lambda: help_texts(bin_dir))])
 

@@ -71,7 +71,7 @@ static void collect_health(struct collector *c, uint64_t since)
         return;
     }
     if (health_check(&c->options, health, &error) != WEIR_OK) {
-        judge_add(&health->judge, ABOUT("console_cut_off", "cluster", "", "weirctl health"),
+        judge_add(&health->judge, ABOUT(CODE(console_cut_off), "cluster", "", "weirctl health"),
                   PROBLEM, "check the console's certificate and its list of controllers",
                   "the console cannot read the cluster's status: %s", error.text);
     }
