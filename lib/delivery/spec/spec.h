@@ -6,7 +6,6 @@
 #include "base/json.h"
 #include "lib/delivery/name/prefix.h"
 #include "lib/delivery/spec/compression.h"
-#include "lib/record/columns.h"
 #include "lib/record/file/objects.h"
 
 #define SPEC_KIND        "delivery"
@@ -198,6 +197,10 @@ NODISCARD enum status spec_parse_keys(const char *text, struct spec *out, struct
 /* The names in `unique_keys`, which they point into, without the spaces around them. Returns their
  * count. spec_check() rejects empty, repeated and too many names. */
 size_t spec_unique_keys(const struct spec *spec, struct bytes out[SPEC_UNIQUE_KEYS_MAX]);
+
+/* Of lib/record/columns.h, whose names collide with those of SQL. */
+struct columns;
+struct column_options;
 
 /* How its records are read into columns. It borrows from the definition. */
 struct column_options spec_column_options(const struct spec *spec);
