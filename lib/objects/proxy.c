@@ -76,11 +76,12 @@ static bool is_in_domain(const char *host, struct bytes domain)
 bool proxy_serves(const char *url)
 {
     char *host = proxy_url[0] == '\0' ? NULL : url_part(url, CURLUPART_HOST);
-    const char *list =
-        host != NULL && host[strspn(host, HOST_CHARACTERS)] == '\0' ? proxy_hosts : "";
+    const char *list = proxy_hosts;
     bool is_listed = false;
-    for (struct bytes domain; !is_listed && (domain = next_domain(&list)).data != NULL;) {
-        is_listed = is_in_domain(host, domain);
+    if (host != NULL && host[strspn(host, HOST_CHARACTERS)] == '\0') {
+        for (struct bytes domain; !is_listed && (domain = next_domain(&list)).data != NULL;) {
+            is_listed = is_in_domain(host, domain);
+        }
     }
     curl_free(host);
     return is_listed;
