@@ -15,6 +15,7 @@ struct attempt {
     struct broker_calls calls;
     const Weir__SnsCall *body;
     uint64_t turn;
+    uint32_t *broker_count; /* receives how many the cluster has */
 };
 
 static enum status choose_broker(struct broker_calls *all, const struct cluster *cluster,
@@ -24,6 +25,7 @@ static enum status choose_broker(struct broker_calls *all, const struct cluster 
     const struct attempt *attempt = CONTAINER_OF(all, struct attempt, calls);
     const struct route *route = cluster_metadata(cluster);
     uint32_t count = route_broker_count(route);
+    *attempt->broker_count = count;
     for (uint32_t i = 0; i < count; i++) {
         const struct route_broker *broker =
             route_broker_at(route, (uint32_t)((attempt->turn + i) % count));
@@ -78,9 +80,14 @@ enum weir_status weir_topic_call(struct weir_client *client, const char *operati
     body.id = id;
     uint64_t left_ms = timeout_ms != 0 ? timeout_ms : DEFAULT_MS,
              end_ms = clock_steady_ms() + left_ms;
-    for (struct attempt attempt = {.body = &body, .turn = noise[0]};; attempt.turn++) {
+    uint32_t brokers = 0, refusals = 0;
+    for (struct attempt attempt = {.body = &body, .turn = noise[0], .broker_count = &brokers};;
+         attempt.turn++) {
         enum weir_status status =
             try_once(client, attempt, (uint32_t)min_u64(left_ms, ATTEMPT_MS), out, error);
+        if (status == WEIR_UNSUPPORTED && ++refusals < brokers) {
+            continue; /* perhaps only some serve the AWS APIs, as in `weir dev` */
+        }
         left_ms = end_ms - min_u64(end_ms, clock_steady_ms() + PAUSE_MS);
         if ((status != WEIR_UNAVAILABLE && status != WEIR_THROTTLED) || left_ms < PAUSE_MS) {
             return status;
