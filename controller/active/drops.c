@@ -21,8 +21,11 @@ static bool send_drops(struct controller *c, struct client *client, uint32_t ind
     size_t count = db_drops_get(c->db, client->broker, disk_gen, client->dropped_up_to[index],
                                 shards, FRAME_SHARDS_MAX);
     if (count == 0) {
-        return client->dropped_up_to[index] != 0 &&
-               db_drops_get(c->db, client->broker, disk_gen, 0, shards, 1) > 0;
+        if (client->dropped_up_to[index] != 0 &&
+            db_drops_get(c->db, client->broker, disk_gen, 0, shards, 1) == 0) {
+            client->dropped_up_to[index] = 0; /* so that an older stream need not wait for a tick */
+        }
+        return client->dropped_up_to[index] != 0;
     }
     Weir__DropShards message = WEIR__DROP_SHARDS__INIT;
     message.disk_gen = disk_gen;
