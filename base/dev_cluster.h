@@ -17,6 +17,8 @@
 #define DEV_USER "dev"
 /* In the directory in which the servers run, once the hooks have ended: their results, in JSON. */
 #define DEV_HOOKS_FILE "hooks.json"
+/* As the days until a KMS key is destroyed: none. Other clusters reject it. */
+#define DEV_KEY_AT_ONCE UINT32_MAX
 
 static inline bool is_dev_cluster(const uint8_t id[CLUSTER_ID_BYTES])
 {

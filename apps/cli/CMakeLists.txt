@@ -7,8 +7,18 @@ weir_library(client_certificates SOURCES cluster/machines.c cluster/make_certifi
 weir_library(cli_console_link SOURCES console/link.c LINK base iam weir_headers PkgConfig::OPENSSL)
 add_subdirectory(dev)
 
+# The scripts that `weir completion` prints.
+foreach(shell IN ITEMS bash zsh)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/deploy/completion/weir.${shell})
+    file(READ ${CMAKE_SOURCE_DIR}/deploy/completion/weir.${shell} script HEX)
+    string(REGEX REPLACE ".." "0x\\0," script "${script}")
+    string(APPEND completion_scripts "const char completion_${shell}[] = {${script}0};\n")
+endforeach()
+file(CONFIGURE OUTPUT completion_scripts.c CONTENT "${completion_scripts}")
+
 weir_library(client_program
-    SOURCES common/input.c common/names.c common/place.c common/program.c common/signals.c common/usage.c common/values.c
+    SOURCES common/input.c common/names.c common/place.c common/profile.c common/program.c common/signals.c common/usage.c common/values.c
+            ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
             common/command.c common/complete.c common/former.c common/help.c common/weir_commands.c common/weirctl_commands.c
             stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/settings.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c

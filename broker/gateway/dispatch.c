@@ -224,6 +224,10 @@ static void dispatch(struct gateway_request *r)
         begin(r);
         return;
     }
+    if (dev_is_reset_request(r) && !dev_is_foreign_page(r)) {
+        dev_reset_cluster(r);
+        return;
+    }
     bool is_federated = is_federation(r->http);
     if (!(gateway_is_dev(r->gateway) ? dev_prepare(r) : is_served(r))) {
         return;

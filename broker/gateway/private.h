@@ -78,6 +78,9 @@ void reject_for_any_client(struct gateway_request *r, uint16_t http_status, cons
 bool dev_prepare(struct gateway_request *r);
 /* dev_browser.c */
 bool dev_is_foreign_page(const struct gateway_request *r);
+/* dev_reset.c: always false in a production cluster. */
+bool dev_is_reset_request(const struct gateway_request *r);
+void dev_reset_cluster(struct gateway_request *r);
 /* dev_status.c: always false in a production cluster. */
 bool dev_is_status_request(const struct gateway_request *r);
 void dev_respond_status(struct gateway_request *r);

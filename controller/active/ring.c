@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/dev_cluster.h"
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/idmap.h"
@@ -236,6 +237,10 @@ enum status ring_prepare(struct controller *c, Weir__CmdRing *ring, uint32_t day
             return STATUS_KEY_NOT_FOUND;
         }
         (void)snprintf(id, DB_RING_ID_BYTES, "%s", key->id);
+    } else if (ring->action == WEIR__RING_CONTROL__ACTION__DELETE && days == DEV_KEY_AT_ONCE &&
+               is_dev_cluster(c->cluster)) {
+        ring->deletion_ms = 1;
+        return STATUS_OK;
     } else if (ring->action == WEIR__RING_CONTROL__ACTION__DELETE) {
         uint64_t clock_ms = controller_clock_ms(c), own_ms = net_wall_ms();
         days = days == 0 ? RING_DAYS_MAX : days;

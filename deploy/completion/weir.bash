@@ -3,7 +3,11 @@
 
 # The names that "PROGRAM KIND list" shows, if the cluster responds at once.
 _weir_names() {
-    "$1" "$2" list --json --timeout 1s 2>/dev/null | grep -oE '"(name|application)": "[^"]*"' | cut -d'"' -f4 | sort -u
+    local i profile=()
+    for ((i = 1; i < COMP_CWORD - 1; i++)); do
+        [ "${COMP_WORDS[i]}" != --profile ] || profile=(--profile "${COMP_WORDS[i + 1]}")
+    done
+    "$1" "$2" list --json --timeout 1s "${profile[@]}" 2>/dev/null | grep -oE '"(name|application)": "[^"]*"' | cut -d'"' -f4 | sort -u
 }
 
 # weir-local has its commands at the beginnings of lines.
@@ -18,6 +22,7 @@ _weir() {
     for word in $("$1" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null | sort -u); do
         case $word in
         @STREAM) word=$(_weir_names "$1" stream) ;;
+        @PROFILE) word=$(_weir_names "$1" profile) ;;
         @QUEUE) word=$(_weir_names weir queue) ;;
         @TOPIC) word=$(_weir_names weirctl topic) ;;
         @VERB) word="put read manage send receive manage-queue publish subscribe manage-topic use invoke" ;;

@@ -59,6 +59,7 @@ foreach(program IN ITEMS weir weirctl ${servers})
     install(FILES ${CMAKE_SOURCE_DIR}/deploy/completion/weir.bash RENAME ${program}
         DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions COMPONENT ${component})
 endforeach()
+install(FILES deploy/completion/weir.zsh RENAME _weir DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions COMPONENT weir)
 
 # Units and configuration name paths, which are known when it is installed: /etc belongs to the prefix /usr.
 foreach(role IN LISTS roles)

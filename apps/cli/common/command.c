@@ -6,6 +6,8 @@
 #include "base/split.h"
 
 const struct command_option command_global_options[] = {
+    {"--profile PROFILE",
+     "the cluster and identity that 'profile create' has saved (WEIR_PROFILE)"},
     {"--bootstrap LIST", "controllers as host:port,host:port; one that is reachable is enough "
                          "(environment: WEIR_BOOTSTRAP)"},
     {"--ca FILE", "the cluster's CA certificate, PEM (WEIR_CA)"},

@@ -1,4 +1,4 @@
-/* Shell completion from a command table, for deploy/completion/weir.bash. */
+/* Shell completion from a command table, for the scripts in deploy/completion. */
 #pragma once
 
 #include <stdio.h>

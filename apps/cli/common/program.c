@@ -11,6 +11,7 @@
 #include "apps/cli/common/former.h"
 #include "apps/cli/common/help.h"
 #include "apps/cli/common/place.h"
+#include "apps/cli/common/profile.h"
 #include "apps/cli/common/usage.h"
 #include "base/build.h"
 #include "base/check.h"
@@ -273,6 +274,7 @@ static const struct option {
     VALUE("--cert", connection.cert_file),
     VALUE("--ca", connection.ca_file),
     VALUE("--bootstrap", connection.bootstrap),
+    VALUE("--profile", profile),
     VALUE("--timeout", timeout),
     VALUE("--give-up", give_up),
     VALUE("--shards", shards),
@@ -451,6 +453,11 @@ enum weir_status program_connect(const struct program *program, struct weir_clie
     };
     enum { SETTINGS = sizeof(all) / sizeof(all[0]) };
     size_t missing = 0, first = 0;
+    struct error bad;
+    if (profile_apply(program, &bad) != STATUS_OK) {
+        (void)snprintf(error->text, sizeof(error->text), "%s", bad.text);
+        return error->status = WEIR_INVALID;
+    }
     for (size_t i = 0; i < SETTINGS; i++) {
         const char *value = all[i].given != NULL ? all[i].given : getenv(all[i].variable);
         if (value == NULL || value[0] == '\0') {

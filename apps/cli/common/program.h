@@ -24,6 +24,7 @@ struct program {
     const char *name;
     struct args args;
     struct weir_options connection;
+    const char *profile;
     uint32_t timeout_ms;
     uint64_t until_ms; /* --timeout was given: all of the command ends then (program_left_ms()) */
     struct weir_client *client;
@@ -84,7 +85,8 @@ int program_main(const struct command_set *set, int argc, char **argv);
 NODISCARD enum status program_parse(struct program *program, const struct command_set *set,
                                     int argc, char **argv, struct error *error);
 
-/* One more connection. What the command line does not say comes from the environment. */
+/* One more connection. What the command line does not say comes from the environment, which
+ * the first call completes from the profile. That call must precede other threads. */
 WEIR_NODISCARD enum weir_status program_connect(const struct program *program,
                                                 struct weir_client **out, struct weir_error *error);
 

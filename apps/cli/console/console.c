@@ -1,6 +1,7 @@
 /* weirctl console link. */
 #include <stdlib.h>
 
+#include "apps/cli/common/profile.h"
 #include "apps/cli/common/program.h"
 #include "apps/cli/console/link.h"
 
@@ -14,6 +15,10 @@ static const char *given_or(const char *given, const char *variable)
 int run_console_link(struct program *program, const char *const *words)
 {
     (void)words;
+    struct error error;
+    if (profile_apply(program, &error) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", error.text);
+    }
     const struct console_site site = {
         .url = given_or(args_given(&program->args, "--url", 0), "WEIR_CONSOLE_URL"),
         .ca_file = given_or(program->connection.ca_file, "WEIR_CA"),
@@ -35,7 +40,6 @@ int run_console_link(struct program *program, const char *const *words)
             "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the key to sign in with");
     }
     char link[CONSOLE_LINK_BYTES];
-    struct error error;
     if (console_link(&site, &credentials, link, &error) != STATUS_OK) {
         return program_fail(program, (enum weir_status)error.status, "%s", error.text);
     }

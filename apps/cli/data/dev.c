@@ -1,5 +1,10 @@
 /* The command lines of weir dev. */
 #include "apps/cli/dev/dev.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "apps/cli/common/profile.h"
 #include "apps/cli/common/program.h"
 
 static size_t all_values(const struct args *args, const char *option, const char **out)
@@ -42,6 +47,13 @@ int run_dev(struct program *program, const char *const *words)
         .json = program->json,
     };
     struct error error;
+    char profile[PROFILE_NAME_BYTES];
+    if (profile_current(profile) && isatty(STDERR_FILENO) != 0) {
+        (void)fprintf(stderr,
+                      "weir: note: commands use the profile %s, and not this cluster, "
+                      "until you run: eval \"$(weir dev env)\"\n",
+                      profile);
+    }
     return finish(program, dev_run(&options, &error), &error);
 }
 
@@ -64,6 +76,31 @@ int run_dev_env(struct program *program, const char *const *words)
     dev_print_env(&cluster, &json);
     json_object_end(&json);
     return program_print_json(program, &json);
+}
+
+/* After `weir dev env`, the cluster that the other commands use, and not another on the default port. */
+static const char *dev_port(const struct program *program)
+{
+    const char *port = args_given(&program->args, "--port", 0);
+    const char *endpoint = getenv("WEIR_KINESIS_ENDPOINT");
+    const char *colon = endpoint == NULL ? NULL : strrchr(endpoint, ':');
+    return port != NULL || colon == NULL ? port : colon + 1;
+}
+
+int run_dev_reset(struct program *program, const char *const *words)
+{
+    enum { RESET_MS = 10 * 60 * 1000 }; /* it runs the user's hooks */
+    (void)words;
+    struct error error;
+    struct dev_cluster cluster;
+    enum status status = dev_wait(dev_port(program), program->timeout_ms, &cluster, &error);
+    if (status == STATUS_OK) {
+        status = dev_reset(&cluster, program->timeout != NULL ? program_left_ms(program) : RESET_MS,
+                           &error);
+    }
+    return status == STATUS_OK && program->json
+               ? program_print_text(program, "endpoint", bytes_of_string(cluster.endpoint))
+               : finish(program, status, &error);
 }
 
 int run_dev_console(struct program *program, const char *const *words)

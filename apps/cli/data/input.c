@@ -114,7 +114,7 @@ enum lines_got input_next(struct input *input, struct bytes *out)
         (void)fprintf(stderr, "%s: warning: standard input %s\n", input->program->name, wrong);
         wrong = NULL;
     }
-    if (got == LINES_ONE && input->number == 0 && input->takes_any_bytes) {
+    if (got == LINES_ONE && input->number == 0 && input->takes_any_bytes && !input->has_keys) {
         suggest_rows(input, *out);
     }
     if (wrong != NULL) {
@@ -124,7 +124,8 @@ enum lines_got input_next(struct input *input, struct bytes *out)
                                    strerror(errno));
     } else if (got == LINES_ONE || got == LINES_TOO_LONG) {
         input->number++;
-        if ((!input->takes_any_bytes || input->field != NULL) && scan_trimmed(*out).size == 0) {
+        if ((!input->takes_any_bytes || input->field != NULL || input->has_keys) &&
+            scan_trimmed(*out).size == 0) {
             *out = bytes_of(NULL, 0);
         }
         return got;

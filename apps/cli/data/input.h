@@ -18,6 +18,7 @@ struct input {
      * a record unless it needs a key, and a key may be blank. */
     bool takes_any_bytes;
     bool has_rows; /* --rows: the lines are JSON objects */
+    bool has_keys; /* each line begins with its key, so it is no CSV, and must not be blank */
     bool has_warned;
     struct arena keys; /* those that are no plain part of their line */
 

@@ -1,4 +1,5 @@
-/* weir put: every line of standard input, or with --rows every row, becomes a record.
+/* weir put: every line of standard input, with --rows every row, or with --whole all of it, becomes
+ * a record.
  *
  * The main thread reads and puts; acknowledgements come on the handle's thread, which only notes
  * them; a third thread writes them to the log of acknowledgements as fast as the disk takes them,
@@ -6,6 +7,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -14,6 +16,7 @@
 #include "apps/cli/data/file_input.h"
 #include "apps/cli/data/input.h"
 #include "apps/status/judge.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/random.h"
@@ -39,7 +42,8 @@ struct put {
     FILE *log;
     uint64_t begin_ms;
     uint64_t random; /* state of the random keys */
-    bool has_random_keys;
+    bool has_random_keys, is_whole;
+    struct bytes separator; /* between a line's key and its data; or empty */
 
     /* Of the third thread, while it runs. */
     uint64_t settled, settled_ms;    /* records that were acknowledged or failed, and since when */
@@ -76,8 +80,11 @@ static void note_ack(struct put *put, uint64_t line, const struct weir_ack *ack)
 static void note_failure(struct put *put, uint64_t line, enum weir_status status, const char *text)
 {
     put->timed_out |= status == WEIR_TIMEOUT || status == WEIR_UNCERTAIN;
-    if (put->failed++ <
-        (put->input.has_rows && status == WEIR_INVALID ? BAD_ROWS_SHOWN : ERRORS_SHOWN)) {
+    if (put->is_whole) {
+        put->failed++;
+        (void)program_fail(put->program, status, "standard input: %s", text);
+    } else if (put->failed++ <
+               (put->input.has_rows && status == WEIR_INVALID ? BAD_ROWS_SHOWN : ERRORS_SHOWN)) {
         (void)program_fail(put->program, status, "line %" PRIu64 ": %s", line, text);
     }
 }
@@ -230,7 +237,16 @@ struct together {
 static void add_line(struct put *put, struct together *some, uint64_t number, struct bytes line)
 {
     struct bytes key;
-    if (put->input.field != NULL) {
+    if (put->separator.size > 0) {
+        const uint8_t *at = memmem(line.data, line.size, put->separator.data, put->separator.size);
+        if (at == NULL || at == line.data) {
+            fail_line(put, number, WEIR_INVALID,
+                      at == NULL ? "it has no key separator" : "its key is empty");
+            return;
+        }
+        key = bytes_of(line.data, (size_t)(at - line.data));
+        line = bytes_of(at + put->separator.size, line.size - key.size - put->separator.size);
+    } else if (put->input.field != NULL) {
         const char *wrong = input_key(&put->input, line, &key);
         if (wrong != NULL) {
             fail_line(put, number, WEIR_INVALID, wrong);
@@ -297,6 +313,26 @@ static int put_lines(struct put *put)
     }
     input_release(input);
     return go_on ? input->code : EXIT_CODE_FAILED;
+}
+
+/* Puts all of the input as one record; the exit code so far. Until then, a signal ends the program. */
+static int put_whole(struct put *put)
+{
+    AUTO(free_pointer) uint8_t *data = malloc(RECORD_BYTES_MAX + 1);
+    size_t size = data == NULL ? 0 : fread(data, 1, RECORD_BYTES_MAX + 1, stdin);
+    if (data == NULL || ferror(stdin) != 0) {
+        return program_fail(put->program, WEIR_IO, "standard input cannot be read: %s",
+                            strerror(errno));
+    }
+    struct together one = {0};
+    if (size > RECORD_BYTES_MAX) {
+        fail_line(put, 1, WEIR_TOO_LARGE, too_large);
+    } else {
+        add_line(put, &one, 1, bytes_of(data, size));
+    }
+    bool is_put = put_together(put, &one, 1);
+    input_release(&put->input);
+    return is_put ? EXIT_CODE_OK : EXIT_CODE_FAILED;
 }
 
 static void print_file_note(void *context, const char *text)
@@ -385,12 +421,21 @@ enum status take_encoding(const struct program *program, struct weir_producer_op
 NODISCARD static enum status take_options(struct put *put, const struct program *program,
                                           struct error *error)
 {
-    int ways =
-        (program->key != NULL) + (program->key_field != NULL) + (program->key_random ? 1 : 0);
+    const char *separator = args_given(&program->args, "--key-separator", 0);
+    int ways = (program->key != NULL) + (program->key_field != NULL) + (separator != NULL) +
+               (program->key_random ? 1 : 0);
     if (ways > 1) {
-        return error_set(error, STATUS_INVALID,
-                         "--key, --key-field and --key-random are mutually exclusive");
+        return error_set(
+            error, STATUS_INVALID,
+            "--key, --key-field, --key-separator and --key-random are mutually exclusive");
     }
+    if (separator != NULL && separator[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "--key-separator must not be empty");
+    }
+    if (separator != NULL) {
+        put->separator = bytes_of_string(strcmp(separator, "\\t") == 0 ? "\t" : separator);
+    }
+    put->is_whole = args_given(&program->args, "--whole", 0) != NULL;
     if (program->key != NULL && program->key[0] == '\0') {
         return error_set(error, STATUS_INVALID, "--key must not be empty");
     }
@@ -421,8 +466,12 @@ static int summary(struct put *put, int code)
         (void)fprintf(stderr,
                       "%" PRIu64 " %s%s read, %" PRIu64 " record%s acknowledged, %" PRIu64
                       " failed, in %.2f s (%.0f per second)\n",
-                      put->read, put->input.has_rows ? "row" : "line", put->read == 1 ? "" : "s",
-                      put->acked, put->acked == 1 ? "" : "s", put->failed, seconds, rate);
+                      put->read,
+                      put->is_whole         ? "file"
+                      : put->input.has_rows ? "row"
+                                            : "line",
+                      put->read == 1 ? "" : "s", put->acked, put->acked == 1 ? "" : "s",
+                      put->failed, seconds, rate);
     }
     return code == EXIT_CODE_OK && put->failed > 0 ? EXIT_CODE_FAILED : code;
 }
@@ -435,9 +484,12 @@ static int put_all(struct put *put)
         return program_fail(put->program, WEIR_NO_MEMORY, "cannot start a thread");
     }
     if (isatty(STDIN_FILENO) != 0 && !put->program->quiet) {
-        (void)fprintf(stderr, "Each line that you type becomes a record; Ctrl-D ends.\n");
+        (void)fprintf(stderr, "%s that you type becomes a record; Ctrl-D ends.\n",
+                      put->is_whole ? "All" : "Each line");
     }
-    int code = put->input.has_rows ? put_rows(put) : put_lines(put);
+    int code = put->is_whole         ? put_whole(put)
+               : put->input.has_rows ? put_rows(put)
+                                     : put_lines(put);
     if (weir_producer_flush(put->producer, &error) != WEIR_OK) {
         code = program_error(put->program, &error);
     }
@@ -498,6 +550,11 @@ int run_put(struct program *program, const char *const *words)
     struct values values = {.program = program};
     input_init(&put.input, &values, "--key-field", RECORD_BYTES_MAX);
     put.input.takes_any_bytes = true;
+    put.input.has_keys = put.separator.size > 0;
+    values_exclusive(&values, "--whole", "--rows");
+    values_exclusive(&values, "--key-separator", "--whole");
+    values_exclusive(&values, "--key-separator", "--rows");
+    values_exclusive(&values, "--key-separator", "--delimiter");
     file_input_init(&put.file, &values, put.input.lines.delimiter);
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {

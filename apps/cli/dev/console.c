@@ -12,7 +12,7 @@
 
 enum { RETRY_MS = 50 };
 
-static bool read_key(const struct dev_cluster *cluster, struct weir_key *out)
+bool dev_console_key(const struct dev_cluster *cluster, struct weir_key *out)
 {
     FILE *file = fopen(cluster->access_key_file, "re");
     if (file == NULL) {
@@ -26,7 +26,7 @@ static bool read_key(const struct dev_cluster *cluster, struct weir_key *out)
 void dev_console_make_key(const struct dev *dev, struct weir_client *client, uint32_t timeout_ms)
 {
     struct weir_key key;
-    if (read_key(&dev->cluster, &key)) {
+    if (dev_console_key(&dev->cluster, &key)) {
         status_ignore((enum status)weir_key_delete(client, key.id, timeout_ms, NULL),
                       "it may be gone");
     }
@@ -44,7 +44,7 @@ enum status dev_console_link(const struct dev_cluster *cluster, uint32_t timeout
     if (cluster->console[0] == '\0') {
         return error_set(error, STATUS_UNSUPPORTED, "weir-console is not installed beside weir");
     }
-    if (!read_key(cluster, &key)) {
+    if (!dev_console_key(cluster, &key)) {
         return error_set(error, STATUS_IO, "no access key could be created for the user " DEV_USER);
     }
     const struct console_site site = {.url = cluster->console, .timeout_ms = timeout_ms};

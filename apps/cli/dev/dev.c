@@ -197,6 +197,13 @@ static enum status read_signal(struct dev *dev)
 
 /* ---- running ---- */
 
+static void kill_step(pid_t child)
+{
+    (void)kill(child, SIGKILL);
+    (void)kill(-child, SIGKILL); /* and a hook that it runs */
+    (void)waitpid(child, NULL, 0);
+}
+
 /* In a child process, so that Ctrl-C or a failed server interrupts the step at once. */
 static enum status run_step(struct dev *dev, bool (*step)(const struct dev *dev))
 {
@@ -211,9 +218,7 @@ static enum status run_step(struct dev *dev, bool (*step)(const struct dev *dev)
     while (waitpid(child, &result, WNOHANG) == 0) {
         enum status status = read_signal(dev);
         if (status != STATUS_OK) {
-            (void)kill(child, SIGKILL);
-            (void)kill(-child, SIGKILL); /* and a hook that it runs */
-            (void)waitpid(child, NULL, 0);
+            kill_step(child);
             return status;
         }
     }
@@ -293,6 +298,17 @@ static bool announce_as_json(const struct dev *dev)
     return is_written;
 }
 
+/* A process of its own, because it keeps a client open and this one must have no threads. */
+static enum status start_resetter(struct dev *dev)
+{
+    dev->resetter = dev_fork();
+    if (dev->resetter == 0) {
+        dev_serve_resets(dev);
+    }
+    return dev->resetter > 0 ? STATUS_OK
+                             : error_set(dev->error, STATUS_IO, "fork: %s", strerror(errno));
+}
+
 static enum status serve(struct dev *dev)
 {
     enum status status = run_step(dev, dev->options->json ? announce_as_json : announce);
@@ -313,21 +329,25 @@ enum status dev_run(const struct dev_options *options, struct error *error)
 {
     /* The directory comes before the sockets, which its cleaner must not inherit. */
     static enum status (*const steps[])(struct dev *) = {
-        check_options, check_hooks,        check_forward, open_signals, dev_directory_open,
-        reserve_ports, dev_discovery_open, start,         serve};
+        check_options, check_hooks,        check_forward, open_signals,   dev_directory_open,
+        reserve_ports, dev_discovery_open, start,         start_resetter, serve};
     struct dev dev = {.options = options,
                       .error = error,
                       .endpoint.fd = -1,
                       .console.fd = -1,
                       .in_use = -1,
                       .signals = -1,
-                      .discovery = -1};
+                      .discovery = -1,
+                      .resets = -1};
     for (int i = 0; i < DEV_LISTENERS; i++) {
         dev.ports[i].fd = -1;
     }
     enum status status = STATUS_OK;
     for (size_t i = 0; status == STATUS_OK && i < sizeof(steps) / sizeof(*steps); i++) {
         status = steps[i](&dev);
+    }
+    if (dev.resetter > 0) {
+        kill_step(dev.resetter);
     }
     dev_servers_stop(&dev);
     dev_directory_close(&dev);
@@ -337,6 +357,7 @@ enum status dev_run(const struct dev_options *options, struct error *error)
     close_fd(&dev.endpoint.fd);
     close_fd(&dev.console.fd);
     close_fd(&dev.discovery);
+    close_fd(&dev.resets);
     close_fd(&dev.signals);
     return status == STATUS_CLOSING ? STATUS_OK : status;
 }

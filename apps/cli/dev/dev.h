@@ -45,6 +45,10 @@ bool dev_find(struct dev_cluster *out);
  * time. DENIED: another user runs it. */
 NODISCARD enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *out,
                                struct error *error);
+/* Empties the cluster, then creates its streams and queues and runs its hooks as at the start.
+ * TIMEOUT: that goes on. UNAVAILABLE: it has stopped. IO: something could not be deleted. */
+NODISCARD enum status dev_reset(const struct dev_cluster *cluster, uint32_t timeout_ms,
+                                struct error *error);
 /* Prints the variables for its clients as `export` lines for a shell, or adds them to `json`. */
 void dev_print_env(const struct dev_cluster *cluster, struct json *json);
 /* A link that signs in at its console. Waits for a console that is starting. */

@@ -155,6 +155,16 @@ char *dev_make_buckets(const struct dev *dev)
     return fd >= 0 && access(path, W_OK) == 0 ? realpath(path, NULL) : NULL;
 }
 
+void dev_empty_buckets(const struct dev *dev)
+{
+    char own[DEV_PATH_BYTES];
+    dev_path(dev, "buckets", "", own);
+    if (dev->options->buckets == NULL &&
+        nftw(own, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0) {
+        (void)mkdir(own, 0777);
+    }
+}
+
 /* ---- keys and certificates ---- */
 
 /* Replaces `text` with the file's content, or stores it there if the file is new. */

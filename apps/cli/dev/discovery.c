@@ -2,6 +2,7 @@
  * an abstract Unix socket named after its port. Like the port, that name belongs to the network
  * namespace and disappears with the process, so it is never stale. */
 #include <errno.h>
+#include <libgen.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +37,9 @@ enum status dev_discovery_open(struct dev *dev)
         return error_set(dev->error, STATUS_IO, "cannot use port %u: %s", dev->endpoint.number,
                          errno == EADDRINUSE ? "another weir dev has it" : strerror(errno));
     }
-    return STATUS_OK;
+    dev->resets = dev_reset_socket(dev->dir, true);
+    return dev->resets >= 0 ? STATUS_OK
+                            : error_set(dev->error, STATUS_IO, "socket: %s", strerror(errno));
 }
 
 /* The response has only paths: the permissions of the files protect the keys. */
@@ -92,4 +95,21 @@ enum status dev_wait(const char *port, uint32_t timeout_ms, struct dev_cluster *
                          (unsigned)number);
     }
     return STATUS_OK;
+}
+
+enum status dev_reset(const struct dev_cluster *cluster, uint32_t timeout_ms, struct error *error)
+{
+    char dir[DEV_PATH_BYTES], message[DEV_RESET_MESSAGE_BYTES] = "";
+    (void)snprintf(dir, sizeof(dir), "%s", cluster->ca_file);
+    AUTO(close_fd) int fd = dev_reset_socket(dirname(dir), false);
+    struct pollfd ready = {.fd = fd, .events = POLLIN};
+    if (fd >= 0 && poll(&ready, 1, (int)timeout_ms) == 0) {
+        return error_set(error, STATUS_TIMEOUT, "the reset has not ended in time, and goes on");
+    }
+    if (fd < 0 || recv(fd, message, sizeof(message) - 1, 0) <= 0) {
+        return error_set(error, STATUS_UNAVAILABLE,
+                         "that weir dev has stopped, or its release has no reset");
+    }
+    return strcmp(message, DEV_RESET_DONE) == 0 ? STATUS_OK
+                                                : error_set(error, STATUS_IO, "%s", message);
 }

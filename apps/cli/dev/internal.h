@@ -3,8 +3,16 @@
 
 #include <sys/types.h>
 
+#include <weir/keys.h>
+
 #include "apps/cli/dev/dev.h"
+#include "base/dev_reset.h"
+#include "base/json_tree.h"
 #include "base/limits.h"
+
+#define DEV_TARGET     "weir-dev"                             /* for all buckets */
+#define MANAGED_POLICY "arn%3Aaws%3Aiam%3A%3Aaws%3Apolicy%2F" /* as a form has it */
+#define DEV_POLICY     MANAGED_POLICY "AdministratorAccess"   /* of DEV_USER */
 
 /* In the order in which they start. The first broker has the AWS endpoint. */
 enum dev_server {
@@ -23,6 +31,7 @@ enum {
     DEV_BROKERS = 3,
     DEV_LISTENERS = 1 + DEV_BROKERS, /* the servers with a native port */
     DEV_DIR_BYTES = DEV_PATH_BYTES - 64,
+    DEV_STEP_MS = 60000, /* the limit of a wait for the cluster */
 };
 
 struct dev_server_kind {
@@ -52,7 +61,8 @@ struct dev {
      * the pipe whose end tells the cleaner to remove the temporary directory. */
     int in_use;
     int signals, discovery;
-    pid_t servers[DEV_SERVERS], cleaner;
+    int resets; /* the listener of base/dev_reset.h */
+    pid_t servers[DEV_SERVERS], cleaner, resetter;
 };
 
 /* ---- directory.c ---- */
@@ -63,6 +73,8 @@ NODISCARD enum status dev_directory_open(struct dev *dev);
 void dev_directory_close(struct dev *dev);
 /* Creates the directory that Firehose delivers to. Its absolute path from malloc(), or NULL and errno. */
 char *dev_make_buckets(const struct dev *dev);
+/* Unless it is the user's own, from --buckets. */
+void dev_empty_buckets(const struct dev *dev);
 void dev_path(const struct dev *dev, const char *name, const char *suffix,
               char out[DEV_PATH_BYTES]);
 
@@ -89,6 +101,29 @@ NODISCARD enum status dev_stream_parse(const char *text, struct dev_stream *out,
 /* Steps that block, and therefore run in a child process. False: the reason has been printed. */
 bool dev_wait_for_controller(const struct dev *dev);
 bool dev_create_resources(const struct dev *dev);
+/* For each caller in turn, returns the cluster to its state after the start. */
+_Noreturn void dev_serve_resets(const struct dev *dev);
+
+/* Prints why a step has failed, and returns false. */
+bool dev_fail(const char *what, const char *reason);
+
+/* ---- empty.c, empty_iam.c ---- */
+
+/* One pass over the cluster's resources. */
+struct sweep {
+    const struct dev *dev;
+    struct weir_client *client;
+    struct arena arena;
+    struct weir_error error;                /* of the latest call */
+    size_t found;                           /* resources, and calls that have failed */
+    char last[DEV_RESET_MESSAGE_BYTES / 2]; /* of those */
+};
+
+/* False: the reason has been printed. */
+bool dev_empty(const struct dev *dev, struct weir_client *client);
+void sweep_iam(struct sweep *s);
+/* Counts something that needs another pass. `failure` is NULL if it has been deleted. */
+void sweep_note(struct sweep *s, const char *kind, const char *name, const char *failure);
 
 /* ---- hooks.c: such a step, too. A script that fails is reported, and is no reason to stop. ---- */
 
@@ -96,7 +131,8 @@ bool dev_run_hooks(const struct dev *dev);
 
 /* ---- console.c ---- */
 
-struct weir_client;
+/* False: there is none. */
+bool dev_console_key(const struct dev_cluster *cluster, struct weir_key *out);
 /* Replaces the access key that signs in. Failure is no reason to stop: links will report it. */
 void dev_console_make_key(const struct dev *dev, struct weir_client *client, uint32_t timeout_ms);
 

@@ -2,8 +2,11 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 
 #include <weir/weir.h>
 
@@ -15,7 +18,7 @@
 #include "base/json.h"
 #include "lib/delivery/spec/target.h"
 
-enum { TIMEOUT_MS = 60000, POLL_MS = 10, HTTP_OK = 200, HTTP_CONFLICT = 409 };
+enum { POLL_MS = 10, HTTP_OK = 200, HTTP_CONFLICT = 409 };
 
 enum status dev_stream_parse(const char *text, struct dev_stream *out, struct error *error)
 {
@@ -34,9 +37,12 @@ enum status dev_stream_parse(const char *text, struct dev_stream *out, struct er
     return STATUS_OK;
 }
 
-static bool fail(const char *what, const char *reason)
+static char last_failure[DEV_RESET_MESSAGE_BYTES];
+
+bool dev_fail(const char *what, const char *reason)
 {
-    (void)fprintf(stderr, "weir: %s: %s\n", what, reason);
+    (void)snprintf(last_failure, sizeof(last_failure), "%s: %s", what, reason);
+    (void)fprintf(stderr, "weir: %s\n", last_failure);
     return false;
 }
 
@@ -53,7 +59,7 @@ static bool open_client(const struct dev *dev, struct weir_client **out)
                                          .cert_file = dev->cluster.cert_file,
                                          .key_file = dev->cluster.key_file};
     (void)unsetenv("WEIR_ACCESS_KEY_ID"); /* it is meant for another cluster */
-    return weir_client_open(&options, out, &error) == WEIR_OK || fail("connecting", error.text);
+    return weir_client_open(&options, out, &error) == WEIR_OK || dev_fail("connecting", error.text);
 }
 
 /* What exists already, from an earlier run in the same directory, is no failure. */
@@ -61,11 +67,11 @@ static bool call_iam(struct weir_client *client, const char *form)
 {
     struct weir_error error;
     struct weir_rights_answer *response = NULL;
-    if (weir_rights(client, form, TIMEOUT_MS, &response, &error) != WEIR_OK) {
-        return fail("creating the IAM user", error.text);
+    if (weir_rights(client, form, DEV_STEP_MS, &response, &error) != WEIR_OK) {
+        return dev_fail("creating the IAM user", error.text);
     }
     bool good = response->http == HTTP_OK || response->http == HTTP_CONFLICT ||
-                fail("creating the IAM user", response->json);
+                dev_fail("creating the IAM user", response->json);
     weir_rights_answer_free(response);
     return good;
 }
@@ -84,11 +90,11 @@ static bool is_complete(const struct dev *dev, const struct weir_cluster *cluste
 
 static bool wait_for_brokers(const struct dev *dev, struct weir_client *client)
 {
-    for (uint64_t end_ms = clock_steady_ms() + TIMEOUT_MS; clock_steady_ms() < end_ms;) {
+    for (uint64_t end_ms = clock_steady_ms() + DEV_STEP_MS; clock_steady_ms() < end_ms;) {
         struct weir_error error;
         struct weir_cluster *cluster = NULL;
-        if (weir_cluster_status(client, TIMEOUT_MS, &cluster, &error) != WEIR_OK) {
-            return fail("waiting for the brokers", error.text);
+        if (weir_cluster_status(client, DEV_STEP_MS, &cluster, &error) != WEIR_OK) {
+            return dev_fail("waiting for the brokers", error.text);
         }
         bool complete = is_complete(dev, cluster);
         weir_cluster_free(cluster);
@@ -97,7 +103,7 @@ static bool wait_for_brokers(const struct dev *dev, struct weir_client *client)
         }
         (void)poll(NULL, 0, POLL_MS);
     }
-    return fail("waiting for the brokers", "timed out");
+    return dev_fail("waiting for the brokers", "timed out");
 }
 
 static bool create_stream(struct weir_client *client, const char *text)
@@ -106,11 +112,11 @@ static bool create_stream(struct weir_client *client, const char *text)
     struct weir_error error;
     struct error wrong;
     if (dev_stream_parse(text, &stream, &wrong) != STATUS_OK) {
-        return fail(text, wrong.text);
+        return dev_fail(text, wrong.text);
     }
-    const struct weir_create_options options = {.shards = stream.shards, .timeout_ms = TIMEOUT_MS};
+    const struct weir_create_options options = {.shards = stream.shards, .timeout_ms = DEV_STEP_MS};
     enum weir_status status = weir_stream_create(client, stream.name, &options, &error);
-    return status == WEIR_OK || status == WEIR_EXISTS || fail(text, error.text);
+    return status == WEIR_OK || status == WEIR_EXISTS || dev_fail(text, error.text);
 }
 
 /* LocalStack's variable: NAME:SHARDS[:REGION], ... */
@@ -128,7 +134,7 @@ static bool create_listed_streams(struct weir_client *client)
                        shards == NULL || shards[0] == '\0' ? "1" : shards);
         good = name[0] == '\0' || create_stream(client, text);
     }
-    return good || fail(variable, "expected NAME:SHARDS,NAME:SHARDS");
+    return good || dev_fail(variable, "expected NAME:SHARDS,NAME:SHARDS");
 }
 
 static bool set_target(const struct dev *dev, struct weir_client *client, const char *name,
@@ -146,12 +152,12 @@ static bool set_target(const struct dev *dev, struct weir_client *client, const 
                        .secrets = &secret,
                        .secret_count = target->type == TARGET_S3}};
     struct weir_error error;
-    enum weir_status status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+    enum weir_status status = weir_define(client, &options, DEV_STEP_MS, NULL, &error);
     if (status == WEIR_EXISTS) {
         options.what = WEIR_DEFINE_UPDATE;
-        status = weir_define(client, &options, TIMEOUT_MS, NULL, &error);
+        status = weir_define(client, &options, DEV_STEP_MS, NULL, &error);
     }
-    return status == WEIR_OK || fail("creating the target for buckets", error.text);
+    return status == WEIR_OK || dev_fail("creating the target for buckets", error.text);
 }
 
 /* Where Firehose delivers for every role and catalog. They are set anew at each start. */
@@ -167,13 +173,13 @@ static bool set_default_targets(const struct dev *dev, struct weir_client *clien
     } else {
         AUTO(free_pointer) char *path = dev_make_buckets(dev);
         if (path == NULL) {
-            return fail("--buckets", strerror(errno));
+            return dev_fail("--buckets", strerror(errno));
         }
         (void)snprintf(target.path, sizeof(target.path), "%s", path);
     }
     struct target catalog = {.type = TARGET_ICEBERG};
     memcpy(catalog.path, target.path, sizeof(catalog.path));
-    return set_target(dev, client, "weir-dev", &target) &&
+    return set_target(dev, client, DEV_TARGET, &target) &&
            (target.type == TARGET_S3 || set_target(dev, client, TARGET_DEV_CATALOG, &catalog));
 }
 
@@ -181,8 +187,8 @@ static bool create_queue(struct weir_client *client, const char *name)
 {
     struct weir_error error;
     const struct weir_queue_request request = {.action = WEIR_QUEUE_CREATE, .name = name};
-    enum weir_status status = weir_queue_admin(client, &request, TIMEOUT_MS, NULL, &error);
-    return status == WEIR_OK || status == WEIR_EXISTS || fail(name, error.text);
+    enum weir_status status = weir_queue_admin(client, &request, DEV_STEP_MS, NULL, &error);
+    return status == WEIR_OK || status == WEIR_EXISTS || dev_fail(name, error.text);
 }
 
 /* A reserved port can be bound again until its server listens. */
@@ -198,13 +204,25 @@ static bool is_listening(uint16_t port)
 /* Not as a client, which would back off, and spend handshakes. */
 bool dev_wait_for_controller(const struct dev *dev)
 {
-    for (uint64_t end_ms = clock_steady_ms() + TIMEOUT_MS; clock_steady_ms() < end_ms;) {
+    for (uint64_t end_ms = clock_steady_ms() + DEV_STEP_MS; clock_steady_ms() < end_ms;) {
         if (is_listening(dev->ports[DEV_CONTROLLER].number)) {
             return true;
         }
         (void)poll(NULL, 0, 1);
     }
-    return fail("waiting for the controller", "timed out");
+    return dev_fail("waiting for the controller", "timed out");
+}
+
+static bool create_streams_and_queues(const struct dev *dev, struct weir_client *client)
+{
+    bool good = create_listed_streams(client);
+    for (size_t i = 0; good && i < dev->options->stream_count; i++) {
+        good = create_stream(client, dev->options->streams[i]);
+    }
+    for (size_t i = 0; good && i < dev->options->queue_count; i++) {
+        good = create_queue(client, dev->options->queues[i]);
+    }
+    return good;
 }
 
 bool dev_create_resources(const struct dev *dev)
@@ -213,17 +231,42 @@ bool dev_create_resources(const struct dev *dev)
     bool good = open_client(dev, &client) &&
                 call_iam(client, "Action=CreateUser&UserName=" DEV_USER) &&
                 set_default_targets(dev, client) && wait_for_brokers(dev, client) &&
-                create_listed_streams(client);
-    for (size_t i = 0; good && i < dev->options->stream_count; i++) {
-        good = create_stream(client, dev->options->streams[i]);
-    }
-    for (size_t i = 0; good && i < dev->options->queue_count; i++) {
-        good = create_queue(client, dev->options->queues[i]);
-    }
+                create_streams_and_queues(dev, client);
     if (good && dev->cluster.console[0] != '\0') {
-        dev_console_make_key(dev, client, TIMEOUT_MS);
+        dev_console_make_key(dev, client, DEV_STEP_MS);
     }
     /* Last: the gateway holds requests back until the user has a policy. */
-    return good && call_iam(client, "Action=AttachUserPolicy&UserName=" DEV_USER
-                                    "&PolicyArn=arn:aws:iam::aws:policy/AdministratorAccess");
+    return good &&
+           call_iam(client, "Action=AttachUserPolicy&UserName=" DEV_USER "&PolicyArn=" DEV_POLICY);
+}
+
+/* In a child, because they change the environment. */
+static bool run_hooks_again(const struct dev *dev)
+{
+    int result = -1;
+    pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+        _exit(dev_run_hooks(dev) ? EXIT_SUCCESS : EXIT_FAILURE);
+    }
+    return (child > 0 && waitpid(child, &result, 0) == child && result == 0) ||
+           dev_fail("--hooks", "they could not be run");
+}
+
+void dev_serve_resets(const struct dev *dev)
+{
+    struct weir_client *client = NULL; /* connecting takes longer than most resets */
+    for (;;) {
+        (void)poll(&(struct pollfd){.fd = dev->resets, .events = POLLIN}, 1, -1);
+        AUTO(close_fd) int caller = accept4(dev->resets, NULL, NULL, SOCK_CLOEXEC);
+        bool good = caller >= 0 && (client != NULL || open_client(dev, &client)) &&
+                    dev_empty(dev, client) && create_streams_and_queues(dev, client);
+        if (good && dev->options->hook_count > 0) {
+            weir_client_close(client); /* no thread may be running at a fork */
+            client = NULL;
+            good = run_hooks_again(dev);
+        }
+        const char *message = good ? DEV_RESET_DONE : last_failure;
+        (void)send(caller, message, strlen(message), MSG_NOSIGNAL);
+    }
 }

@@ -82,7 +82,8 @@ void dev_variables(const struct dev_cluster *cluster, const char *access_key,
     set(context, "WEIR_CERT", cluster->cert_file);
     set(context, "WEIR_KEY", cluster->key_file);
     static const char *const other_credentials[] = {"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
-                                                    "AWS_CREDENTIAL_EXPIRATION", NULL};
+                                                    "AWS_CREDENTIAL_EXPIRATION", "WEIR_PROFILE",
+                                                    NULL};
     for (const char *const *name = other_credentials; *name != NULL; name++) {
         if (is_set(*name)) {
             set(context, *name, "");

@@ -3,6 +3,7 @@ import contextlib
 import functools
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -23,6 +24,20 @@ class Cluster(NamedTuple):
     endpoint: str  # http://127.0.0.1:PORT
     env: dict[str, str]  # the variables of `weir dev env`
 
+    def reset(self) -> None:
+        """Empties the cluster, as `weir dev reset` does. Open clients stay connected. Raises RuntimeError if that fails."""
+        result = subprocess.run([_weir(), "dev", "reset", "--port", self.endpoint.rpartition(":")[2]], capture_output=True, text=True)
+        if result.returncode != 0:
+            raise RuntimeError(result.stderr.strip())
+
+
+def _weir() -> str:
+    """The client's own wheel has no programs, and uses those of the system."""
+    found = str(BIN / "weir") if BIN.is_dir() else shutil.which("weir")
+    if not found:
+        raise RuntimeError("weir-client has no servers, and there is no `weir` in PATH: install Weir's whole wheel in its place")
+    return found
+
 
 @contextlib.contextmanager
 def dev(*options: str) -> Iterator[Cluster]:
@@ -30,7 +45,7 @@ def dev(*options: str) -> Iterator[Cluster]:
 
     Raises RuntimeError, with the program's message, if it does not start or ends with an error."""
     with _running(options) as endpoint:
-        env = json.loads(subprocess.check_output([BIN / "weir", "dev", "env", "--json", "--port", endpoint.rpartition(":")[2]]))
+        env = json.loads(subprocess.check_output([_weir(), "dev", "env", "--json", "--port", endpoint.rpartition(":")[2]]))
         with _environment(env):
             yield Cluster(endpoint, env)
 
@@ -39,7 +54,7 @@ def dev(*options: str) -> Iterator[Cluster]:
 def _running(options: tuple[str, ...]) -> Iterator[str]:
     port = () if any(option.partition("=")[0] == "--port" for option in options) else ("--port", "0")
     with tempfile.TemporaryFile("w+", errors="replace") as log:
-        with subprocess.Popen([BIN / "weir", "dev", *port, *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
+        with subprocess.Popen([_weir(), "dev", *port, *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
                               text=True) as process:
             # The shell stops the cluster when its input closes: at the end of this block, or if Python is killed.
             with subprocess.Popen(["/bin/sh", "-c", f"read _; kill {process.pid}"], stdin=subprocess.PIPE, stderr=log) as guard:
@@ -80,6 +95,8 @@ def _apply_newest() -> None:
 
 
 def _become(program: str) -> None:
+    if not BIN.is_dir():
+        sys.exit(f"weir-client has no program {program}: install Weir's whole wheel in its place")
     for number in signal.SIGPIPE, signal.SIGXFSZ:  # Python ignores them, which a program would inherit
         signal.signal(number, signal.SIG_DFL)
     os.execv(BIN / program, [program, *sys.argv[1:]])

@@ -39,3 +39,10 @@ def weir_session() -> Iterator[Cluster]:
     """Like weir, but one cluster for all tests."""
     with dev() as cluster:
         yield cluster
+
+
+@pytest.fixture
+def weir_empty(weir_session: Cluster) -> Cluster:
+    """The cluster of weir_session, emptied for this test. That is quicker than starting one, and clients can be shared."""
+    weir_session.reset()
+    return weir_session
