@@ -1,4 +1,8 @@
 cmake_minimum_required(VERSION 3.24)
+option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
+option(WEIR_CONSOLE "Build the web console, which needs esbuild and JavaScript libraries" ON)
+include(scripts/cmake/missing.cmake)
+
 project(weir VERSION 1.1.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
@@ -9,8 +13,6 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/scripts/cmake)
 
 set(WEIR_TESTS AUTO CACHE STRING "Build the tests: ON, OFF, or AUTO (when CMocka is here)")
-option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
-option(WEIR_CONSOLE "Build the web console, which needs esbuild and JavaScript libraries" ON)
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
@@ -35,6 +37,7 @@ add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(client)
 if(WEIR_CLIENT_ONLY)
+    include(wheel)
     return()
 endif()
 add_subdirectory(lib)
@@ -46,6 +49,7 @@ if(WEIR_BUILD_TESTS)
 endif()
 
 include(packaging)
+include(wheel)
 
 # All that is installed, without the tests.
 add_custom_target(programs DEPENDS ${weir_programs} weir_package weir_shared weir-wordcount weir-logship manuals)

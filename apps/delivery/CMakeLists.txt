@@ -8,7 +8,7 @@ weir_require(PQ libpq)
 find_path(JQ_INCLUDE jq.h)
 find_library(JQ_LIBRARY jq)
 if(NOT JQ_INCLUDE OR NOT JQ_LIBRARY)
-    message(FATAL_ERROR "libjq is missing. scripts/setup installs everything that a build needs.")
+    weir_missing(libjq)
 endif()
 weir_library(delivery_window SOURCES window/window.c LINK base)
 weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c

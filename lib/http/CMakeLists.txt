@@ -13,8 +13,7 @@ elseif(HTTP_PARSER_INCLUDE AND HTTP_PARSER_LIBRARY)
     set(head_source http1_head_http_parser.c)
     set(head_library ${HTTP_PARSER_LIBRARY})
 else()
-    message(FATAL_ERROR "llhttp or http-parser is required: "
-        "apt-get install libllhttp-dev (Debian 13) or libhttp-parser-dev (Debian 12)")
+    weir_missing("llhttp or http-parser")
 endif()
 
 weir_library(http

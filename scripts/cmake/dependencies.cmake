@@ -1,12 +1,15 @@
 # Everything comes from Debian packages: scripts/setup installs them. Nothing is downloaded here.
-find_package(PkgConfig REQUIRED)
+find_package(PkgConfig)
+if(NOT PKG_CONFIG_FOUND)
+    weir_missing(pkg-config)
+endif()
 find_package(Threads REQUIRED)
 
 # weir_require(PREFIX MODULE>=VERSION): as pkg_check_modules(), and says what to do when it is missing.
 macro(weir_require prefix module)
     pkg_check_modules(${prefix} IMPORTED_TARGET ${module})
     if(NOT ${prefix}_FOUND)
-        message(FATAL_ERROR "${module} is missing. scripts/setup installs everything that a build needs, scripts/setup --tests what tests need, too.")
+        weir_missing(${module})
     endif()
 endmacro()
 
@@ -28,11 +31,7 @@ weir_require(URING liburing>=2.3)
 # controller/raft/LIBRAFT.md, and tests/unit/controller/raft/memory_test.c, which shows it.
 pkg_check_modules(RAFT IMPORTED_TARGET raft>=0.22 raft<0.23)
 if(NOT RAFT_FOUND)
-    message(FATAL_ERROR
-        "libraft 0.22 is required: older releases are not a correct Raft, newer ones hand out memory "
-        "by other rules.\n"
-        "On Debian 12 it is in bookworm-backports: run scripts/setup, or\n"
-        "apt-get install -t bookworm-backports libraft-dev")
+    weir_missing("libraft 0.22 (older releases are not a correct Raft, and newer ones hand out memory by other rules)")
 endif()
 
 set(WEIR_BUILD_TESTS OFF)
@@ -40,6 +39,6 @@ if(WEIR_TESTS STREQUAL "AUTO")
     pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka>=1.1.5)
     set(WEIR_BUILD_TESTS ${CMOCKA_FOUND})
 elseif(WEIR_TESTS)
-    weir_require(CMOCKA cmocka>=1.1.5)
     set(WEIR_BUILD_TESTS ON)
+    weir_require(CMOCKA cmocka>=1.1.5)
 endif()

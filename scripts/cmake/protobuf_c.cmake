@@ -1,6 +1,9 @@
 # weir_protobuf_c(TARGET file.proto ...): a static library of the generated code, without our warnings.
-find_program(PROTOC NAMES protoc REQUIRED)
-find_program(PROTOC_GEN_C NAMES protoc-gen-c REQUIRED) # its plugin; as a program of its own it is deprecated
+find_program(PROTOC NAMES protoc)
+find_program(PROTOC_GEN_C NAMES protoc-gen-c) # its plugin; as a program of its own it is deprecated
+if(NOT PROTOC OR NOT PROTOC_GEN_C)
+    weir_missing("protoc or protoc-gen-c")
+endif()
 
 function(weir_protobuf_c target)
     set(out ${CMAKE_CURRENT_BINARY_DIR}/generated)

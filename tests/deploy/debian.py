@@ -85,7 +85,7 @@ def in_root(root, script, binds=(), timeout=1800):
     mounts = "".join(f"mkdir -p {root}{there} && mount --bind {here} {root}{there} && " for here, there in binds)
     shutil.copy("/etc/resolv.conf", os.path.join(root, "etc/resolv.conf"))
     return run("unshare", "--mount", "--propagation", propagation(), "--pid", "--fork", "--kill-child", "sh", "-c",
-               f'{mounts}mount -t proc proc {root}/proc && mount --rbind /dev {root}/dev && exec chroot {root} sh -c "$1"', "sh", script,
+               f'{mounts}mount -t proc proc {root}/proc && mount --rbind /dev {root}/dev && exec chroot {root} /bin/sh -c "$1"', "sh", script,
                timeout=timeout, env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C", "HOME": "/root"})
 
 

@@ -1,4 +1,4 @@
-"""The pytest plugin, which tests/pytest.ini loads for every folder of tests/."""
+"""The pytest plugin, which pyproject.toml loads for every folder of tests/."""
 import contextlib
 import os
 

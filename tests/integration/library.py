@@ -125,6 +125,22 @@ def shared_library(lib):
     expect(got == ["opened", "paid", "shipped"], f"it wrote {got}")
 
 
+def cmake_needs_no_other_library_for_the_shared_one(lib):
+    project = lib.path("bare")
+    os.makedirs(project)
+    shutil.copy(lib.write("first_producer.c", documented()[0]), project)
+
+    def configure(text):
+        lib.write("bare/CMakeLists.txt", text)
+        return lib.cluster.run("cmake", "-S", project, "-B", project + "/build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={lib.prefix}",
+                               env=dict(lib.cluster.env, PKG_CONFIG_LIBDIR=project), check=False)
+    static = configure(CMAKE)
+    expect(static.returncode != 0 and "development files of libuv" in " ".join(static.stderr.split()), f"weir::weir: {static}")
+    shared = configure(CMAKE.replace("weir::weir", "weir::shared"))
+    expect(shared.returncode == 0, f"weir::shared: {shared}")
+    lib.cluster.run("cmake", "--build", project + "/build")
+
+
 def cmake_finds_it(lib):
     project = lib.path("project")
     os.makedirs(project)
@@ -179,7 +195,8 @@ def main():
     options = parser.parse_args()
     with Cluster(options.bin or os.path.join(options.build, "bin")) as cluster:
         lib = Installed(cluster, os.path.abspath(options.build))
-        tests = (headers_stand_alone, first_programs, exports_only_its_api, shared_library, cmake_finds_it, what_is_installed_is_built,
+        tests = (headers_stand_alone, first_programs, exports_only_its_api, shared_library, cmake_finds_it,
+                 cmake_needs_no_other_library_for_the_shared_one, what_is_installed_is_built,
                  producer_promises)
         failed = run_all([(t.__name__.replace("_", " "), lambda t=t: t(lib)) for t in tests if options.only in t.__name__])
         cluster.no_reports()

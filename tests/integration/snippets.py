@@ -170,6 +170,7 @@ OTHERS = {
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",
     ("docs/operating/install.md", "# On each machine"): "needs three machines: tests/deploy/machines",
     ("docs/operating/install.md", "# On each host"): "needs three hosts with Docker: tests/deploy/hosts",
+    ("docs/operating/platforms.md", "pip install"): "builds the tree once more: tests/deploy/from_source",
     ("docs/operating/platforms.md", "useradd "): "needs a machine: tests/deploy/machines",
     ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",

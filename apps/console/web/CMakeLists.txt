@@ -11,8 +11,7 @@ foreach(module IN ITEMS react react-dom chart.js codemirror)
 endforeach()
 foreach(input IN LISTS inputs)
     if(NOT EXISTS ${input})
-        message(FATAL_ERROR "The console's front end needs esbuild, React 18, Chart.js 3, CodeMirror 5 and the font Inter. "
-            "Missing: ${input}. Run scripts/setup, or configure with -DWEIR_CONSOLE=OFF.")
+        weir_missing("${input}, for the console")
     endif()
 endforeach()
 
