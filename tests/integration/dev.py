@@ -245,7 +245,7 @@ def leaves_nothing():
         with dev() as weir:
             shell(weir, "true")  # the child that prints the link has exited
             pids = children(weir)
-            expect(len(pids) == 8 and temporary_files(), f"children: {pids}")
+            expect(len(pids) == 9 and temporary_files(), f"children: {pids}")
             os.killpg(weir.pid, number)
             code = weir.wait(patient(20))
             if number == signal.SIGKILL:
