@@ -306,6 +306,8 @@ enum weir_lease_state core_state(const struct core *core, const struct core_leas
                                  uint64_t now);
 bool core_may_begin(const struct core *core, const struct core_lease *lease, enum core_job job,
                     uint64_t now);
+/* Until when its records wait for more; 0: they do not. */
+uint64_t core_gathers_until(const struct core *core, const struct core_lease *lease);
 /* This run begins at `mark`. During JOB_INITIALISED. */
 void core_seek(struct core *core, struct core_lease *lease, struct mark mark);
 /* Sets lease->tip; all below the offset `read` has come. True: all below the tip is processed. */

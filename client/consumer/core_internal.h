@@ -19,8 +19,6 @@ bool core_next_job(struct core *core, struct core_lease *lease, bool is_full, ui
                    struct core_effect *out);
 bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t now,
                     struct core_effect *out);
-/* Until when its records wait for more; 0: they do not. */
-uint64_t core_gathers_until(const struct core *core, const struct core_lease *lease);
 /* This run begins at `mark`: what was read so far is dropped. */
 void core_begin_at(struct core *core, struct core_lease *lease, struct mark mark);
 void core_drop_batch(struct core *core, struct core_lease *lease, struct core_batch *batch);

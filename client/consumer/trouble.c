@@ -103,8 +103,9 @@ static bool waits_for_turn(struct weir_lease *lease, uint64_t now)
 static bool has_backlog(const struct weir_lease *lease)
 {
     const struct weir_delivery *delivery = &lease->delivery;
+    uint64_t behind_ms = (uint64_t)BEHIND_MS + lease->consumer->core.gather_ms;
     return lease->core.job == JOB_RECORDS && delivery->count > 0 &&
-           delivery->records[delivery->count - 1].position.arrival_ms + BEHIND_MS < clock_unix_ms();
+           delivery->records[delivery->count - 1].position.arrival_ms + behind_ms < clock_unix_ms();
 }
 
 void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync *body)
@@ -113,7 +114,9 @@ void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync
     if (check_progress(lease, now)) {
         body->stalled[body->n_stalled++] = shard;
     }
-    if (waits_for_turn(lease, now)) {
+    bool gathers = lease->core.job == JOB_NONE &&
+                   now < core_gathers_until(&lease->consumer->core, &lease->core);
+    if (gathers || waits_for_turn(lease, now)) {
         body->queued[body->n_queued++] = shard;
     }
     if (lease->failure.error.status != WEIR_OK) {
@@ -126,6 +129,9 @@ void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync
 
 void lease_note_result(struct weir_lease *lease)
 {
+    if (lease->core.phase != CORE_RUNNING || lease->consumer->core.is_stop_asked) {
+        return; /* failing is the way to leave a long callback */
+    }
     if (!lease->good) {
         lease->failed_kind = lease->kind;
         report(lease->consumer, lease, &lease->failure, STATUS_CANCELLED,

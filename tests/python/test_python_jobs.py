@@ -70,6 +70,34 @@ def test_neither_full_memory_nor_the_end_of_a_shard_waits(client, stream, cluste
         wait_for("all records", 60, lambda: seen == list(range(30)))
 
 
+def test_records_that_linger_are_not_called_stuck(client, stream, cluster):
+    """A paused worker, which begins later, shows that the time for that verdict has passed."""
+    def stuck(application):
+        return cluster.json("weirctl", "app", "describe", application)["leases"][0].get("stuck")
+
+    put(client, stream, [0])
+    with running(client.consumer(stream, application=stream, linger=3600), len) as lingering:
+        wait_for("the record waits", 60, lambda: lingering.stats().records_behind)
+        paused = client.consumer(stream, application=f"{stream}-paused")
+        paused.pause()
+        with running(paused, len):
+            wait_for("the verdict", 150, lambda: "checkpointed nothing" in str(stuck(paused.application)))
+            assert not stuck(stream)
+
+
+def test_leaving_a_batch_at_a_stop_is_no_trouble(client, stream, caplog):
+    def handle(_):
+        consumer.stop()
+        raise weir.Redeliver
+
+    put(client, stream, [0])
+    caplog.set_level("INFO", "weir")
+    consumer = client.consumer(stream, application=stream)
+    run(consumer, handle)
+    wait_for("libweir's log", 60, lambda: "handing it over" in caplog.text)
+    assert consumer.stats().failures == 1 and "callback has failed" not in caplog.text
+
+
 # ---- follow=False ----
 
 @pytest.mark.main
