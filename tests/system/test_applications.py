@@ -9,7 +9,7 @@ import time
 
 import pytest
 from harness import policy, unique, wait_for
-from harness.base import expect_throughout
+from harness.base import FAKETIME, expect_throughout
 from harness.consumers import consume, leases, put, reading
 
 pytestmark = pytest.mark.cluster(controllers=1)
@@ -305,3 +305,18 @@ def test_springs_groups_have_a_lag(cluster, admin):
     assert "dynamodb:DeleteItem" in admin.user(policy("weir:*")).run("weirctl", "app", "delete", other, check=False).stderr
     app(cluster, "delete", other)
     assert not listed(cluster, other) and listed(cluster, group) and admin.dynamodb.scan(TableName=store)["Count"] == 3
+
+
+def test_nifi_and_spring_are_warned_before_their_records_expire(own_cluster, own_admin, monkeypatch):
+    own_cluster.run("weirctl", "stream", "create", "short", "--retention", "1h")
+    put(own_cluster, "short", range(3))
+    first = numbers_of(own_cluster, "short")[0]
+    table(own_admin, "nifi", "streamName", "shardId")(streamName="short", shardId="shardId-000000000000", sequenceNumber=first)
+    table(own_admin, "store", "metadataKey")(metadataKey="spring:short:shardId-000000000000", metadataValue=first)
+    own_cluster.local("down")
+    with monkeypatch.context() as later:
+        for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": "+50m", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}.items():
+            later.setenv(name, value)
+        own_cluster.local("up")
+    for name in "nifi", "spring":
+        assert "records of short that expire" in finding(own_cluster, name, "records_expiring")
