@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster(controllers=1)
 
 
 def filled(cluster, count, shards=1):
-    name = unique("s")
+    name = unique("stream")
     cluster.create(name, shards)
     put(cluster, name, range(count), *(["--key", "k"] if shards == 1 else []))
     return name
@@ -109,7 +109,7 @@ def test_wrong_positions_change_nothing(cluster):
 
 
 def test_one_user_record_of_an_aggregate_is_skipped(cluster):
-    name = unique("s")
+    name = unique("stream")
     cluster.create(name, 1)
     put(cluster, name, range(5), "--key", "k", "--aggregate", "--gather", "1s")
     put(cluster, name, range(5, 8), "--key", "k")
