@@ -249,6 +249,14 @@ def test_files_keep_new_fields_and_wider_values(delivery, kind):
     assert not delivery.findings()
 
 
+@pytest.mark.parametrize("kind", ["parquet", "orc"])
+def test_files_have_debeziums_timestamps_as_times(delivery, kind):
+    delivery.start("lake", CHANGES[:1], "--columns", "auto", "--columns-as", kind, "--input-format", "debezium-json")
+    delivery.put()
+    file, = (delivery.rig.lake / delivery.name).rglob(f"*.{kind}")
+    assert json.loads(subprocess.check_output([PYTHON, "-c", READ_FILES, file]))[0]["at"] == "2026-03-01 10:00:00.000001"
+
+
 # ---- PostgreSQL ----
 
 def types_in(database, table):

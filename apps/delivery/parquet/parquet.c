@@ -216,6 +216,8 @@ static void write_element(const struct column *column, struct thrift *t)
     }
     if (column->has_field_id) {
         thrift_i32(t, 9, column->field_id);
+    }
+    if (column->has_field_id || column->variant != COLUMN_PLAIN) {
         write_logical_type(column, t);
     }
     thrift_end(t);
