@@ -12,6 +12,7 @@
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
+#include "lib/record/widen.h"
 
 enum { SHOWN_BYTES = 40 };
 
@@ -333,9 +334,7 @@ static bool loses_digits(const struct reading *r, const struct column *column,
                          const struct cell *cell)
 {
     bool is_double = column->type == COLUMN_DOUBLE, is_database = r->reader->keeps_nested;
-    if (cell->is_quoted &&
-        (is_double || column->type == COLUMN_BIGINT || column->type == COLUMN_DECIMAL) &&
-        column->variant == COLUMN_PLAIN && numeral_is_code(cell->text)) {
+    if (cell->is_quoted && column_is_number(column) && numeral_is_code(cell->text)) {
         return !is_database || column->wider != NULL;
     }
     return is_double && !is_database && numeral_exceeds_double(cell->text);

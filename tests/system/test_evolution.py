@@ -164,6 +164,14 @@ def test_iceberg_keeps_new_fields_and_wider_values(delivery, catalog, target, op
     assert not delivery.findings()
 
 
+def test_a_code_keeps_its_zeros_when_the_source_changes_int_to_text(delivery, catalog):
+    before, after = ([OLD_FIELDS[0], {"field": "zip", "type": kind}] for kind in ("int32", "string"))
+    delivery.start("directory", [event(before, "r", id=1, zip=69001)], *DEBEZIUM)
+    delivery.put()
+    assert delivery.put(event(after, "c", id=2, zip="01067")) == 0
+    assert by_id(catalog.rows(str(delivery.folder))) == [{"id": 1, "zip": 69001}, {"id": 2, "zip__string": "01067"}]
+
+
 @pytest.mark.parametrize("target", ["directory", "catalog"])
 def test_iceberg_follows_debeziums_schema(delivery, catalog, target):
     delivery.start(target, SNAPSHOT, *DEBEZIUM)
