@@ -303,6 +303,13 @@ def test_health_names_the_key_of_an_event_without_its_large_value(delivery, data
     assert re.search("id = 1: .*REPLICA IDENTITY FULL", delivery.finding("table_lacks_changes")["what"])
 
 
+def test_postgres_gets_debeziums_json_as_it_is(delivery, database):
+    fields, texts = [OLD_FIELDS[0], {"field": "j", "type": "string", "name": "io.debezium.data.Json"}], ['{"a": 1}', "5", '"x"', "null", "true"]
+    delivery.start("db", [event(fields, "r", id=id, j=text) for id, text in enumerate(texts)], "--columns", "auto", *DEBEZIUM)
+    assert delivery.put() == 0
+    assert database.ask(f"SELECT j FROM {delivery.name} ORDER BY id").splitlines() == texts
+
+
 def test_an_update_changes_a_table_that_weir_created_in_postgres(delivery, database):
     delivery.start("db", [{"id": 1, "zip": 12345}], "--columns", "auto")
     delivery.put()

@@ -149,11 +149,11 @@ static enum status add_number(const struct cell *cell, bool is_integer, struct b
 }
 
 /* Programs often put JSON into a string. */
-static bool holds_document(struct bytes text)
+static bool holds_document(struct bytes text, bool may_be_scalar)
 {
     struct json_reader json = scan_of(text, NULL);
     uint8_t first = json_peek(&json);
-    return (first == '{' || first == '[') && scan_value(&json, NULL) &&
+    return (may_be_scalar || first == '{' || first == '[') && scan_value(&json, NULL) &&
            scan_trimmed(bytes_of(json.at, (size_t)(json.end - json.at))).size == 0;
 }
 
@@ -164,7 +164,8 @@ static enum status add_string(struct rows_column in_table, const struct cell *ce
     if (in_table.type.oid == OID_BYTEA) {
         return add_bytea_string(cell->text, out);
     }
-    if (in_table.is_json && cell->is_quoted && !holds_document(cell->text)) {
+    if (in_table.is_json && cell->is_quoted &&
+        !holds_document(cell->text, in_table.gets_json_text)) {
         AUTO(json_release) struct json json = {0};
         json_text(&json, NULL, cell->text);
         return json.failed ? STATUS_NO_MEMORY : buf_append(out, json.out.data, json.out.size);

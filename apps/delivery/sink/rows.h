@@ -13,6 +13,8 @@ struct rows_column {
     bool is_time;     /* a date or timestamp: the server must not guess the order of a string */
     bool drops_zone;  /* a timestamp without time zone: a string's offset is applied first */
     bool has_default; /* a missing member leaves a gap */
+    /* Debezium sends the text of a JSON column, so "5" is a number there, and "null" is JSON's null. */
+    bool gets_json_text;
     struct pg_type type;
 };
 

@@ -92,6 +92,7 @@ static void take_column(struct table *table, const struct columns *columns, cons
                 .is_array = is_array,
                 .is_integer = type == OID_INT2 || type == OID_INT4 || type == OID_INT8,
                 .is_json = type == OID_JSON || type == OID_JSONB,
+                .gets_json_text = columns->is_debezium,
                 .is_time = type == OID_DATE || type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ,
                 .drops_zone = type == OID_TIMESTAMP,
                 .has_default = expression.size > 0,
