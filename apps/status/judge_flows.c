@@ -306,9 +306,11 @@ static void add_rejecting(struct judge *judge, const struct phrases *p)
     char todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
     const char *advice = p->flow->kind == FLOW_KIND(SQL)
                              ? "see weirctl sql errors, and correct the SQL or its input"
-                         : p->flow->kind == FLOW_KIND(DELIVERY)
-                             ? "correct the delivery or its input, and redrive its errors"
-                             : "fix the subscriber; its dead-letter queue has the messages";
+                         : p->flow->kind != FLOW_KIND(DELIVERY)
+                             ? "fix the subscriber; its dead-letter queue has the messages"
+                         : totals->flaws != NULL && totals->flaws->has_keys
+                             ? "correct the delivery or its input, and rewind it"
+                             : "correct the delivery or its input, and redrive its errors";
     judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
               "%s has rejected %" PRIu64 " of its last %" PRIu64 " %ss: %s", p->who, rejected,
               records > rejected ? records : rejected, p->wording->unit, totals->reason);

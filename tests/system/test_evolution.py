@@ -172,6 +172,16 @@ def test_a_code_keeps_its_zeros_when_the_source_changes_int_to_text(delivery, ca
     assert by_id(catalog.rows(str(delivery.folder))) == [{"id": 1, "zip": 69001}, {"id": 2, "zip__string": "01067"}]
 
 
+def test_health_advises_no_redrive_with_unique_keys(delivery):
+    def advice():
+        report = json.loads(delivery.rig.cluster.run("weirctl", "health", "--json", "--timeout", "30s", check=False).stdout)
+        return [found["what_to_do"] for found in report["findings"] if delivery.name in found["what"] and found["code"] == "flow_rejecting"]
+
+    delivery.start("directory", [{"id": "one"}], "--columns", "id int", "--unique-keys", "id", "--backup", "lake")
+    wait_for("the finding", 60, advice)
+    assert "rewind" in advice()[0] and "redrive" not in advice()[0]
+
+
 @pytest.mark.parametrize("target", ["directory", "catalog"])
 def test_iceberg_follows_debeziums_schema(delivery, catalog, target):
     delivery.start(target, SNAPSHOT, *DEBEZIUM)
