@@ -75,6 +75,14 @@ static bool has_room(const struct core *core, const struct core_lease *lease, ui
                own_bytes(core) + lease->loan_bytes;
 }
 
+/* A loan shrinks only when the lease has no batches, and with a slow processor it would always have
+ * some. So one that has far more than its part, because it was behind first, does not read ahead. */
+static bool must_return_loan(const struct core *core, const struct core_lease *lease)
+{
+    uint64_t part = lendable_bytes(core) / max_u64(core->behind_count, 1);
+    return lease->queued_bytes > 0 && lease->loan_bytes > part + part / 4;
+}
+
 void core_drop_batch(struct core *core, struct core_lease *lease, struct core_batch *batch)
 {
     list_remove(&batch->node);
@@ -126,7 +134,8 @@ bool core_next_read(const struct core *core, struct core_lease *lease, uint64_t 
         out->kind = EFFECT_OPEN;
         return true;
     }
-    if (wanted && lease->reader == READER_OPEN && has_room(core, lease, lease->queued_bytes)) {
+    if (wanted && lease->reader == READER_OPEN && has_room(core, lease, lease->queued_bytes) &&
+        !must_return_loan(core, lease)) {
         lease->reader = READER_FETCHING;
         out->kind = EFFECT_FETCH;
         return true;

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "client/consumer/core.h"
+#include "client/consumer/core_internal.h"
 #include "tests/support/test.h"
 
 enum { EVENTS = 20000 };
@@ -110,6 +110,33 @@ TEST(shards_that_are_all_behind_end_with_equal_loans)
     for (size_t i = 0; i < 200; i++) {
         assert_int_equal(crowd->lease[i].loan_bytes, (32 << 20) / 200);
     }
+    crowd_free(crowd);
+}
+
+/* Whether the core lets the lease, whose reader is idle, read now. */
+static bool reads(struct core *core, struct core_lease *lease)
+{
+    struct core_effect effect;
+    lease->reader = READER_OPEN;
+    return core_next_read(core, lease, 2000, &effect) && effect.kind == EFFECT_FETCH;
+}
+
+TEST(the_first_shard_that_is_behind_returns_its_loan_although_its_processor_is_slow)
+{
+    struct crowd *crowd = crowd_open();
+    struct core *core = &crowd->core;
+    struct core_lease *first = &crowd->lease[0];
+    core_note_demand(core, first, true);
+    first->queued_bytes = CORE_READ_BYTES_MAX;
+    assert_true(reads(core, first));
+    for (size_t i = 1; i < 200; i++) {
+        core_note_demand(core, &crowd->lease[i], true);
+    }
+    assert_false(reads(core, first));
+    first->queued_bytes = 0;
+    assert_true(reads(core, first));
+    core_note_demand(core, first, true);
+    assert_int_equal(first->loan_bytes, (32 << 20) / 200);
     crowd_free(crowd);
 }
 
