@@ -13,6 +13,7 @@ from old_programs import programs_of
 from harness import Administrator, wait_for, wait_until
 from harness.base import expect_throughout
 from harness.feeder import Feeder
+from harness.network import address, run
 from harness.site import enter_namespaces, running_site
 
 SETTINGS = ["limit-operations=off", "limit-write-bytes=0", "limit-read-bytes=0", "ring-bytes=16MiB", "journal-file-bytes=16MiB"]
@@ -206,3 +207,23 @@ def test_small_replicas_are_rebuilt_many_at_a_time(site):
     site.wait_safe()
     site.term("broker-1")
     assert site.run("weir", "get", "tenants").stdout == "x\n" * 1000
+
+
+def test_catching_up_goes_on_when_only_its_connection_breaks(site):
+    def busiest_port():
+        sockets = run(*site.network.inside("broker-1"), "ss", "-HtniO", "dst", address(3)).stdout.splitlines()
+        return max(sockets, key=lambda line: int((re.findall(r"bytes_sent:(\d+)", line) or [0])[0])).split()[3].rsplit(":", 1)[1]
+
+    create_at(site, "behind", "broker-1")
+    site.term("broker-3")
+    load(site, "behind", 20 * MB)
+    site.links.shape([1], [3], rtt_ms=2, mbit=6)
+    site.start("broker-3")
+    for _ in range(2):
+        before = site.links.carried(1, 3)
+        wait_for("copies are under way", 30, lambda before=before: site.links.carried(1, 3) > before + 2 * MB)
+        site.network.rules("broker-1", "-A", "OUTPUT", "-p", "tcp", "--sport", busiest_port(), "-j", "REJECT", "--reject-with", "tcp-reset")
+    site.links.shape([1], [3])
+    site.wait_in_sync("behind", 60)
+    site.term("broker-1")
+    assert len(site.run("weir", "get", "behind").stdout.split()) == 2000

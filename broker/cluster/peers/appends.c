@@ -443,15 +443,15 @@ static enum feed_way choose_way(struct shard_peer *to, const struct replica_appe
         bytes += batch[i].bytes.size;
     }
     uint64_t upto = count == 0 ? 0 : batch[count - 1].base + batch[count - 1].count;
-    const struct feed_offer offer = {
-        .from = append->prev.end,
-        .commit = append->commit,
-        .end = append->leader_end,
-        .is_first = append->to_boot == 0,
-        .is_in_memory = count > 0,
-        .is_small = upto == append->leader_end &&
-                    bytes<COPY_BYTES_MIN,
-                          .is_awaited = replica_unacknowledged(to->shard->replica, to->id)> 0};
+    bool is_small = upto == append->leader_end && bytes < COPY_BYTES_MIN;
+    bool is_awaited = replica_unacknowledged(to->shard->replica, to->id) > 0;
+    const struct feed_offer offer = {.from = append->prev.end,
+                                     .commit = append->commit,
+                                     .end = append->leader_end,
+                                     .is_first = append->to_boot == 0,
+                                     .is_in_memory = count > 0,
+                                     .is_small = is_small,
+                                     .is_awaited = is_awaited};
     return feed_choose(&to->feed, &offer);
 }
 
