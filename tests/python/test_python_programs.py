@@ -177,7 +177,8 @@ def test_an_exit_flushes_what_is_open(program, client, stream):
     assert stored(client, stream) == [1] * 5
 
 
-ENDINGS = {"os._exit(7)": 7, "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)": -signal.SIGTERM, "ctypes.CDLL(None).exit(7)": 7}
+ENDINGS = {"os._exit(7)": 7, "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)": -signal.SIGTERM, "ctypes.CDLL(None).exit(7)": 7,
+           "signal.signal(signal.SIGTERM, signal.SIG_DFL); signal.raise_signal(signal.SIGTERM)": -signal.SIGTERM}  # as uvicorn does
 
 
 @pytest.mark.parametrize("ending", ENDINGS)

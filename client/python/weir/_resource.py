@@ -6,6 +6,7 @@ import atexit
 import functools
 import logging
 import os
+import signal
 import sys
 import weakref
 from collections.abc import Callable
@@ -99,12 +100,12 @@ def _register_exit(pid: int) -> None:
         sys.modules["multiprocessing.util"].Finalize(None, _close_all, exitpriority=0)
     if "celery.signals" in sys.modules:
         sys.modules["celery.signals"].worker_process_shutdown.connect(_close_all)
-    _wrap_os_exit()
+    _wrap_exits()
 
 
 @functools.cache
-def _wrap_os_exit() -> None:
-    exit_now = os._exit
+def _wrap_exits() -> None:
+    exit_now, raise_now = os._exit, signal.raise_signal
 
     def _exit(status: int) -> NoReturn:
         """os._exit(), after up to two seconds for the pending records of weir's producers."""
@@ -113,8 +114,15 @@ def _wrap_os_exit() -> None:
         finally:
             exit_now(status)
 
+    def raise_signal(signalnum: int, /) -> None:
+        """signal.raise_signal(). uvicorn ends so after SIGTERM, once it has removed every handler, including weir's."""
+        if signalnum == signal.SIGTERM and signal.getsignal(signalnum) == signal.SIG_DFL:
+            _native.before_exit()
+        raise_now(signalnum)
+
     _exit.__module__, _exit.__qualname__ = "os", "_exit"  # for pickle
-    os._exit = _exit
+    raise_signal.__module__, raise_signal.__qualname__ = "signal", "raise_signal"
+    os._exit, signal.raise_signal = _exit, raise_signal
 
 
 atexit.register(_close_all)
