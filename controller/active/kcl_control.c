@@ -186,6 +186,11 @@ static void edits_move(struct lease_edits *edits, Weir__LeaseInfo *info, uint64_
     uint32_t sub_sequence;
     struct buf condition = {0}, changes = {0};
     const char *checkpoint = checkpoint_text(edits->c, shard, to, text, &sub_sequence);
+    /* The library writes 0 for a plain record, and also for the first user record of an aggregate.
+     * Both were kept as the next offset, so a whole record would skip the rest of the aggregate. */
+    if (edits->in->action == WEIR__APP_CONTROL__ACTION__UNDO && sub_sequence == WHOLE_RECORD) {
+        sub_sequence = 0;
+    }
     Weir__TableWrite *write = edits_add(edits, CONTAINER_OF(info, struct kcl_lease, info));
     if (write != NULL) {
         write->kind = WRITE_UPDATE;

@@ -269,7 +269,8 @@ def test_a_kcl_application_is_skipped_and_undone(cluster, admin):
         app(cluster, "reset", name, "--from", place)
         assert positions(cluster, name) != before
         assert app(cluster, "undo", name)["shards_reset"] == 2
-        assert positions(cluster, name) == before and "7" in [sub for _, sub in items()]
+        assert positions(cluster, name) == before
+        assert sorted(sub for _, sub in items()) == ["0", "7"]  # 0 may be the first user record of many
     assert app(cluster, "skip", name, "--shard", 0)["sequence_number"] == numbers_of(cluster, name, "--shard", "0")[3]
     assert app(cluster, "describe", name)["leases"][0]["offset"] == before[name, "shardId-000000000000"][0] + 1
 
@@ -287,6 +288,7 @@ def test_nifi_has_a_lag(cluster, admin):
     assert "7 records wait" in finding(cluster, name, "app_idle")
     app(cluster, "remove-stream", name, stream)
     assert not listed(cluster, name)
+    assert "lost checkpoints" in cluster.json("weirctl", "events", "--stream", stream)["events"][-1]["what"]
 
 
 def test_springs_groups_have_a_lag(cluster, admin):

@@ -5,6 +5,7 @@
 
 #include "controller/state/command/archive.h"
 #include "controller/state/command/leases.h"
+#include "lib/dynamodb/write.h"
 
 static void tell_retention(struct db *db, const char *stream, uint32_t hours)
 {
@@ -228,6 +229,16 @@ static void tell_application(struct db *db, const Weir__AppControl *in)
     }
 }
 
+/* Of an application whose leases are items. Its writes are all updates, or all deletions. */
+static void tell_table_leases(struct db *db, const Weir__CmdTableWrites *in)
+{
+    const Weir__TableRequest *request =
+        in->writes != NULL && in->writes->n_requests > 0 ? in->writes->requests[0] : NULL;
+    bool deletes =
+        request != NULL && request->n_writes > 0 && request->writes[0]->kind == WRITE_DELETE;
+    lease_tell_former(db, deletes ? "lost checkpoints to a deletion" : "was reset", in->former);
+}
+
 void command_tell(struct db *db, const Weir__Command *command)
 {
     switch ((unsigned)command->kind_case) {
@@ -272,7 +283,7 @@ void command_tell(struct db *db, const Weir__Command *command)
         break;
     case WEIR__COMMAND__KIND_TABLE_WRITES:
         if (command->table_writes->former != NULL) {
-            lease_tell_former(db, "was reset", command->table_writes->former);
+            tell_table_leases(db, command->table_writes);
         }
         break;
     default: /* not asked for, or told where it happens */
