@@ -168,6 +168,10 @@ static enum weir_status ask(struct weir_client *client, Weir__AppControl *body,
         .drop = drop,
         .give = give,
     };
+    if (body->action > WEIR__APP_CONTROL__ACTION__ADOPT) {
+        body->later_action = body->action;
+        body->action = WEIR__APP_CONTROL__ACTION__NONE;
+    }
     return admin_ask(client, &question, way);
 }
 

@@ -68,6 +68,15 @@ static void take_by(struct controller *c, const struct session_call *call, Proto
     }
 }
 
+/* Before the call is judged, so that all who look at it see the same action. */
+static void take_later_action(Weir__AppControl *in)
+{
+    if (in->action == WEIR__APP_CONTROL__ACTION__NONE) {
+        in->action = in->later_action;
+    }
+    in->later_action = WEIR__APP_CONTROL__ACTION__NONE;
+}
+
 static bool is_about_queues_or_topics(enum rpc_method method)
 {
     return (method >= RPC_QUEUE_CONTROL && method <= RPC_TOPIC_REPORT) || method == RPC_GIVE_UP;
@@ -90,6 +99,9 @@ static void answer(struct controller *c, const struct call_entry *entry, struct 
     if (in == NULL) {
         reply_malformed(call);
         return;
+    }
+    if (call->method == RPC_APP_CONTROL) {
+        take_later_action((Weir__AppControl *)in);
     }
     if (judge_call(c, call, in)) {
         take_by(c, call, in);
