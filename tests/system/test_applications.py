@@ -122,6 +122,34 @@ def test_one_user_record_of_an_aggregate_is_skipped(cluster):
     assert take(cluster, name, 1) == [6]
 
 
+def test_a_skip_says_that_the_bad_record_may_be_a_later_one(cluster):
+    name = filled(cluster, 4)
+    take(cluster, name, 2)
+    for options in ["--dry-run"], ["--json"]:
+        warning = cluster.run("weirctl", "app", "skip", name, *options).stderr
+        assert "may be good" in warning and f"weirctl app undo {name}" in warning
+        command = warning[warning.index("weir get"):].splitlines()[0]
+        assert cluster.run(*command.split()).stdout.split() == ["2", "3"]
+    assert cluster.run("weirctl", "app", "skip", name).stderr == ""
+
+
+def test_positions_of_user_records_are_taken(cluster):
+    name = unique("s")
+    cluster.create(name, 1)
+    put(cluster, name, range(6), "--key", "k", "--aggregate", "--gather", "1s")
+    take(cluster, name, 3)
+    number = numbers_of(cluster, name)[0]
+    printed = app(cluster, "reset", name, "--from", "latest", "--dry-run")["leases"][0]["old"]
+    assert printed.endswith("(user record 3)")
+    for place in [printed], [f"{number}:3"], ["after-sequence", f"{number}:2"]:
+        got = cluster.run("weir", "get", name, "--deaggregate", "--shard", "0", "--from", *place, "--until", f"{number}:4")
+        assert got.stdout.split() == ["3", "4"], place
+        app(cluster, "reset", name, "--from", *place)
+        assert take(cluster, name, 1) == [3], place
+    assert "not a sequence number" in refusal(cluster, "weirctl", "app", "reset", name, "--from", f"{number}:x")
+    assert "needs a time" in refusal(cluster, "weir", "consume", name, name, "--from", f"{number}:3")
+
+
 def test_resets_over_a_split_are_undone(cluster):
     name = filled(cluster, 10)
     take(cluster, name, 4)

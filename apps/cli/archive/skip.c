@@ -21,7 +21,7 @@ static int find_offset(struct program *program, const char *text,
                             "--before needs a time or a sequence number or 'offset N', not '%.60s'",
                             text);
     }
-    if ((place.is_offset || place.bare_number != 0) &&
+    if ((place.is_offset || place.is_in_aggregate || place.bare_number != 0) &&
         place_locate(program->client, skip->stream, skip->shard, program->timeout_ms, &place, &room,
                      &error) != WEIR_OK) {
         return program_error(program, &error);

@@ -17,6 +17,8 @@ enum {
     OFFSET_DIGITS_MAX = 11,   /* of a bare number that may be one; milliseconds have 13 */
     FIRST_WORD_BYTES = 32,
     MARKED_BYTES = 24,
+    USER_RECORD_DIGITS_MAX = 9,
+    NUMBER_BYTES = 96,
 };
 #define OFFSET_MAX ((UINT64_C(1) << 48) - 2) /* that a sequence number can hold */
 
@@ -113,6 +115,20 @@ static const struct word *take_word(const char *text, const char **more)
     return find_word(first);
 }
 
+/* Copies the text without a user record at its end, which stands between `open` and `close`. */
+static void take_user_record(const char *text, const char *open, const char *close,
+                             char number[NUMBER_BYTES], struct read_place *out)
+{
+    const char *mark = strstr(text, open);
+    const char *digits = mark != NULL ? mark + strlen(open) : "";
+    size_t count = strspn(digits, "0123456789");
+    out->is_in_aggregate =
+        count > 0 && count <= USER_RECORD_DIGITS_MAX && strcmp(digits + count, close) == 0;
+    out->user_record = out->is_in_aggregate ? (uint32_t)strtoul(digits, NULL, 10) : 0;
+    (void)snprintf(number, NUMBER_BYTES, "%.*s",
+                   out->is_in_aggregate ? (int)(mark - text) : NUMBER_BYTES - 1, text);
+}
+
 enum status place_read_in_shard(const char *word, const char *more, struct read_place *out,
                                 struct error *error)
 {
@@ -131,12 +147,15 @@ enum status place_read_in_shard(const char *word, const char *more, struct read_
     if (out->from == WEIR_AT_TIMESTAMP) {
         return read_named_moment(text, out, error);
     }
+    char number[NUMBER_BYTES];
     if (known != NULL && known->is_offset) {
         out->is_offset = true;
-        return args_number(text, "an offset", 0, OFFSET_MAX, &out->position.offset, error);
+        take_user_record(text, " (user record ", ")", number, out);
+        return args_number(number, "an offset", 0, OFFSET_MAX, &out->position.offset, error);
     }
     out->sequence_number = text;
-    if (weir_sequence_number_parse(text, &out->position) != WEIR_OK) {
+    take_user_record(text, ":", "", number, out);
+    if (weir_sequence_number_parse(number, &out->position) != WEIR_OK) {
         return error_set(error, STATUS_INVALID, "'%.80s' is not a sequence number", text);
     }
     return STATUS_OK;
@@ -146,9 +165,10 @@ enum status place_read(const char *word, const char *more, struct read_place *ou
                        struct error *error)
 {
     enum status status = place_read_in_shard(word, more, out, error);
-    return status == STATUS_OK && out->is_offset
+    return status == STATUS_OK && (out->is_offset || out->is_in_aggregate)
                ? error_set(error, STATUS_INVALID,
-                           "an offset is a place in one shard, and this command needs a time")
+                           "%s is a place in one shard, and this command needs a time",
+                           out->is_offset ? "an offset" : "a user record")
                : status;
 }
 
@@ -178,6 +198,12 @@ static bool settle(const struct weir_stream *stream, const struct weir_shard *sh
     } else if (place->bare_number != 0 && out->has_end && place->bare_number <= out->end) {
         place_write_ambiguity(place, why);
         return false;
+    }
+    if (place->is_in_aggregate) {
+        weir_sequence_number(&place->position, out->sequence_number);
+        place->sequence_number = out->sequence_number;
+        place->user_record += place->from == WEIR_AFTER_SEQUENCE_NUMBER;
+        place->from = WEIR_AT_SEQUENCE_NUMBER;
     }
     return true;
 }

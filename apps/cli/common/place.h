@@ -13,13 +13,15 @@ struct read_place {
     struct weir_position position; /* which one that is */
     bool is_offset;       /* AT_SEQUENCE_NUMBER, but only position.offset is known so far */
     uint64_t bare_number; /* AT_TIMESTAMP, typed as a number that a long shard has as an offset */
+    bool is_in_aggregate; /* "NUMBER:3" or "offset 5 (user record 3)"; it needs place_locate() */
+    uint32_t user_record;
 };
 
 /* Whether the word needs another one behind it: "at-timestamp TIME". */
 bool place_wants_more(const char *word);
 
 /* `more` is that other word, or NULL; both may also be in `word`. INVALID with a sentence, also for an
- * offset. */
+ * offset or a user record. */
 NODISCARD enum status place_read(const char *word, const char *more, struct read_place *out,
                                  struct error *error);
 /* The same for a command that can be about one shard, and then calls place_locate(). */
@@ -33,6 +35,7 @@ struct place_in_shard {
 };
 
 /* Asks the cluster about the shard, and gives an offset its sequence number, which is in *out.
+ * The place after a user record becomes that of the next one.
  * INVALID: a sequence number of another stream, or a bare number that is also an offset there. */
 WEIR_NODISCARD enum weir_status place_locate(struct weir_client *client, const char *stream,
                                              uint32_t shard, uint32_t timeout_ms,

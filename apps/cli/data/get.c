@@ -47,6 +47,7 @@ struct get {
     struct program *program;
     const char *stream;
     struct weir_reader_options from;
+    struct range_room range;
     struct pick pick;
     uint64_t left; /* records still wanted; UINT64_MAX: no end */
     uint64_t printed;
@@ -196,7 +197,8 @@ static int print_records(struct get *get, struct shard_get *shard)
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {
-        if (pick_wants(get->program, &get->pick, &records->records[i], &code)) {
+        if (!range_excludes(&get->range, &records->records[i]) &&
+            pick_wants(get->program, &get->pick, &records->records[i], &code)) {
             code = print_one(get, shard->id, &records->records[i]);
         }
     }
@@ -548,8 +550,7 @@ int run_get(struct program *program, const char *const *words)
     struct get get = {.program = program, .stream = words[0]};
     struct error bad;
     uint32_t shard = 0;
-    struct range_room room;
-    int code = range_read(program, get.stream, &room, &get.from, &shard, &get.one_shard);
+    int code = range_read(program, get.stream, &get.range, &get.from, &shard, &get.one_shard);
     if (code != EXIT_CODE_OK) {
         return code;
     }

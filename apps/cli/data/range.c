@@ -13,10 +13,6 @@ NODISCARD static enum status take_shard(uint32_t shard, uint32_t *out_shard, boo
     return STATUS_OK;
 }
 
-struct range_places {
-    struct read_place from, until;
-};
-
 NODISCARD static enum status check_until(const struct range_places *places, struct error *error)
 {
     const struct read_place *from = &places->from, *until = &places->until;
@@ -66,7 +62,7 @@ static bool locate_in_range(const struct program *program, const char *stream, u
                             struct read_place *place, struct place_in_shard *room,
                             struct weir_error *error)
 {
-    return (!place->is_offset && place->bare_number == 0) ||
+    return (!place->is_offset && !place->is_in_aggregate && place->bare_number == 0) ||
            place_locate(program->client, stream, shard, program->timeout_ms, place, room, error) ==
                WEIR_OK;
 }
@@ -85,10 +81,21 @@ int range_read(const struct program *program, const char *stream, struct range_r
          !locate_in_range(program, stream, *out_shard, &places.until, &room->until, &error))) {
         return program_error(program, &error);
     }
+    room->places = places;
     options->from = places.from.from;
     options->timestamp_ms = places.from.timestamp_ms;
     options->sequence_number = places.from.sequence_number;
     options->until_ms = places.until.timestamp_ms;
     options->until_sequence_number = places.until.sequence_number;
     return EXIT_CODE_OK;
+}
+
+bool range_excludes(const struct range_room *room, const struct weir_read_record *record)
+{
+    const struct read_place *from = &room->places.from, *until = &room->places.until;
+    return record->aggregated &&
+           ((from->is_in_aggregate && record->position.offset == from->position.offset &&
+             record->sub_sequence < from->user_record) ||
+            (until->is_in_aggregate && record->position.offset == until->position.offset &&
+             record->sub_sequence > until->user_record));
 }

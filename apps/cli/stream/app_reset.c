@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include <weir/consumer.h>
+
 #include "apps/cli/common/text.h"
 #include "apps/cli/stream/apps.h"
 #include "apps/cli/stream/reset_plan.h"
@@ -341,9 +343,10 @@ static enum weir_status open_at_checkpoint(struct program *program,
                             program->timeout_ms, out, error);
 }
 
-/* Only the position of *out is valid. A checkpoint may be inside an aggregated record, or at its end. */
+/* Only the position of *out is valid. A checkpoint may be inside an aggregated record, or at its end.
+ * *out_is_last: no other record waits in the shard. */
 static int find_unprocessed(struct program *program, const struct weir_app_lease *lease,
-                            bool deaggregate, struct weir_read_record *out)
+                            bool deaggregate, struct weir_read_record *out, bool *out_is_last)
 {
     const struct weir_app_position *at = &lease->checkpoint;
     struct weir_reader *reader = NULL;
@@ -360,6 +363,7 @@ static int find_unprocessed(struct program *program, const struct weir_app_lease
         for (size_t i = 0; status == WEIR_OK && i < records->count && !is_found; i++) {
             *out = records->records[i];
             is_found = out->position.offset > at->offset || out->sub_sequence >= at->sub_sequence;
+            *out_is_last = i + 1 == records->count && records->records_behind == 0;
         }
         has_more = status == WEIR_OK && records->count > 0;
         is_at_end = status == WEIR_OK && (records->at_tip || records->ended);
@@ -375,6 +379,23 @@ static int find_unprocessed(struct program *program, const struct weir_app_lease
                               lease->shard, lease->stream)
                : program_fail(program, WEIR_UNAVAILABLE, "shard %u of %s cannot be read now",
                               lease->shard, lease->stream);
+}
+
+/* Workers fail and checkpoint by batches, so nobody knows which of the records is the bad one. */
+static void warn_of_batch(const struct program *program, const char *name, const char *stream,
+                          const struct weir_read_record *record)
+{
+    char number[WEIR_EXTENDED_SEQUENCE_NUMBER_BYTES];
+    weir_extended_sequence_number(record, number);
+    (void)program_fail(
+        program, WEIR_UNCERTAIN,
+        "warning: this is only the first of the records that wait. If the worker fails on a batch, "
+        "this record may be good, and the bad one a later one.\n"
+        "  to see them:           weir get %s --from %s --count 20%s\n"
+        "  to reach the bad one:  run the worker with one record per batch until it fails again\n"
+        "  to take a skip back:   weirctl app undo %s\n"
+        "A program that keeps its own positions ignores a skip: move its position instead.",
+        stream, number, record->aggregated ? " --deaggregate" : "", name);
 }
 
 static int print_skipped(const struct program *program, const char *name, const char *stream,
@@ -445,7 +466,11 @@ int run_app_skip(struct program *program, const char *const *words)
     if (reset_find_lease(&d, program->stream, shard, &lease, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    code = find_unprocessed(program, lease, !d.is_kcl, &record);
+    bool is_last = false;
+    code = find_unprocessed(program, lease, !d.is_kcl, &record, &is_last);
+    if (code == EXIT_CODE_OK && !is_last) {
+        warn_of_batch(program, words[0], lease->stream, &record);
+    }
     return code == EXIT_CODE_OK ? skip_record(program, words[0], lease, &record) : code;
 }
 

@@ -75,12 +75,13 @@ static enum weir_status aim_at_record(const struct probe *probe, const struct we
     }
     *out = (struct weir_app_position){.type = WEIR_APP_AT_OFFSET,
                                       .offset = place->position.offset +
-                                                (place->from == WEIR_AFTER_SEQUENCE_NUMBER)};
+                                                (place->from == WEIR_AFTER_SEQUENCE_NUMBER),
+                                      .sub_sequence = place->user_record};
     if (!shard.has_end) {
         return reset_refuse(error, WEIR_UNAVAILABLE, "the leader of shard %u of %s does not answer",
                             lease->shard, lease->stream);
     }
-    if (out->offset > shard.end) {
+    if (out->offset + place->is_in_aggregate > shard.end) {
         return reset_refuse(error, WEIR_INVALID,
                             "offset %" PRIu64
                             " is beyond the end of shard %u of %s, which is %" PRIu64,

@@ -80,6 +80,10 @@ export function Skip({ app, lease: { stream, shard } }: { app: string; lease: Le
       args={() => ({ app, stream: stream ?? undefined, shard })}
     >
       <p>The application will never process the first unread record of this shard.</p>
+      <p>
+        If the worker fails on a batch, that record may be good, and the bad one a later one. Run the worker with one
+        record per batch first, until it fails again.
+      </p>
     </Action>
   );
 }
