@@ -182,4 +182,6 @@ def test_a_real_cluster_has_no_reset(cluster):
     cluster.create("kept", 1)
     assert post(cluster.env["WEIR_KINESIS_CLEARTEXT_ENDPOINT"])[0] in range(400, 500)
     assert "no weir dev is ready" in cluster.run("weir", "dev", "reset", "--timeout", "1s", check=False).stderr
+    for option in ["--profile", "staging"], ["--bootstrap", cluster.env["WEIR_BOOTSTRAP"]]:  # they would empty another cluster than they name
+        assert "choose it with --port" in cluster.run("weir", "dev", "reset", "--timeout", "1s", *option, check=False).stderr
     assert "kept" in cluster.run("weirctl", "stream", "list").stdout

@@ -93,6 +93,12 @@ int run_dev_reset(struct program *program, const char *const *words)
     (void)words;
     struct error error;
     struct dev_cluster cluster;
+    if (args_given(&program->args, "--profile", 0) != NULL ||
+        args_given(&program->args, "--bootstrap", 0) != NULL) {
+        return program_fail(program, WEIR_INVALID,
+                            "only a weir dev can be emptied: choose it with --port, and not with "
+                            "--profile or --bootstrap");
+    }
     enum status status = dev_wait(dev_port(program), program->timeout_ms, &cluster, &error);
     if (status == STATUS_OK) {
         status = dev_reset(&cluster, program->timeout != NULL ? program_left_ms(program) : RESET_MS,
