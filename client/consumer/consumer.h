@@ -186,6 +186,9 @@ void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync
 void lease_end_job_trouble(struct weir_lease *lease);
 /* After core_processed(): a failure is a trouble until the callback has got past it. */
 void lease_note_result(struct weir_lease *lease);
+/* A read has found nothing new. If nothing waits either, the records that failed are not due again:
+ * they were checkpointed or sought past, or have expired. */
+void lease_note_tip(struct weir_lease *lease);
 void lease_end_failure(struct weir_lease *lease);
 
 /* sync.c */

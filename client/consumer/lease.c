@@ -1,4 +1,5 @@
 /* One shard: its reader, what it hands to the program, and the program's checkpoints. */
+#include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -248,6 +249,9 @@ static void on_got(struct weir_records *records, const struct weir_error *error,
         if (records->count > 0) {
             keep(lease, records);
         } else {
+            if (!records->working && !weir_records_are_unreachable(records)) {
+                lease_note_tip(lease);
+            }
             weir_records_free(records);
             core_fetched_nothing(&consumer->core, &lease->core);
         }
@@ -306,6 +310,21 @@ void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
     consumer_run(lease);
 }
 
+/* A place inside the aggregated record before the checkpoint may be its end. */
+static void seek_as_asked(struct weir_lease *lease)
+{
+    const struct mark start = lease->core.start, sought = lease->sought;
+    if (start.kind == MARK_AT && sought.offset + (sought.sub > 0) < start.offset) {
+        client_log(TRACE_WARNING, "consumer",
+                   "%s: %s of %s: the program seeks back to offset %" PRIu64
+                   " from its checkpoint at %" PRIu64
+                   "; weirctl app skip and app reset do not move a position that it keeps itself",
+                   lease->consumer->application, lease->shard_id, lease->stream, sought.offset,
+                   start.offset);
+    }
+    core_seek(&lease->consumer->core, &lease->core, sought);
+}
+
 void lease_processed(struct weir_lease *lease)
 {
     struct core *core = &lease->consumer->core;
@@ -319,7 +338,7 @@ void lease_processed(struct weir_lease *lease)
         core_timed(&lease->core, lease->took_ms);
     }
     if (lease->sought.kind == MARK_AT && lease->good) {
-        core_seek(core, &lease->core, lease->sought);
+        seek_as_asked(lease);
     }
     core_processed(core, &lease->core, lease->good, clock_steady_ms());
     lease_note_lag(lease);

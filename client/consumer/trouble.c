@@ -100,12 +100,18 @@ static bool waits_for_turn(struct weir_lease *lease, uint64_t now)
     return waits;
 }
 
-static bool has_backlog(const struct weir_lease *lease)
+/* The age by our wall clock also finds a backlog that was put in one burst. It counts only while
+ * more records wait, because that clock may be ahead of the brokers'. */
+static bool has_backlog(const struct weir_lease *lease, uint64_t now)
 {
     const struct weir_delivery *delivery = &lease->delivery;
     uint64_t behind_ms = (uint64_t)BEHIND_MS + lease->consumer->core.gather_ms;
-    return lease->core.job == JOB_RECORDS && delivery->count > 0 &&
-           delivery->records[delivery->count - 1].position.arrival_ms + behind_ms < clock_unix_ms();
+    if (lease->core.job != JOB_RECORDS || delivery->count == 0) {
+        return false;
+    }
+    uint64_t arrival_ms = delivery->records[delivery->count - 1].position.arrival_ms;
+    return now + delivery->behind_ms > lease->queued_ms + behind_ms ||
+           (delivery->behind_records > 0 && arrival_ms + behind_ms < clock_unix_ms());
 }
 
 void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync *body)
@@ -122,7 +128,7 @@ void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync
     if (lease->failure.error.status != WEIR_OK) {
         body->failing[body->n_failing++] = shard;
     }
-    if (has_backlog(lease)) {
+    if (has_backlog(lease, now)) {
         body->behind[body->n_behind++] = shard;
     }
 }
@@ -138,6 +144,15 @@ void lease_note_result(struct weir_lease *lease)
                "its callback has failed, and is called again from the checkpoint");
     } else if (lease->kind == JOB_RECORDS ? lease->core.failures == 0
                                           : lease->kind == lease->failed_kind) {
+        lease_end_failure(lease);
+    }
+}
+
+void lease_note_tip(struct weir_lease *lease)
+{
+    const struct core_lease *core = &lease->core;
+    if (lease->failed_kind == JOB_RECORDS && !core->restart && core->job == JOB_NONE &&
+        core->queued_records == 0) {
         lease_end_failure(lease);
     }
 }

@@ -208,6 +208,29 @@ def test_a_shard_begins_where_the_program_says(client, stream, aggregate):
     assert starts[:2] == [None, positions[5].offset + (not aggregate)]
 
 
+def test_a_seek_that_takes_back_a_skip_is_logged(client, stream, cluster, caplog):
+    stored = put(client, stream, range(3))[0].result().sequence_number
+    cluster.run("weir", "consume", stream, stream, "--count", "1")
+    cluster.run("weirctl", "app", "skip", stream)
+    assert backlog(client, stream, lambda lease: lease.seek(stored)) == [1, 2]
+    wait_for("libweir's log", 30, lambda: "do not move a position that it keeps itself" in caplog.text)
+
+
+def test_a_failure_ends_when_its_records_are_not_due_again(client, stream, cluster):
+    def stuck():
+        return cluster.json("weirctl", "app", "describe", stream)["leases"][0]["stuck"]
+
+    def handle(_):
+        raise weir.Redeliver
+
+    stored = []
+    last = put(client, stream, [0])[0].result().sequence_number
+    with running(client.consumer(stream, application=stream), handle, on_assign=lambda lease: stored and lease.seek(stored[0])):
+        wait_for("the failure", 60, lambda: "callback fails" in str(stuck()))
+        stored.append(last)
+        wait_for("its end", 40, lambda: not stuck())
+
+
 def test_a_foreign_position_is_refused(client, stream):
     def on_assign(lease):
         for text, position in ("not an extended", "x"), ("another shard", weir.Record(shard=1)), ("another stream", weir.Record()):
@@ -262,6 +285,11 @@ def test_a_unit_test_builds_records_and_batches():
     lease.seek(first.extended_sequence_number)
     assert weir.Batch(records, lease=lease).lease.sought == first.sequence_number
     assert list(weir.Batch(lease, records, 0, 0.0, 0, 0)) == list(weir.Batch(records=records)) == records
+    plain = weir.Batch([weir.Record("tea")], lease=lease)
+    plain.checkpoint()
+    assert lease.checkpointed is plain[0]
+    with pytest.raises(weir.InvalidError, match="not of this lease"):
+        lease.checkpoint(weir.Record(stream="orders", shard=2))
     for bad in lambda: weir.Batch([]), lambda: weir.Batch([first, weir.Record()]), lambda: weir.Record(offset=-1):
         with pytest.raises(weir.InvalidError):
             bad()

@@ -92,6 +92,7 @@ weir_test_needs(apps/analytics/live/course LINK analytics_live broker_stream_sha
 weir_test_needs(client/producer LINK client_producer_core)
 weir_test_needs(client/reader LINK client_reader_core)
 weir_test_needs(client/consumer LINK client_consumer_core)
+weir_test_needs(client/consumer/trouble LINK weir_client)
 weir_test_needs(client/cluster LINK client_bootstrap)
 weir_test_needs(client/handle LINK weir_client SOURCES ${certificates} support/simulated_clock.c)
 weir_test_needs(client/queue LINK weir_client SOURCES ${cluster} ${certificates})
