@@ -18,11 +18,11 @@ interface Details {
 async function readDetails(sql: string[], topics: string[], isWanted: () => boolean): Promise<Details> {
   const details: Details = { texts: new Map(), topics: [] };
   for (const name of sql) {
-    const { data } = isWanted() ? await call("GET /sql/apps/:name/text", { name }) : {};
+    const { data } = isWanted() ? await call("GET /sql/apps/:name/text", { name }) : { data: undefined };
     if (data) details.texts.set(name, data);
   }
   for (const topic of topics) {
-    const { data } = isWanted() ? await call("GET /topics/:topic", { topic, ...LIST }) : {};
+    const { data } = isWanted() ? await call("GET /topics/:topic", { topic, ...LIST }) : { data: undefined };
     if (data) details.topics.push(data);
   }
   return details;
