@@ -63,8 +63,10 @@ struct bytes reader_take(struct reader *reader, size_t size)
         return (struct bytes){0};
     }
     struct bytes taken = bytes_of(reader->rest.data, size);
-    reader->rest.data += size;
-    reader->rest.size -= size;
+    if (size > 0) { /* an empty input may be NULL, to which C adds nothing */
+        reader->rest.data += size;
+        reader->rest.size -= size;
+    }
     return taken;
 }
 
