@@ -3,7 +3,7 @@
 tests/fuzz/corpus/TARGET/NAME.
 
 Only what is worth a start is kept; libFuzzer finds the rest. Run it again after api.def got an operation, or command.proto a
-kind of command."""
+kind of command. It needs the Python of build/venv."""
 import base64
 import json
 import os
@@ -249,8 +249,23 @@ def write_iceberg():
     write("iceberg", "table", "\n".join(map(json.dumps, [table, *rows])).encode())
 
 
+def write_parquet():
+    import pyarrow.parquet
+    table = pyarrow.table({"b": [True, None, False], "i": pyarrow.array([-1, None, 70000], "int32"), "s": ["key 1", "", "key 10"],
+                           "c": pyarrow.array([-1, 10**20, None], pyarrow.decimal128(30, 2)), "l": [["a", None, "a" * 600], [], None]})
+    deltas = {"b": "RLE", "i": "DELTA_BINARY_PACKED", **dict.fromkeys(("s", "c", "l.list.element"), "DELTA_BYTE_ARRAY")}
+    for name, options in {
+            "dictionary": {"use_dictionary": True}, "groups": {"compression": "snappy", "row_group_size": 2},
+            "version-2": {"compression": "lz4", "data_page_version": "2.0"}, "deltas": {"data_page_version": "2.0", "column_encoding": deltas},
+            "lengths": {"compression": "zstd", "column_encoding": {"s": "DELTA_LENGTH_BYTE_ARRAY"}}}.items():
+        file = pyarrow.BufferOutputStream()
+        pyarrow.parquet.write_table(table, file, store_schema=False, write_statistics=False, **{"compression": "none", "use_dictionary": False} | options)
+        write("parquet", name, file.getvalue().to_pybytes())
+
+
 def main():
     write_iceberg()
+    write_parquet()
     write_messages()
     for name, (reader, text) in TEXT.items():
         write("text", name, bytes([reader]) + text)

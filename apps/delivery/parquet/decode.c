@@ -178,7 +178,8 @@ static enum status begin_values(struct page_decoder *d)
         d->numbers = deltas_of(d->values);
     } else if (d->encoding == AS_DELTA_LENGTHS && is_text) {
         d->numbers = take_lengths(d);
-    } else if (d->encoding == AS_DELTA_TEXTS && is_text) {
+    } else if (d->encoding == AS_DELTA_TEXTS && is_text && d->most.repetition == 0) {
+        /* A value lasts only until the next one, which is too short for a list's. */
         d->prefixes = take_lengths(d);
         d->numbers = take_lengths(d);
     } else if (d->encoding != AS_PLAIN) {

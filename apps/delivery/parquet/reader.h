@@ -1,6 +1,6 @@
 /* Reads columns of a Parquet file into rows. It fetches only those columns, and holds a page and a
  * dictionary of each. Any program may have written the file, but lists and maps must be as parquet.h
- * writes them: in three levels, and with pages that end between rows.
+ * writes them: in three levels, without DELTA_BYTE_ARRAY, and with pages that end between rows.
  *
  * Failures have a reason: CORRUPT, UNSUPPORTED (a type, codec or encoding), NO_MEMORY, or what the
  * source says. Pure but for the source; one thread at a time. */
