@@ -111,6 +111,13 @@ static bool is_key_column(const struct evolution *e, const struct column *column
     return column->parent->number == 0 && e->notes->is_key[column - column->parent->children];
 }
 
+/* A key has no siblings, so it is left to the database to say why it cannot change. */
+static bool has_fixed_type(const struct evolution *e, const struct column *column)
+{
+    return column->parent->number == 0 && !is_key_column(e, column) &&
+           (e->facts[column - column->parent->children] & EVOLVE_IS_FIXED) != 0;
+}
+
 static struct column type_for_values(const struct evolution *e, const struct column *column,
                                      struct wish *wish)
 {
@@ -258,7 +265,8 @@ static void print_siblings(struct printer p, const struct column *field)
     if (is_key_column(p.evolution, field)) {
         return;
     }
-    if (wish->outgrown.seen != 0 && p.evolution->rules.target != EVOLVE_DATABASE) {
+    if (wish->outgrown.seen != 0 &&
+        (p.evolution->rules.target != EVOLVE_DATABASE || has_fixed_type(p.evolution, field))) {
         struct column type = widen_to_sibling(field, &wish->outgrown);
         needs_string |= type.type == COLUMN_STRING || !print_sibling(p, field, type);
     }
@@ -335,6 +343,9 @@ static void print_fields(struct printer p, const struct column *parent)
 static struct column choose_type(struct evolution *e, const struct column *column)
 {
     struct wish *wish = &e->notes->wishes[column->number];
+    if (has_fixed_type(e, column) && !wish->has_infinity) {
+        return *column;
+    }
     struct column type = wish->stated != NULL ? type_for_stated(e, column, wish->stated)
                                               : type_for_values(e, column, wish);
     bool is_changed = type.type != column->type || type.precision != column->precision ||

@@ -44,6 +44,8 @@ struct evolve_rules {
 enum {
     EVOLVE_IS_NAMED = 1,   /* a record has its member, if only as null */
     EVOLVE_IS_WIDENED = 2, /* it needs another type than it had */
+    EVOLVE_IS_FIXED =
+        4, /* set by the caller: a database cannot change its type, so it gets siblings */
 };
 
 struct evolve_notes;

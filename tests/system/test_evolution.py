@@ -212,6 +212,32 @@ def test_each_record_counts_once_while_shards_add_columns_and_workers_die(delive
         {name: str(value) for name, value in row.items()} for row in sent]
 
 
+@pytest.mark.parametrize("target", ["directory", "db"])
+def test_each_key_has_its_last_row_while_shards_add_columns_and_workers_die(delivery, catalog, database, target):
+    """The changes are those of Debezium's ExtractNewRecordState, if it rewrites deletions."""
+    cluster, wanted = delivery.rig.cluster, {-1: {"id": -1, "price": 1}}
+    delivery.start(target, [{"id": -1, "price": 1, "__deleted": "false"}], "--columns", "auto", "--unique-keys", "id", shards=4)
+    delivery.put()
+    for step in range(1, 13):
+        rows = [{"id": key, "price": step, f"f{step // 2}": {"of": key}} for key in range(step, 60, step % 3 + 1)]
+        wanted |= {row["id"]: row for row in rows}
+        cluster.run("weir", "put", delivery.name, "--key-field", "id", stdin="\n".join(
+            json.dumps(row) for row in [*(row | {"__deleted": "false"} for row in rows), rows[0] | {"__deleted": "true"}]))
+        del wanted[rows[0]["id"]]
+        delivery.sent += len(rows) + 1
+        if step % 5 == 0:
+            cluster.local("kill", f"delivery-{step // 5}")
+            cluster.local("start", f"delivery-{step // 5}")
+        elif step > 5:
+            delivery.put()
+    cluster.run("weir", "put", delivery.name, "--key", '{"id":-1}', stdin="null\n")
+    delivery.sent += 1
+    del wanted[-1]
+    assert delivery.put() == 0
+    rows = database.rows(f"TABLE {delivery.name}") if target == "db" else catalog.rows(table_of(delivery, target), "pyiceberg")
+    assert by_id(rows) == by_id(list(wanted.values())) and not delivery.findings()
+
+
 def test_another_table_changes_only_when_asked_and_the_advice_repairs_it(delivery, catalog):
     catalog.create(f"n.{delivery.name}", {"id": "long", "uid": "uuid"})
     row = {"id": 1, "uid": "f79c3e09-677c-4bbd-a479-3f349cb785e7"}
@@ -295,6 +321,26 @@ def test_postgres_creates_a_table_and_widens_it(delivery, database):
     assert delivery.put({"id": 1, "day": "infinity", "price": 1e-30}, {"id": 2}) == 0
     assert database.ask(f"SELECT day, note, coupon FROM {delivery.name} ORDER BY id").splitlines() == ["infinity|kept|", "|mine|"]
     assert not delivery.findings()
+
+
+def test_postgres_goes_on_when_a_view_holds_a_type(delivery, database):
+    delivery.start("db", [{"id": 1, "price": 10, "day": "2026-02-01", "free": 1}], "--columns", "auto")
+    delivery.put()
+    database.ask(f"CREATE VIEW {delivery.name}_report AS SELECT price, day FROM {delivery.name}")
+    delivery.put({"id": 2, "price": 10.5, "day": "2026-02-01T10:00:00Z", "free": 1.5})
+    assert delivery.put({"id": 3, "price": 2**64 + 1}) == 0
+    assert by_id(database.rows(f"SELECT id, price, price__double, price__decimal::text, (day__timestamp AT TIME ZONE 'UTC')::text AS at, free::text "
+                               f"FROM {delivery.name}")) == [
+        {"id": 1, "price": 10, "free": "1"}, {"id": 2, "price__double": 10.5, "at": "2026-02-01 10:00:00", "free": "1.5"},
+        {"id": 3, "price__decimal": str(2**64 + 1)}]
+
+
+def test_postgres_goes_on_without_the_names_of_its_system_columns(delivery, database):
+    delivery.start("db", [{"id": 1, "xmin": 1}], "--columns", "auto")
+    delivery.put()
+    assert delivery.put({"id": 2, "XMax": 2, "ymax": 3}) == 0
+    assert types_in(database, delivery.name) == "id bigint, ymax bigint"
+    assert re.search("xmin|XMax", delivery.finding("table_lacks_columns")["what"])
 
 
 def test_postgres_follows_debeziums_schema(delivery, database):

@@ -21,12 +21,15 @@
     "SELECT a.attname, t.typcategory = 'A', "                                                  \
     "coalesce(nullif(t.typelem, 0), nullif(t.typbasetype, 0), t.oid), "                        \
     "greatest(a.atttypmod, t.typtypmod), col_description(a.attrelid, a.attnum) = '" OWN_COLUMN \
-    "', obj_description(a.attrelid, 'pg_class') = '" OWN_TABLE "' "                            \
+    "', obj_description(a.attrelid, 'pg_class') = '" OWN_TABLE "', "                           \
+    "EXISTS (SELECT 1 FROM pg_depend WHERE refclassid = 'pg_class'::regclass "                 \
+    "AND refobjid = a.attrelid AND refobjsubid = a.attnum AND classid IN "                     \
+    "('pg_rewrite'::regclass, 'pg_trigger'::regclass, 'pg_policy'::regclass)) "                \
     "FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid "                                \
     "WHERE a.attrelid = to_regclass(%s) AND a.attnum > 0 AND NOT a.attisdropped "              \
     "AND a.attgenerated = '' ORDER BY a.attnum"
 
-enum { AT_NAME, AT_IS_ARRAY, AT_TYPE, AT_MODIFIER, AT_IS_FILLED, AT_IS_OWN, AT_COUNT };
+enum { AT_NAME, AT_IS_ARRAY, AT_TYPE, AT_MODIFIER, AT_IS_FILLED, AT_IS_OWN, AT_IS_USED, AT_COUNT };
 enum { PG_NAME_BYTES_MAX = 63, FOLLOW_ROUNDS_MAX = 8 };
 
 /* The table as one look at the catalog shows it, and what the parcel wants of it. */
@@ -95,6 +98,11 @@ static const struct column *defined_column(const struct layout *l, struct bytes 
         found = names_match(utf8_cut(one->spelling, PG_NAME_BYTES_MAX), name) ? one : NULL;
     }
     return found;
+}
+
+static bool takes_any_number(struct pg_type type)
+{
+    return type.oid == OID_NUMERIC && type.modifier < 0;
 }
 
 /* The server parses what is read as a string. */
@@ -173,6 +181,11 @@ static enum status read_columns(struct layout *l, struct error *error)
         layout_append(l, &text,
                       arena_format(&l->arena, "%s%s %s", count > 0 ? ", " : "", in_quotes(l, name),
                                    reading_type(l, row)));
+        /* The server changes no type that a view, a trigger or a policy depends on. */
+        if (l->is_own && l->parcel->spec->infers_columns && is_set_at(l, row, AT_IS_USED) &&
+            !takes_any_number(type_at(l, row))) {
+            l->evolution.facts[count] = EVOLVE_IS_FIXED;
+        }
         l->rows[count++] = row;
     }
     layout_append(l, &text, bytes_of("", 1));
@@ -231,6 +244,17 @@ static void add_column(struct layout *l, const struct column *column)
                      is_array ? "[]" : "", l->table, name));
 }
 
+/* Every table has these, and so cannot get another column of that name. */
+static bool is_system_column(struct bytes name)
+{
+    static const char *const names[] = {"tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"};
+    bool is_found = false;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        is_found |= names_match(name, bytes_of_string(names[i]));
+    }
+    return is_found;
+}
+
 static void plan_creation(struct layout *l)
 {
     const struct columns *columns = l->parcel->columns;
@@ -240,7 +264,9 @@ static void plan_creation(struct layout *l)
                                "CREATE TABLE %s (); COMMENT ON TABLE %s IS '" OWN_TABLE "'; ",
                                l->table, l->table));
     for (size_t i = 0; i < columns->count; i++) {
-        add_column(l, &columns->column[i]);
+        if (!is_system_column(columns->column[i].spelling)) {
+            add_column(l, &columns->column[i]);
+        }
     }
     for (size_t i = 0; i < rules->key_count; i++) {
         const struct column *key = column_find(columns->all[0], rules->keys[i]);
@@ -262,7 +288,7 @@ static void widen_column(struct layout *l, size_t at)
     bool is_any_number = column->type == COLUMN_DOUBLE && before->type != COLUMN_FLOAT;
     const char *type = is_any_number ? "numeric" : scalar_sql_type(l, column),
                *name = in_quotes(l, bytes_of_string(column->database_name));
-    if (present.oid == OID_NUMERIC && present.modifier < 0 && column->type != COLUMN_STRING) {
+    if (takes_any_number(present) && column->type != COLUMN_STRING) {
         return;
     }
     /* A cast of a double to numeric keeps 15 digits, and that of a date depends on the session's zone. */
@@ -287,10 +313,10 @@ static void plan_changes(struct layout *l)
     }
 }
 
-static bool is_too_long(const void *context, struct bytes name)
+static bool is_refused_name(const void *context, struct bytes name)
 {
     (void)context;
-    return name.size > PG_NAME_BYTES_MAX;
+    return name.size > PG_NAME_BYTES_MAX || is_system_column(name);
 }
 
 /* Into l->statements. Stated types get a round of their own, so that values meet the table's new ones. */
@@ -300,7 +326,7 @@ static enum status layout_plan(struct layout *l, struct error *error)
     struct evolution *e = &l->evolution;
     bool infers = parcel->spec->infers_columns;
     e->rules = evolving_rules(parcel->spec, EVOLVE_DATABASE, l->keys);
-    e->rules.forbids = is_too_long;
+    e->rules.forbids = is_refused_name;
     e->columns = &l->columns;
     if (PQntuples(l->catalog) == 0) {
         if (infers && !parcel->spec->no_create) {
