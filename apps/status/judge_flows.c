@@ -253,8 +253,8 @@ static const char *with_acknowledgement(const Weir__Flow *flow, const char *advi
 {
     char id[FLOW_ID_BYTES];
     flow_id(flow->kind, flow->name, flow->detail, id);
-    (void)snprintf(out, JUDGE_TEXT_BYTES + FLOW_ID_BYTES, "%s; then weirctl acknowledge %s", advice,
-                   id);
+    (void)snprintf(out, JUDGE_TEXT_BYTES + FLOW_ID_BYTES, "%.*s; then weirctl acknowledge %s",
+                   (int)JUDGE_TEXT_BYTES, advice, id);
     return out;
 }
 
