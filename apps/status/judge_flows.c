@@ -251,10 +251,11 @@ static void add_state(struct judge *judge, const struct phrases *p, enum flow_st
 static const char *with_acknowledgement(const Weir__Flow *flow, const char *advice,
                                         char out[JUDGE_TEXT_BYTES + FLOW_ID_BYTES])
 {
+    static const char then[] = "; then weirctl acknowledge ";
     char id[FLOW_ID_BYTES];
     flow_id(flow->kind, flow->name, flow->detail, id);
-    (void)snprintf(out, JUDGE_TEXT_BYTES + FLOW_ID_BYTES, "%.*s; then weirctl acknowledge %s",
-                   (int)JUDGE_TEXT_BYTES, advice, id);
+    (void)snprintf(out, JUDGE_TEXT_BYTES + FLOW_ID_BYTES, "%.*s%s%s",
+                   (int)(JUDGE_TEXT_BYTES - sizeof(then)), advice, then, id);
     return out;
 }
 
