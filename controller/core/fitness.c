@@ -82,8 +82,8 @@ enum status fitness_beat(struct fitness *fitness, uint64_t now_ms, uint32_t id, 
     broker->why = why < FITNESS_WHYS ? (enum fitness_why)why : FITNESS_DISK;
     if (broker->why == FITNESS_WELL) {
         broker->unfit = false;
-    } else if (!broker->unfit &&
-               (broker->why == FITNESS_UNREACHABLE || has_room(fitness, brokers))) {
+    } else if (!broker->unfit && (broker->why == FITNESS_UNREACHABLE ||
+                                  broker->why == FITNESS_HUNG || has_room(fitness, brokers))) {
         broker->unfit = true;
         broker->since_ms = now_ms;
         broker->moved_ms = 0;

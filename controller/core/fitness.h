@@ -4,7 +4,8 @@
  * to them until what is wrong has been over for some minutes, as they say themselves.
  *
  * At most FITNESS_PERCENT of all brokers (one at least) are so at a time: when more say that of
- * themselves, the cause is a common one, and moving helps nobody. Who was first stays.
+ * themselves, the cause is a common one, and moving helps nobody. Who was first stays. A broker that
+ * hangs or is unreachable serves no puts, so any other is better, and it is believed beyond that.
  *
  * Of the active controller, in its memory only: beats tell all of it anew. Pure: no clock, no I/O.
  * One thread. */

@@ -75,6 +75,17 @@ def test_the_disk_of_the_active_machine_hangs_after_one_put(site):
     assert site.run("weir", "get", "orders").stdout == "one\n"
 
 
+def test_a_disk_hangs_soon_after_another_has_recovered(site):
+    site.create("orders", 6)
+    for name in "broker-1", "broker-2":
+        site.sync(0)
+        site.wait_in_sync("orders")
+        site.hang(name)
+        site.run("weir", "put", "orders", stdin=LINE * 12)
+        wait_left(site, name)
+        wait_named(site, name, "broker_unfit")
+
+
 def test_a_slow_controller_hands_over_and_is_named(site):
     checkpoint, first = checkpointer(site), active(site)
     site.sync(500, first)

@@ -102,3 +102,12 @@ TEST_IN(open_it, release, a_broker_whose_disk_hangs_hands_over_all_at_once)
     assert_string_equal(fitness_text(fitness_of(f, 2)), "slow disk");
     assert_int_equal(fitness_share(f, 100, 2, 50), 50);
 }
+
+TEST_IN(open_it, release, a_broker_whose_disk_hangs_is_unfit_beside_any_other)
+{
+    struct fitness *f = *state;
+    beat(f, 100, 1, FITNESS_DISK, 3);
+    beat(f, 100, 2, FITNESS_HUNG, 3);
+    assert_int_equal(fitness_of(f, 1), FITNESS_DISK);
+    assert_int_equal(fitness_of(f, 2), FITNESS_HUNG);
+}
