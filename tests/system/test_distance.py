@@ -160,6 +160,18 @@ def test_a_slow_disk_gets_its_backlog_once(site):
     assert 90 * MB < site.links.carried(1, 3) + site.links.carried(2, 3) < 150 * MB
 
 
+def test_a_replaced_disk_gets_its_replica_once(site):
+    site.create("orders", 1)
+    load(site, "orders", 20 * MB)
+    site.wait_safe()
+    site.term("broker-3")
+    site.wipe("broker-3")
+    site.links.shape([3], [1, 2], rtt_ms=10, mbit=40)
+    site.start("broker-3")
+    site.wait_safe()
+    assert 15 * MB < site.links.carried(1, 3) + site.links.carried(2, 3) < 28 * MB
+
+
 def test_a_far_zone_is_ready_until_it_lags(site):
     brokers = site.names_of("broker")
     site.ctl("balance", "off", "leaders")

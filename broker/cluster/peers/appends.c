@@ -471,11 +471,29 @@ static void add_batches(struct append_frame *frame, const struct peer *peer, str
     frame->shard[frame->shard_count - 1].header_only = header_only;
 }
 
+/* Whether copies of its shard are on their way to a newer disk behind the same link. An append names
+ * no disk, so the replica there would refuse ours, and then get those copies again. */
+static bool is_being_replaced(const struct peer *peer, const struct shard_peer *to)
+{
+    for (uint32_t i = 0; i < peer->window.count; i++) {
+        const struct copied_shard *one = &peer->window.shards[i];
+        if (one->shard == to->shard->id && one->to.disk_gen > to->id.disk_gen &&
+            now(peer->peers) < one->sent_ms + COPY_COUNTS_MS) {
+            return replica_unacknowledged(to->shard->replica, one->to) > 0;
+        }
+    }
+    return false;
+}
+
 /* An append without batches must not overtake copies either. */
 static void gather_bare(struct peer *peer, struct shard_peer *to,
                         const struct replica_append *append)
 {
     struct append_frame *single = &peer->peers->single;
+    if (is_being_replaced(peer, to)) {
+        shard_sent(to, append->prev.end, 0); /* like one that is lost: a timeout repeats it */
+        return;
+    }
     if (to->feed.state == FEED_LIVE || replica_unacknowledged(to->shard->replica, to->id) == 0) {
         frame_add(&peer->peers->frame, to, append, append->prev.end, 0);
         return;
