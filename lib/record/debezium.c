@@ -332,20 +332,28 @@ static bool collect_schema(struct buf *schemas, struct bytes fields)
            buf_append(schemas, fields.data, fields.size) == STATUS_OK;
 }
 
-static enum status write_change(const struct envelope *event, struct debezium_options options,
-                                struct json *out, struct error *error)
+/* `flat` is the row of a flattened event, or empty. */
+static enum status write_change(const struct envelope *event, struct bytes flat,
+                                struct debezium_options options, struct json *out,
+                                struct error *error)
 {
     AUTO(arena_release) struct arena arena = {0};
-    bool is_deletion = value_is(event->op, "d");
+    bool is_flat = flat.size > 0;
+    bool is_deletion = is_flat ? change_is_deletion(flat) : value_is(event->op, "d");
     const char *side = is_deletion ? "before" : "after";
-    struct json_reader row = scan_of(is_deletion ? event->before : event->after, &arena);
+    struct json_reader row = scan_of(is_flat       ? flat
+                                     : is_deletion ? event->before
+                                                   : event->after,
+                                     &arena);
     struct bytes fields = value_at(event->schema, "fields"), name, value;
     struct json_reader cursor = scan_of(fields, NULL);
     struct scan_string raw;
     if (json_peek(&row) != '{') {
         return error_set(error, STATUS_INVALID, "the Debezium event has no row in \"%s\"", side);
     }
-    fields = value_at(schema_of_field(fields, &cursor, bytes_of_string(side)), "fields");
+    if (!is_flat) {
+        fields = value_at(schema_of_field(fields, &cursor, bytes_of_string(side)), "fields");
+    }
     cursor = scan_of(fields, NULL);
     out->failed |= options.schemas != NULL && fields.size > 0 && fields.data[0] == '[' &&
                    !collect_schema(options.schemas, fields);
@@ -355,7 +363,8 @@ static enum status write_change(const struct envelope *event, struct debezium_op
             return error_set(error, arena.failed ? STATUS_NO_MEMORY : STATUS_INVALID,
                              "the Debezium event has too many columns, or an invalid name");
         }
-        if (options.wants_column != NULL && !options.wants_column(options.context, name)) {
+        if ((is_flat && value_is(name, CHANGE_DELETED)) ||
+            (options.wants_column != NULL && !options.wants_column(options.context, name))) {
             continue;
         }
         json_key(out, name);
@@ -391,15 +400,24 @@ enum status debezium_read(struct bytes event, struct debezium_options options, s
                           struct error *error)
 {
     const struct envelope e = envelope_of(event);
+    bool has_row = changes_row(&e) && (begins_object(e.before) || begins_object(e.after));
+    struct bytes flat = has_row ? bytes_of("", 0) : debezium_flattened(event);
+    bool is_heartbeat = e.members == 1 && value_at(e.payload, "ts_ms").size > 0;
+    bool is_marker = !has_row && value_at(e.payload, "data_collections").size > 0;
+    if (begins_object(flat) && !is_heartbeat && !is_marker) {
+        return options.reads_flattened
+                   ? write_change(&e, flat, options, out, error)
+                   : error_set(error, STATUS_INVALID,
+                               "this Debezium event is flattened, which only a delivery without "
+                               "--input-format applies by key");
+    }
     if (changes_row(&e)) {
-        return write_change(&e, options, out, error);
+        return write_change(&e, bytes_of("", 0), options, out, error);
     }
     if (value_is(e.op, "t")) {
         return error_set(error, STATUS_INVALID,
                          "the source table was truncated, which cannot be applied by key");
     }
-    bool is_heartbeat = e.members == 1 && value_at(e.payload, "ts_ms").size > 0;
-    bool is_marker = value_at(e.payload, "data_collections").size > 0;
     bool is_tombstone = change_is_tombstone(e.schema.size > 0 ? e.payload : event);
     return is_tombstone || is_heartbeat || is_marker || value_is(e.op, "m")
                ? STATUS_NOT_FOUND
@@ -411,6 +429,31 @@ bool debezium_is_event(struct bytes record)
 {
     const struct envelope event = envelope_of(record);
     return changes_row(&event) && (begins_object(event.before) || begins_object(event.after));
+}
+
+struct bytes debezium_flattened(struct bytes record)
+{
+    struct json_reader json = scan_of(record, NULL);
+    struct scan_string name;
+    struct bytes none = bytes_of("", 0);
+    if (record.size == 0 || !json_take(&json, '{') || !scan_name(&json, &name) ||
+        !(value_is(name.raw, "schema") || value_is(name.raw, "payload"))) {
+        return none;
+    }
+    struct envelope e = {0};
+    read_envelope(record, &e);
+    if (e.members != 2 || e.schema.size == 0 || e.payload.size == 0) {
+        return none;
+    }
+    if (value_is(e.payload, "null")) {
+        return e.payload;
+    }
+    struct bytes row = e.payload, fields = value_at(e.schema, "fields");
+    read_envelope(row, &e);
+    /* A row may have a column "op". */
+    bool is_whole =
+        e.op.size > 0 && (e.before.size > 0 || e.after.size > 0 || begins_object(e.source));
+    return begins_object(row) && !is_whole && fields.size > 0 ? row : none;
 }
 
 struct bytes debezium_row(struct bytes record)

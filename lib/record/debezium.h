@@ -9,6 +9,8 @@
 
 struct debezium_options {
     bool adds_source_time;
+    /* Also events of debezium_flattened(). Not where a deletion by tombstone would be skipped. */
+    bool reads_flattened;
     /* Other columns are left out, and cause no error. NULL: all are wanted. */
     bool (*wants_column)(const void *context, struct bytes name);
     const void *context;
@@ -37,6 +39,9 @@ const char *debezium_check_time(struct bytes number);
 bool debezium_is_event(struct bytes record);
 /* Such an event's `after`, or for a deletion its `before`, as it is in the record; otherwise empty. */
 struct bytes debezium_row(struct bytes record);
+/* Of {"schema": …, "payload": ROW}, as ExtractNewRecordState leaves an event: the row, which may be
+ * `null`. Otherwise empty. */
+struct bytes debezium_flattened(struct bytes record);
 
 /* debezium_types.c */
 

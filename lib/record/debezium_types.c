@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/json_tree.h"
 #include "base/text.h"
+#include "lib/record/change.h"
 #include "lib/record/columns.h"
 #include "lib/record/debezium.h"
 #include "lib/record/names.h"
@@ -110,7 +111,7 @@ enum status debezium_take_columns(struct bytes *schemas, struct buf *out)
         const char *type = stated_scalar(items != NULL ? items : f, room);
         struct bytes name = member_text(f, "field");
         if (type == NULL || name.size == 0 || name.size >= COLUMN_NAME_BYTES ||
-            json_has_controls(name)) {
+            json_has_controls(name) || names_match(name, bytes_of_string(CHANGE_DELETED))) {
             continue;
         }
         struct bytes rest = arena_format(&arena, items != NULL ? " array<%s>" : " %s", type);

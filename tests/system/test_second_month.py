@@ -133,15 +133,16 @@ def test_events_with_their_schema(admin, lakehouse, source, replica):
         "bigint|numeric|timestamp without time zone|bytea"
 
 
-def test_flattened_events_and_tombstones(admin, lakehouse, source, replica):
-    source.run("""CREATE TABLE members (email text PRIMARY KEY, points int, balance numeric(9,2));
-        INSERT INTO members SELECT n || '@shop.example', n, n FROM generate_series(1, 100) n""")
-    pipeline = Pipeline("members", admin, lakehouse, source, replica, {
-        "transforms": "flat", "transforms.flat.type": "io.debezium.transforms.ExtractNewRecordState",
-        "value.converter.schemas.enable": "false", "decimal.handling.mode": "double"})
+@pytest.mark.parametrize("name, properties", [
+    ("members", {"value.converter.schemas.enable": "false", "decimal.handling.mode": "double"}), ("typed_members", {})])
+def test_flattened_events_and_tombstones(admin, lakehouse, source, replica, name, properties):
+    source.run(f"""CREATE TABLE {name} (email text PRIMARY KEY, points int, balance numeric(9,2));
+        INSERT INTO {name} SELECT n || '@shop.example', n, n FROM generate_series(1, 100) n""")
+    pipeline = Pipeline(name, admin, lakehouse, source, replica, {
+        "transforms": "flat", "transforms.flat.type": "io.debezium.transforms.ExtractNewRecordState", **properties})
     pipeline.start("email")
-    pipeline.change("""DELETE FROM members WHERE points % 3 = 0;
-        ALTER TABLE members ADD city text, ALTER points TYPE numeric(12,1);
-        UPDATE members SET city = 'Oslo', points = points + 0.5, balance = 10.25 WHERE points < 20;
-        UPDATE members SET email = 'new@shop.example' WHERE email = '50@shop.example'""")
+    pipeline.change(f"""DELETE FROM {name} WHERE points % 3 = 0;
+        ALTER TABLE {name} ADD city text, ALTER points TYPE numeric(12,1);
+        UPDATE {name} SET city = 'Oslo', points = points + 0.5, balance = 10.25 WHERE points < 20;
+        UPDATE {name} SET email = 'new@shop.example' WHERE email = '50@shop.example'""")
     pipeline.end()

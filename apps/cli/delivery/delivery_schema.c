@@ -211,6 +211,8 @@ static void sample_record(struct sample *sample, struct bytes record)
     const struct input_options input = {.format = format,
                                         .delimiter = sample->delimiter,
                                         .finds_types = true,
+                                        .debezium.reads_flattened =
+                                            sample->has_keys || format == INPUT_DEBEZIUM,
                                         .debezium.schemas = &sample->schemas};
     sample->failed |= record_objects(record, input, &sink) != STATUS_OK;
     sample->has_gzip |= is_gzip;

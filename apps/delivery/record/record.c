@@ -259,6 +259,14 @@ static enum status fail_input(void *context, struct bytes part, const char *why)
     return fail(context, part, INPUT_FORMAT_ERROR, why);
 }
 
+/* With keys, tombstones must delete, which those of INPUT_DEBEZIUM do not. Without keys or with a function,
+ * the wrapper may be what the user wants. */
+static bool reads_flattened(const struct spec *spec)
+{
+    bool has_keys = spec->unique_keys[0] != '\0';
+    return spec->input == INPUT_DEBEZIUM ? !has_keys : has_keys && spec->function[0] == '\0';
+}
+
 static enum status read_input_format(struct arrival a, struct bytes data)
 {
     const struct object_sink sink = {add_input_object, fail_input, &a};
@@ -269,6 +277,7 @@ static enum status read_input_format(struct arrival a, struct bytes data)
         .format = format,
         .delimiter = (uint8_t)a.spec->input_delimiter[0],
         .columns = has_columns ? a.columns : NULL,
+        .debezium.reads_flattened = reads_flattened(a.spec),
         /* A function may change the types. */
         .debezium.schemas = a.spec->function[0] == '\0' ? &a.bundle->schemas : NULL};
     return record_objects(data, input, &sink);
@@ -276,7 +285,8 @@ static enum status read_input_format(struct arrival a, struct bytes data)
 
 static enum status split(const struct arrival *a, struct bytes data)
 {
-    if (a->spec->input != INPUT_RAW) {
+    if (a->spec->input != INPUT_RAW ||
+        (reads_flattened(a->spec) && debezium_flattened(data).size > 0)) {
         return read_input_format(*a, data);
     }
     switch (a->spec->split) {

@@ -3,22 +3,26 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "lib/record/change.h"
+#include "lib/record/debezium.h"
 #include "lib/record/names.h"
 #include "lib/record/scan.h"
-
-/* Debezium's tombstone only follows a deletion, and mere white space is none. */
-bool tombstone_applies(const struct spec *spec, struct bytes record)
-{
-    return spec->unique_keys[0] != '\0' &&
-           (spec->input == INPUT_RAW || spec->input == INPUT_JSON) && change_is_tombstone(record) &&
-           (record.size == 0 || scan_trimmed(record).size > 0);
-}
 
 static bool is_one_object(struct bytes text)
 {
     struct json_reader json = scan_of(text, NULL);
     return json_peek(&json) == '{' && scan_value(&json, NULL) &&
            scan_trimmed(bytes_of(json.at, (size_t)(json.end - json.at))).size == 0;
+}
+
+/* Debezium's tombstone only follows a deletion, and mere white space is none. */
+bool tombstone_applies(const struct spec *spec, struct bytes record)
+{
+    if (spec->unique_keys[0] == '\0' || (spec->input != INPUT_RAW && spec->input != INPUT_JSON)) {
+        return false;
+    }
+    struct bytes row = spec->function[0] == '\0' ? debezium_flattened(record) : record;
+    return change_is_tombstone(row.size > 0 && is_one_object(record) ? row : record) &&
+           (record.size == 0 || scan_trimmed(record).size > 0);
 }
 
 /* Its JSON, or nothing. As in rows, the name may have another case, but the same spelling wins. */

@@ -52,6 +52,7 @@ void transfer_note_dropped(const struct sending *s, const struct group *group,
 static void write_key(const struct spec *spec, struct bytes record, char out[KEY_TEXT_BYTES])
 {
     struct bytes keys[SPEC_UNIQUE_KEYS_MAX], row = debezium_row(record), value;
+    row = row.size > 0 ? row : debezium_flattened(record);
     struct json_reader json = scan_of(row.size > 0 ? row : scan_trimmed(record), NULL);
     struct scan_string name;
     size_t count = spec_unique_keys(spec, keys);

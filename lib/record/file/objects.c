@@ -63,6 +63,11 @@ static enum status give_change(struct file_row *row, struct debezium_options opt
                                         : status;
 }
 
+static bool is_flattened(const struct input_options *input, struct bytes object)
+{
+    return input->debezium.reads_flattened && !change_is_tombstone(debezium_flattened(object));
+}
+
 static enum status give_rows(struct file_reader *reader, struct bytes record,
                              const struct input_options *input, const struct object_sink *sink)
 {
@@ -80,9 +85,10 @@ static enum status give_rows(struct file_reader *reader, struct bytes record,
         if (expanded > EXPANDED_MAX) {
             file_abandon(reader, "the rows of the record take more than 128 MiB");
         }
-        status = event == FILE_BAD_ROW             ? reject_part(&row, sink)
-                 : input->format == INPUT_DEBEZIUM ? give_change(&row, input->debezium, sink)
-                                                   : sink->object(sink->context, row.data);
+        status = event == FILE_BAD_ROW ? reject_part(&row, sink)
+                 : input->format == INPUT_DEBEZIUM || is_flattened(input, row.data)
+                     ? give_change(&row, input->debezium, sink)
+                     : sink->object(sink->context, row.data);
     }
     /* Otherwise a file that was put line by line would vanish. */
     return status == STATUS_OK && expanded == 0 && row.header.size > 0
@@ -96,7 +102,8 @@ enum status record_objects(struct bytes record, struct input_options input,
                            const struct object_sink *sink)
 {
     AUTO(buf_release) struct buf room = {0};
-    enum input_format format = input.format;
+    enum input_format format =
+        input.format == INPUT_RAW && is_flattened(&input, record) ? INPUT_JSON : input.format;
     struct error error;
     bool is_csv = format == INPUT_CSV || format == INPUT_CSV_HEADER;
     const struct file_options options = {
