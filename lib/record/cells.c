@@ -107,7 +107,12 @@ static enum status convert_string(struct reading *r, const struct column *column
     if (status != STATUS_OK) {
         return status;
     }
-    const char *why = cell_parse_scalar(column, cell);
+    /* A database's column without a sibling is the user's, who has chosen numbers. */
+    bool must_stay_text = r->reader->columns->evolves && column_is_number(column) &&
+                          (!r->reader->keeps_nested || column->wider != NULL) &&
+                          numeral_is_respelled(cell->text, column->type == COLUMN_DECIMAL);
+    const char *why =
+        must_stay_text ? "it would lose its spelling" : cell_parse_scalar(column, cell);
     return why == NULL ? STATUS_OK : mismatch(r, column, string->raw, why);
 }
 
@@ -329,15 +334,12 @@ static bool is_passed_over(const struct reading *r, const struct column *field, 
                          : r->is_deletion && !r->reader->is_key[field - r->reader->columns->column];
 }
 
-/* A database is sent the record's own digits, and a table of the user's has chosen to lose zeros. */
+/* A database is sent the record's own digits. */
 static bool loses_digits(const struct reading *r, const struct column *column,
                          const struct cell *cell)
 {
-    bool is_double = column->type == COLUMN_DOUBLE, is_database = r->reader->keeps_nested;
-    if (cell->is_quoted && column_is_number(column) && numeral_is_code(cell->text)) {
-        return !is_database || column->wider != NULL;
-    }
-    return is_double && !is_database && numeral_exceeds_double(cell->text);
+    return column->type == COLUMN_DOUBLE && !r->reader->keeps_nested &&
+           numeral_exceeds_double(cell->text);
 }
 
 /* A value that outgrows the field goes to the first of its siblings that takes it. */

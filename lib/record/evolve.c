@@ -535,9 +535,10 @@ static void note_misfit(struct evolution *e, const struct column *field, struct 
     if (is_quoted ? scan_text(&json, &value) != STATUS_OK : !utf8_is_valid(value)) {
         return; /* no column can take it */
     }
+    bool is_text = is_quoted && numeral_is_respelled(value, field->type == COLUMN_DECIMAL);
     value = scalar_trimmed(value);
     bool is_time = field->type == COLUMN_DATE || field->type == COLUMN_TIMESTAMP;
-    if (column_is_number(field) && value.size > 0 && !numeral_is_code(value) &&
+    if (column_is_number(field) && value.size > 0 && !is_text &&
         scalar_read_real(value, false, &(double){0}) == NULL) {
         inferred_add_number(&wish->outgrown, value);
     } else if (is_time && e->rules.target == EVOLVE_DATABASE &&

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "lib/record/scalar.h"
 
 enum { DIGITS_MAX = 38, EXPONENT_MAX = 1000000000 };
 
@@ -191,4 +192,18 @@ bool numeral_is_code(struct bytes text)
 {
     return (text.size > 1 && text.data[0] == '0' && text.data[1] >= '0' && text.data[1] <= '9') ||
            (text.size > 7 && text.data[0] == '+' && memchr(text.data, '.', text.size) == NULL);
+}
+
+bool numeral_is_respelled(struct bytes text, bool has_scale)
+{
+    struct bytes number = scalar_trimmed(text);
+    struct numeral n;
+    if (!numeral_read(number, &n)) {
+        return false;
+    }
+    size_t plain = n.is_negative + n.whole.size + (n.fraction.size > 0) + n.fraction.size;
+    return text.size != plain || n.whole.size == 0 ||
+           (n.whole.size > 1 && n.whole.data[0] == '0') ||
+           (n.is_negative && sign_of(&n, &(size_t){0}) == 0) ||
+           (!has_scale && n.fraction.size > 0 && n.fraction.data[n.fraction.size - 1] == '0');
 }

@@ -27,6 +27,9 @@ bool numeral_read(struct bytes text, struct numeral *out);
 bool numeral_has_exponent(struct bytes text);
 /* 007 is a code, whose zeros must stay, and +49301234 a telephone number. */
 bool numeral_is_code(struct bytes text);
+/* Whether it is a number that is not written this way once it is stored: +49, 1e3, 007, .5, -0, " 5", and
+ * 1.10 unless `has_scale`. */
+bool numeral_is_respelled(struct bytes text, bool has_scale);
 /* Whether it is a number with digits that a double would lose. */
 bool numeral_exceeds_double(struct bytes text);
 

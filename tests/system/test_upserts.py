@@ -410,6 +410,43 @@ def test_debezium_events_are_applied(table):
     table.becomes([(1, "c")])
 
 
+def flattened(**row):
+    fields = [{"field": "id", "type": "int32"}, {"field": "op", "type": "string"}, {"field": "day", "type": "int32", "name": "io.debezium.time.Date"},
+              {"field": "total", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}},
+              {"field": "data", "type": "bytes"}, {"field": "__deleted", "type": "string"}]
+    return {"schema": {"type": "struct", "fields": fields}, "payload": row or None}
+
+
+@pytest.mark.parametrize("options", [(), ("--input-format", "json")])
+def test_flattened_events_with_their_schema(table, options):
+    table.deliver("auto", [flattened(id=id, op="d", day=1, total="B88=", data="AP8=", __deleted="false") for id in (1, 2, 3, 4)],
+                  options=("--backup", "lake", *options))
+    assert table.counted(4) == (4, 0)
+    table.put(flattened(id=2, __deleted="true"))
+    for id, tombstone in (3, None), (4, flattened()):
+        table.rig.cluster.run("weir", "put", table.name, "--key", json.dumps({"id": id}), stdin=json.dumps(tombstone))
+    table.becomes([(1, "d", "1970-01-02", 19.99, r"\x00ff")])
+    assert table.sql("SELECT pg_typeof(id), pg_typeof(day), pg_typeof(total) FROM $t") == "integer|date|numeric"
+
+
+def test_flattened_events_are_refused_where_their_tombstones_would_be_skipped(table):
+    table.sql("CREATE TABLE $t (id int PRIMARY KEY)")
+    table.deliver("id int", [flattened(id=1)], options=("--backup", "lake", "--input-format", "debezium-json"))
+    assert table.counted(1) == (0, 1)
+    wait_for("the reason", 40, lambda: "without --input-format" in table.rig.cluster.run("weirctl", "health", check=False).stdout)
+
+
+@pytest.mark.parametrize("columns, stored", [("auto", [(1, 5, None), (2, None, "+49"), (3, None, "1e3"), (4, 7, None)]),
+                                             ("id int, n bigint", [(1, 5), (2, 49), (3, 1000), (4, 7)])])
+def test_only_a_declared_column_respells_text_as_a_number(table, columns, stored):
+    if columns != "auto":
+        table.sql("CREATE TABLE $t (id int PRIMARY KEY, n bigint)")
+    table.deliver(columns, [{"id": 1, "n": 5}])
+    table.counted(1)
+    table.put({"id": 2, "n": "+49"}, {"id": 3, "n": "1e3"}, {"id": 4, "n": "7"})
+    table.becomes(stored)
+
+
 @pytest.mark.parametrize("columns", ["auto", "id binary, parts array<binary>, took string"])
 def test_debezium_bytes_and_intervals_keep_their_values(table, columns):
     def event(op, side, **row):

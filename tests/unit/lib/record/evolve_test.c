@@ -119,6 +119,23 @@ TEST(a_value_that_outgrows_its_type_is_kept)
     assert_evolves("price bigint, price__double double", "{'price':10.5}", "");
 }
 
+TEST(text_stays_text_unless_a_number_gives_it_back)
+{
+    static const char *const records[] = {"{'n':'+49'}", "{'n':'1e3'}", "{'n':'-007'}",
+                                          "{'n':'.5'}",  "{'n':'5.'}",  "{'n':' 5'}",
+                                          "{'n':'-0'}",  "{'n':'1.10'}"};
+    for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++) {
+        assert_evolves("n bigint", records[i], "n bigint, n__string string");
+        assert_evolves("n double", records[i], "n double, n__string string");
+        assert_int_equal(evolve_by(EVOLVE_DATABASE, "n int", records[i], "n int, n__string string"),
+                         0);
+    }
+    assert_evolves("l array<bigint>", "{'l':['+49']}", "l array<bigint>, l__string string");
+    assert_evolves("n bigint, x double, d decimal(4,2)",
+                   "{'n':'-49','x':'0.5','d':'1.10'}{'n':1e3,'x':1.10}{'n':'0','x':'NaN','d':''}",
+                   "");
+}
+
 TEST(a_list_does_not_fill_an_inferred_struct)
 {
     assert_evolves("s struct<a:string>", "{'s':['x']}{'s':[]}",
