@@ -1,6 +1,7 @@
 #include "lib/record/moment.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -9,7 +10,7 @@
 #include "base/quantity.h"
 #include "lib/record/times.h"
 
-enum { TEXT_BYTES = 160, UNIX_DIGITS_MIN = 10 /* since 2001 */ };
+enum { TEXT_BYTES = 160, YEAR_2000_S = 946684800 };
 
 static enum status refuse(struct error *error, const char *text, const char *why)
 {
@@ -80,14 +81,14 @@ static enum status read_number(const char *text, bool is_marked, uint64_t *out_m
                                struct error *error)
 {
     int64_t us = 0;
-    size_t digits = strlen(text + strspn(text, "0"));
+    unsigned long long whole = strtoull(text, NULL, 10);
     if (strlen(text) == 8 && strchr(text, '.') == NULL && (text[0] == '1' || text[0] == '2')) {
         return error_set(error, STATUS_INVALID,
                          "'%s' has two readings: the day %.4s-%.2s-%.2s, and seconds since 1970, "
                          "which are %s.0",
                          text, text, text + 4, text + 6, text);
     }
-    if (!is_marked && digits > 0 && digits < UNIX_DIGITS_MIN && strchr(text, '.') == NULL) {
+    if (!is_marked && whole > 0 && whole < YEAR_2000_S && strchr(text, '.') == NULL) {
         return error_set(
             error, STATUS_INVALID,
             "'%.20s' has two readings: 'offset %.20s' in a shard, and seconds since 1970, "
