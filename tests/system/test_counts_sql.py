@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from console_client import Browser
 from harness import unique
-from test_counts import counts_of, crash, expect_counts, finding, poll, put
+from harness.flows import counts_of, crash, expect_counts, finding, poll, put
 
 pytestmark = pytest.mark.cluster(analysts=1, controllers=1, console=True)
 

@@ -5,11 +5,11 @@ import shutil
 import time
 
 import pytest
-from test_counts import crash, finding
 from test_identity import BROKERS, SERVERS, data, each, snapshot, swap
 
 from harness import wait_for, wait_until
 from harness.clients import client, unique
+from harness.flows import crash, finding
 
 RESTART_S = 2  # machines take longer than this to start from snapshots
 

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
-from test_sql_closed import lines, rows_of, stamp
 
 from harness import Failed, wait_for
+from harness.sql import lines, rows_of, stamp
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 

@@ -1,5 +1,4 @@
 """Closed results stay closed through an update, and a sorted file stays sorted through a reshard."""
-import datetime
 import itertools
 import json
 import os
@@ -14,18 +13,20 @@ import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
+from harness.sql import describe, health, lines, lose_snapshots, rows_of, stamp, sums_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
-TABLES = """CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);
-CREATE TABLE f (k INT, at TIMESTAMP(3), WATERMARK FOR at AS at);
-CREATE TABLE t (k INT PRIMARY KEY, since TIMESTAMP(3), WATERMARK FOR since AS since);
-"""
+EVENTS = "CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
 SESSION = "SELECT k, COUNT(*) AS n FROM e WHERE v > 0 GROUP BY k, SESSION(ts, INTERVAL '30' SECOND);"
 HOP = "SELECT k, COUNT(*) AS n FROM e WHERE v > 0 GROUP BY k, HOP(ts, INTERVAL '1' MINUTE, INTERVAL '2' MINUTE);"
 ITEMS = "SELECT e.k, i.a FROM e CROSS JOIN UNNEST(items) AS i LEFT JOIN t FOR SYSTEM_TIME AS OF e.ts ON e.k = t.k;"
 OUTER = "SELECT x.k FROM e x LEFT JOIN e y ON x.k = y.k + 1000 AND y.ts BETWEEN x.ts AND x.ts + INTERVAL '15' MINUTE;"
 OVER = "SELECT k, SUM(v) OVER (PARTITION BY k ORDER BY ts) AS n FROM e;"
+TABLES = f"""{EVENTS}
+CREATE TABLE f (k INT, at TIMESTAMP(3), WATERMARK FOR at AS at);
+CREATE TABLE t (k INT PRIMARY KEY, since TIMESTAMP(3), WATERMARK FOR since AS since);
+"""
 SECOND_INPUT = {"-- more": "CREATE STREAM p WITH ('stream' = 'more') AS SELECT COUNT(*) AS n FROM f GROUP BY TUMBLE(at, INTERVAL '1' MINUTE);"}
 # The query, what the update replaces, and the rows of each key.
 UPDATES = {
@@ -40,14 +41,6 @@ UPDATES = {
     "longer": (OUTER, {"'15' MINUTE": "'35' MINUTE"}, 1),
     "over": (OVER, SECOND_INPUT, 1),
 }
-
-
-def stamp(seconds):
-    return str(datetime.datetime(2020, 1, 1) + datetime.timedelta(seconds=seconds))
-
-
-def lines(records):
-    return "".join(json.dumps(record) + "\n" for record in records)
 
 
 @pytest.mark.parametrize(("tasks", "is_killed"), [("1", False), ("1+2", False), ("1", True), ("1+2", True)])
@@ -91,16 +84,12 @@ def test_an_update_writes_each_result_once(own_cluster, tasks, is_killed):
     assert "both versions" not in own_cluster.log("analyst-1")
 
 
-def rows_of(cluster, name):
-    return [tuple(json.loads(line).values()) for line in cluster.run("weir", "get", name).stdout.splitlines()]
-
-
 def minutes(count, where="TRUE", more=""):
     return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
 
 
 OTHER_TIME = {"ts TIMESTAMP(3),": "us TIMESTAMP(3), ts AS us,"}
-FIRST_WINDOW = minutes(1, more=", TUMBLE_ROWTIME(ts, INTERVAL '1' MINUTE) AS at")
+FIRST_WINDOW = "SELECT k, COUNT(*) AS n, TUMBLE_ROWTIME(ts, INTERVAL '1' MINUTE) AS at FROM e WHERE TRUE GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
 # The query, and what the update replaces.
 DRAINS = {
     "clock": (SESSION[:-1], OTHER_TIME),
@@ -112,10 +101,6 @@ DRAINS = {
 }
 
 
-def sums_of(cluster, name):
-    return Counter(k for k, n in rows_of(cluster, name) for _ in range(n))
-
-
 @pytest.mark.parametrize(("tasks", "is_killed"), [("1", False), ("1+2", False), ("1", True), ("1+2", True)])
 def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
     c, rng = own_cluster, random.Random(f"{tasks}{is_killed}")
@@ -123,7 +108,7 @@ def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
     records = [{"k": rng.randrange(9), "v": 1, "w": rng.randrange(2), "ts": stamp(4 * i + rng.randrange(5)), "us": stamp(3 * i - 9000)} for i in range(600)]
 
     def text(name, changes):
-        sql = f"""{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = '{name}') AS {DRAINS[name][0]};
+        sql = f"""{EVENTS} CREATE STREAM o WITH ('stream' = '{name}') AS {DRAINS[name][0]};
             CREATE STREAM p WITH ('stream' = '{name}-beside') AS {minutes(60)};"""
         for old, new in changes.items():
             sql = sql.replace(old, new)
@@ -168,7 +153,7 @@ def test_a_drain_counts_each_record_once(own_cluster, tasks, is_killed):
 @pytest.mark.parametrize("is_rollback", [False, True])
 def test_a_further_update_repeats_no_drained_record(own_cluster, is_rollback):
     c = own_cluster
-    first = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1, 'v > 0')};"
+    first = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1, 'v > 0')};"
     second = first.replace("ts TIMESTAMP(3),", "us TIMESTAMP(3), ts AS us,")
 
     def feed(seconds):
@@ -195,14 +180,6 @@ def test_a_further_update_repeats_no_drained_record(own_cluster, is_rollback):
     feed([*range(93, 130), 900])
     wait_for("the last window", 60, lambda: sums_of(c, "o").keys() >= set(range(130)))
     assert sums_of(c, "o") == Counter(range(130))
-
-
-def health(cluster):
-    return subprocess.run([f"{cluster.bin}/weirctl", "health"], env=cluster.env, capture_output=True, text=True, check=False).stdout
-
-
-def describe(cluster):
-    return cluster.json("weirctl", "sql", "describe", "a")
 
 
 def test_short_windows_of_several_tasks_are_drained(own_cluster):
@@ -247,7 +224,7 @@ def drain_to_other_time(cluster, sql):
 
 def test_scaling_waits_in_good_health_for_the_watermark_to_pass_the_drained_rows(own_cluster):
     c, seconds = own_cluster, itertools.count(90)
-    table = TABLES.splitlines()[0].replace("'5'", "'59'")
+    table = EVENTS.replace("'5'", "'59'")
     _, feed = drain_to_other_time(c, f"{table} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(2).replace('MINUTE', 'SECOND')};")
     c.run("weirctl", "sql", "scale", "a", "1+2")
     wait_for("the delay", 60, lambda: "compute tasks stays at 1" in describe(c)["trouble"])
@@ -265,7 +242,7 @@ def test_scaling_waits_in_good_health_for_the_watermark_to_pass_the_drained_rows
 
 def test_updates_are_exact_again_once_the_drained_sessions_have_closed(own_cluster):
     c, seconds = own_cluster, itertools.count(90)
-    sql, feed = drain_to_other_time(c, f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}")
+    sql, feed = drain_to_other_time(c, f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}")
 
     def drains(*options):
         return "drains" in c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql.replace("v > 0", "w > 0")).stderr
@@ -288,7 +265,7 @@ def test_an_output_takes_over_the_window_of_another(own_cluster, is_swap):
 
     def text(**sources):
         outputs = "".join(f"CREATE STREAM {name} WITH ('stream' = '{name}') AS SELECT k, n FROM {source};" for name, source in sources.items())
-        return f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+        return f"""{EVENTS} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
             INSERT INTO x {minutes(1)}; INSERT INTO y {SESSION.replace('30', '10')} {outputs}"""
 
     def feed(seconds):
@@ -313,7 +290,7 @@ def test_an_output_starts_to_share_a_watermark(own_cluster, has_totals):
     """Totals must stay right, so beside them the watermark keeps its records."""
     c = own_cluster
     beside = f"SELECT k, SUM(n) AS n FROM ({minutes(1)}) GROUP BY k" if has_totals else minutes(1)
-    sql = f"""{TABLES.splitlines()[0]}
+    sql = f"""{EVENTS}
         CREATE STREAM p WITH ('stream' = 'p') AS {beside}; CREATE STREAM o WITH ('stream' = 'o') AS %s;"""
 
     def feed(seconds):
@@ -333,20 +310,9 @@ def test_an_output_starts_to_share_a_watermark(own_cluster, has_totals):
     assert sums_of(c, "o") == Counter(range(230))
 
 
-def lose_snapshots(cluster):
-    """Leaves the worker stopped."""
-    cluster.local("term", "analyst-1")
-    delete_snapshots(cluster)
-
-
-def delete_snapshots(cluster):
-    for name in re.findall(r"_weir_sql_state_\w+", cluster.run("weirctl", "stream", "list", "--all").stdout):
-        cluster.run("weirctl", "stream", "delete", name)
-
-
 def test_a_snapshot_that_is_lost_before_an_update_is_rebuilt(own_cluster):
     c = own_cluster
-    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"
+    sql = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"
     records = [{"k": i, "v": 1, "w": 1, "ts": stamp(i)} for i in (*range(90), 900)]
     for name in "eo":
         c.create(name, 1)
@@ -409,7 +375,7 @@ def test_a_monotonic_window_is_updated_after_a_crash(own_cluster, is_by_shard):
 
 
 def test_update_promises_no_drain_on_workers_of_1_0(bin_dir):
-    sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+    sql = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
     with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
         for name in "eo":
             c.create(name, 1)

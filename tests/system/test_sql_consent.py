@@ -5,17 +5,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import test_sql_expired
 from botocore.exceptions import ClientError
-from test_sql_closed import lines, rows_of
-from test_sql_delayed import shift_signatures
-from test_sql_mismatches import expire_input
-from test_sql_update_inputs import END, MINUTES, TOTALS, WATERMARKED, output, row
 
 from harness import wait_for
+from harness.sql import END, expire_input, lines, output, row, rows_of, shift_signatures
 
-pytestmark = test_sql_expired.pytestmark
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
 SEED = int(os.environ.get("WEIR_TEST_SEED") or 1)
 APPLICATIONS = 12
 TASKS = ["1", "1+1", "1+2", "1+3"]

@@ -1,46 +1,21 @@
 """Records expire between a change of a stopped application and its start. The first one is lost only with consent."""
-import datetime
 import itertools
 
-import botocore.auth
 import pytest
-import test_sql_expired
-from test_sql_closed import describe, lines
-from test_sql_mismatches import expire_input, restart_later, start_later
-from test_sql_rewrites import await_wait, lose_snapshot
-from test_sql_update_errors import checkpointed
-from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TOTALS, WATERMARKED, Application, output, row
 
 from harness import wait_for
+from harness.sql import (END, Application, await_loss, await_wait, checkpointed, control, describe, expire_input, has_tasks, lines, lose_snapshot, output,
+                         restart_later, row, shift_signatures, start_late, start_later, stopped)
 
-pytestmark = test_sql_expired.pytestmark
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
 
 RUNNING, WINDOWED = (WATERMARKED + output("s", query % "v") for query in [TOTALS, MINUTES])
-
-
-def control(app, command, *words, sql=None):
-    app.cluster.run("weirctl", "sql", command, "a", *words, stdin=sql)
-
-
-def has_tasks(app, tasks):
-    return len(describe(app.cluster)["tasks"]) == sum(map(int, tasks.split("+")))
-
-
-def stopped(cluster, sql, tasks="1"):
-    app = Application(cluster, sql, row(1), tasks=tasks)
-    wait_for("the tasks", 60, lambda: has_tasks(app, tasks))
-    app.put(row(10, k=2))
-    control(app, "stop")
-    return app
-
-
-def start_late(app, monkeypatch):
-    expire_input(app.cluster, monkeypatch)
-    control(app, "start")
-
-
-def await_loss(app):
-    wait_for("the wait", 30, lambda: "could lose state" in app.trouble())
 
 
 CHANGES = pytest.mark.parametrize(("sql", "change", "tasks"), [
@@ -83,11 +58,6 @@ def test_consent_does_not_cover_a_later_update(own_cluster, monkeypatch):
     restart_later(own_cluster, monkeypatch, "+30h")
     control(app, "start")
     await_loss(app)
-
-
-def shift_signatures(monkeypatch, minutes):
-    later = botocore.auth.get_current_datetime() + datetime.timedelta(minutes=minutes)
-    monkeypatch.setattr(botocore.auth, "get_current_datetime", lambda: later)
 
 
 @pytest.mark.parametrize(("tasks", "call"), [("1", "start"), ("1+2", "start"), ("1", "restart"), ("1", "logging")])

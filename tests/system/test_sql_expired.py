@@ -1,19 +1,28 @@
 """Updates of an application that is older than the retention of its input. Each retained record of key 1 counts once."""
-import os
 
 import pytest
-from test_sql_closed import lines
-from test_sql_mismatches import RISING, SHARED_TOTALS, STAGGERED, consent, expect_wait, expire_input, restart_later
-from test_sql_rewrites import BY_ARRIVAL, THROUGH_TABLE, await_wait, lose_snapshot
-from test_sql_update_errors import checkpointed, replace
-from test_sql_update_inputs import END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, WATERMARKED, Application, bad, output, row
 
 from harness import wait_for
-from harness.base import FAKETIME
+from harness.sql import (END, Application, await_wait, bad, checkpointed, consent, expect_wait, expire_input, lines, lose_snapshot, output, replace,
+                         restart_later, row)
 
-pytestmark = [pytest.mark.cluster(controllers=1, analysts=1), pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")]
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
-SHARED_MINUTES = SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '5' MINUTE)"
+TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
+THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s; CREATE STREAM s WITH ('stream' = 's') AS SELECT k, n FROM z;"
+IN_ORDER = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3)); CREATE VIEW t AS SELECT ts AS ROWTIME, k, v, x FROM f;"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+RISING = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, MONOTONIC(x)"
+SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+ROW_MINUTES = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, TUMBLE(ROWTIME, INTERVAL '1' MINUTE)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+SHARED_MINUTES = "SELECT k, SUM(n) AS n FROM z GROUP BY k, STEP(z.ROWTIME BY INTERVAL '5' MINUTE)"
+BY_ARRIVAL = TABLE + THROUGH_TABLE % (TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' DAY)")
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
+SORTED = IN_ORDER.replace("FROM f", "FROM f ORDER BY ts WITHIN INTERVAL '5' SECOND")
 
 
 @pytest.fixture

@@ -8,40 +8,26 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
-from test_sql_closed import TABLES, describe, health, lines, lose_snapshots, minutes, rows_of, stamp, sums_of
 
 from harness import wait_for, wait_until
 from harness.base import FAKETIME
+from harness.sql import accept_repeats, describe, feed, finish, health, lines, lose_snapshots, rows_of, stamp, start, sums_of, wait_for_hold
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
-WINDOWS = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+EVENTS = "CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+
+
+def minutes(count, where="TRUE", more=""):
+    return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
+
+
+WINDOWS = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
 SESSIONS = WINDOWS.replace("TUMBLE", "SESSION")
 
 
 def beside(name):
     return f"CREATE STREAM {name} WITH ('stream' = '{name}') AS {minutes(1)};"
-
-
-def feed(cluster, seconds):
-    cluster.run("weir", "put", "e", stdin=lines({"k": i, "ts": stamp(i)} for i in seconds))
-
-
-def start(cluster, sql, tasks="1"):
-    for name in "eopq":
-        cluster.create(name, 1)
-    cluster.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql)
-    wait_for("its tasks", 60, lambda: len(describe(cluster)["tasks"]) == sum(map(int, tasks.split("+"))))
-    feed(cluster, range(90))
-    wait_for("a closed window", 60, lambda: len(rows_of(cluster, "o")) == 60)
-
-
-def finish(cluster, count):
-    """Returns the keys that were repeated."""
-    wait_for("the migration", 90, lambda: "the update keeps" in cluster.log("analyst-1"))
-    feed(cluster, [count, 9000])
-    wait_for("the last rows", 60, lambda: sums_of(cluster, "o").keys() >= set(range(count + 1)))
-    return sums_of(cluster, "o") - Counter(range(count + 1))
 
 
 @pytest.mark.parametrize("tasks", ["1", "1+2"])
@@ -54,18 +40,6 @@ def test_an_update_removes_a_missing_output(own_cluster, tasks):
     c.run("weirctl", "sql", "update", "a", "-", stdin=SESSIONS)
     assert not finish(c, 200)
     assert "both versions" not in c.log("analyst-1")
-
-
-def wait_for_hold(cluster, cause):
-    wait_for("the wait", 90, lambda: "--accept-repeats" in describe(cluster)["trouble"])
-    status = describe(cluster)
-    assert status["state"] == "BLOCKED" and cause in status["trouble"]
-
-
-def accept_repeats(cluster, sql):
-    cluster.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=sql)
-    wait_for("the report", 90, lambda: "both versions" in describe(cluster)["trouble"])
-    assert describe(cluster)["state"] == "RUNNING"
 
 
 def crash_beyond_the_checkpoint(c):
@@ -157,7 +131,7 @@ def test_an_update_of_compute_tasks_waits(own_cluster, cause):
     wait_for("every record", 90, lambda: sums_of(c, "o").keys() >= set(range(90)))
 
 
-SHARED = f"""{TABLES.splitlines()[0]} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+SHARED = f"""{EVENTS} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
     INSERT INTO x {minutes(1)}; INSERT INTO y {minutes(1).replace('TUMBLE', 'SESSION')};
     CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
     CREATE STREAM q WITH ('stream' = 'q') AS SELECT k, n FROM x;
@@ -266,7 +240,7 @@ def test_a_version_that_wrote_no_affected_row_beyond_its_checkpoint_need_not_rec
 
 def test_one_filter_in_two_branches_leaves_their_windows_whole(own_cluster):
     c = own_cluster
-    sql = f"""{TABLES.splitlines()[0]}
+    sql = f"""{EVENTS}
         CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1, 'k < 70 @')} UNION ALL {minutes(3, 'k >= 70 @')};
         CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM o GROUP BY k;"""
     start(c, sql.replace("@", ""))

@@ -3,24 +3,36 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_sql_closed import DRAINS, OTHER_TIME, TABLES, describe, health, lines, lose_snapshots, minutes, stamp, sums_of
-from test_sql_failing import WINDOWS, accept_repeats, beside, feed, start, wait_for_hold
-from test_sql_update_errors import checkpointed
 
 from harness import wait_for
+from harness.sql import (accept_repeats, checkpointed, describe, feed, health, lines, lose_snapshots, stamp, start, sums_of, update, wait_for_hold,
+                         wait_for_migration)
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+EVENTS = "CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+SESSION = "SELECT k, COUNT(*) AS n FROM e WHERE v > 0 GROUP BY k, SESSION(ts, INTERVAL '30' SECOND);"
+FIRST_WINDOW = "SELECT k, COUNT(*) AS n, TUMBLE_ROWTIME(ts, INTERVAL '1' MINUTE) AS at FROM e WHERE TRUE GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+OTHER_TIME = {"ts TIMESTAMP(3),": "us TIMESTAMP(3), ts AS us,"}
 
-def update(cluster, sql):
-    """Returns its warnings, once the old version has stopped."""
-    def starts():
-        return cluster.log("analyst-1").count(": resuming")
 
-    before = starts()
-    warnings = cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql).stderr
-    wait_for("the new version", 90, lambda: starts() > before and describe(cluster)["state"] == "RUNNING")
-    return warnings
+def minutes(count, where="TRUE", more=""):
+    return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
+
+
+DRAINS = {
+    "clock": (SESSION[:-1], OTHER_TIME),
+    "minutes": (minutes(1), OTHER_TIME),
+    "keys": (SESSION[:-1], {"BY k,": "BY k, w,"}),
+    "kind": (minutes(1), {"TUMBLE": "SESSION"}),
+    "united": (f"{minutes(1, 'w = 0')} UNION ALL {minutes(3, 'w = 1')}", {"'3'": "'2'"}),
+    "chained": (f"SELECT k, SUM(n) AS n FROM ({FIRST_WINDOW}) GROUP BY k, TUMBLE(at, INTERVAL '3' MINUTE)", {"'3'": "'7'"}),
+}
+WINDOWS = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+
+
+def beside(name):
+    return f"CREATE STREAM {name} WITH ('stream' = '{name}') AS {minutes(1)};"
 
 
 def expect_each_once(cluster, names, end):
@@ -33,7 +45,7 @@ def expect_each_once(cluster, names, end):
 
 def test_a_further_window_skips_the_drained_rows_of_a_shared_watermark(own_cluster):
     c = own_cluster
-    sql = f"""{TABLES.splitlines()[0]} CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM ({minutes(1)}) GROUP BY k;
+    sql = f"""{EVENTS} CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM ({minutes(1)}) GROUP BY k;
         CREATE STREAM o WITH ('stream' = 'o') AS %s;"""
     for name in "eop":
         c.create(name, 1)
@@ -84,11 +96,6 @@ def drain(cluster, sql):
     offset = len(cluster.log("analyst-1"))
     assert "drains" in update(cluster, sql)
     wait_for_migration(cluster, offset, 1)
-
-
-def wait_for_migration(cluster, offset, writers):
-    """Each writer restores the old snapshot to drain and to migrate it, and then the new one."""
-    wait_for("the new snapshots", 90, lambda: cluster.log("analyst-1")[offset:].partition("draining the old")[2].count("restoring a snapshot") >= 3 * writers)
 
 
 def restart_without_snapshots(cluster):
@@ -147,7 +154,7 @@ def test_a_replay_restores_the_watermark_of_another_delay(own_cluster, delays):
 
 def test_too_many_drains_for_a_replay_need_consent_and_are_reported_across_restarts(own_cluster):
     c, names = own_cluster, "opqrs"
-    sql = TABLES.splitlines()[0] + "".join(beside(name).replace(minutes(1), minutes(i + 1)) for i, name in enumerate(names))
+    sql = EVENTS + "".join(beside(name).replace(minutes(1), minutes(i + 1)) for i, name in enumerate(names))
     for name in "rs":
         c.create(name, 1)
     start(c, sql)
@@ -188,7 +195,7 @@ def test_each_kind_of_drain_is_replayed(own_cluster):
     c = own_cluster
 
     def text(name, changes):
-        sql = f"{TABLES.splitlines()[0]} CREATE STREAM o WITH ('stream' = '{name}') AS {REPLAYS[name][0]};"
+        sql = f"{EVENTS} CREATE STREAM o WITH ('stream' = '{name}') AS {REPLAYS[name][0]};"
         for old, new in changes.items():
             sql = sql.replace(old, new)
         return sql

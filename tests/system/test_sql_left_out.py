@@ -1,16 +1,16 @@
 """An update says so when it rebuilds state without earlier rows, because they fail in the new SQL."""
 import pytest
-from test_sql_closed import describe, lines, rows_of, stamp
-from test_sql_update_errors import EACH_ERROR, checkpointed, replace
 
 from harness import wait_for
+from harness.sql import checkpointed, describe, lines, replace, rows_of, stamp
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+EACH_ERROR = "CREATE STREAM w WITH ('stream' = 'w') AS SELECT ERROR_NAME, 1 AS n FROM error_stream;"
+BESIDE = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, %s AS n FROM f GROUP BY k, TUMBLE(%s, INTERVAL '1' HOUR);"
 SQL = """CREATE TABLE f (k INT, v INT, w INT, pt AS PROCTIME(), ts TIMESTAMP(3)%s);
     CREATE STREAM s WITH ('stream' = 's') AS SELECT k, SUM(v) AS n FROM f GROUP BY k%s;"""
 EVENT_TIME = SQL % (", WATERMARK FOR ts AS ts", ", TUMBLE(ts, INTERVAL '1' MINUTE)")
-BESIDE = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, %s AS n FROM f GROUP BY k, TUMBLE(%s, INTERVAL '1' HOUR);"
 QUERIES = {"kept": SQL % ("", ", HOP(pt, INTERVAL '1' HOUR, INTERVAL '2' HOUR)") + BESIDE % ("COUNT(*)", "pt"),
            "event": EVENT_TIME, "errors": EVENT_TIME + EACH_ERROR, "running": SQL % ("", ""),
            "arrival": SQL % ("", ", HOP(pt, INTERVAL '5' SECOND, INTERVAL '55' SECOND)")}

@@ -3,39 +3,34 @@ import itertools
 import os
 
 import pytest
-from test_sql_closed import describe, lines, lose_snapshots
-from test_sql_update_errors import checkpointed, replace
-from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, ROW_SESSIONS, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED,
-                                    Application, bad, both_ways, output, row)
 
 from harness import wait_for
 from harness.base import FAKETIME, expect_throughout
+from harness.sql import END, Application, bad, checkpointed, consent, describe, drains, expect_wait, expire_input, lines, lose_snapshots, output, replace, row
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
-RISING = TOTALS + ", MONOTONIC(x)"
+TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
+IN_ORDER = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3)); CREATE VIEW t AS SELECT ts AS ROWTIME, k, v, x FROM f;"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+ROW_MINUTES = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, TUMBLE(ROWTIME, INTERVAL '1' MINUTE)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+ROW_SESSIONS = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, SESSION(ROWTIME, INTERVAL '12' SECOND)"
+RISING = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, MONOTONIC(x)"
 STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
+both_ways = pytest.mark.parametrize(("before", "after"), [(STRICT, LENIENT), (LENIENT, STRICT)], ids=["accepts", "rejects"])
+
 OVER_SESSIONS = f"SELECT k, SUM(n) AS n FROM ({SESSIONS}) AS s GROUP BY k, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
 OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOIN (SELECT * FROM f WHERE w = 2) AS b
     ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
 SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
-SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
 OVER_SHARED = SHARED_SESSIONS + output("s", SHARED_TOTALS + ", STEP(z.ROWTIME BY INTERVAL '1' MINUTE)") + output("p", SHARED_TOTALS)
 MOVING_SESSION = [row(10, k=2), row(45), row(55, v=0), row(80, k=2)]  # without v = 0, it ends in the first minute
 BRANCHES = " UNION ALL ".join(ROW_MINUTES.replace("GROUP", f"WHERE k {sign} 1 GROUP") % "{0}" for sign in ["=", "<>"])
-
-
-def drains(app):
-    return app.cluster.log("analyst-1").count("may not hold the same rows")
-
-
-def expect_wait(app, sql, cause, *options):
-    app.cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql)
-    wait_for("the wait", 30, lambda: "it waits" in app.trouble() and cause in app.trouble())
-
-
-def consent(app, sql):
-    app.cluster.run("weirctl", "sql", "update", "a", "-", "--accept-repeats", stdin=sql)
 
 
 @pytest.mark.parametrize("update", [Application.update, Application.update_after_crash], ids=["running", "crashed"])
@@ -272,25 +267,6 @@ def test_running_results_count_a_kept_window_once(own_cluster, before, after):
     app = Application(own_cluster, sql % "n" + before, row(70), bad(130))
     app.update(sql % "n * n" + after, row(200, v=2), *END)
     assert app.sums()[-1] == 5
-
-
-def restart_later(c, monkeypatch, offset):
-    c.local("term", "analyst-1")
-    start_later(c, monkeypatch, offset)
-
-
-def start_later(c, monkeypatch, offset):
-    c.local("down")
-    for key, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
-        monkeypatch.setenv(key, value)
-    c.local("up", "--bin", c.bin)
-    c.load_env()
-
-
-def expire_input(c, monkeypatch):
-    c.run("weirctl", "stream", "retention", "f", "1h")
-    restart_later(c, monkeypatch, "+90m")
-    wait_for("the expiry", 30, lambda: not c.run("weir", "get", "f").stdout)
 
 
 @pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")

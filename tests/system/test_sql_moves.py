@@ -1,21 +1,28 @@
 """An output that gets another stream writes each record of key 1 to one of the two."""
 import pytest
-from test_sql_closed import describe
-from test_sql_mismatches import SHARED_SESSIONS, STAGGERED
-from test_sql_update_errors import replace
-from test_sql_update_inputs import (END, IN_ORDER, LENIENT, MINUTES, ROW_MINUTES, SESSIONS, SORTED, STRICT, TABLE, TOTALS, WATERMARKED,
-                                    Application, bad, output, row)
 
 from harness import wait_for
+from harness.sql import END, Application, bad, describe, output, replace, row
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+IN_ORDER = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3)); CREATE VIEW t AS SELECT ts AS ROWTIME, k, v, x FROM f;"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+ROW_MINUTES = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, TUMBLE(ROWTIME, INTERVAL '1' MINUTE)"
+SHORTER = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '10' SECOND)"
+HOURS = "SELECT k, SUM(v) AS n FROM f GROUP BY k, STEP(f.ROWTIME BY INTERVAL '1' HOUR)"
+HALF = "SELECT k, SUM(v) AS n FROM f WHERE w = {0} GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE) UNION ALL SELECT k, CAST(v AS BIGINT) FROM f WHERE w <> {0}"
+SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
+SORTED = IN_ORDER.replace("FROM f", "FROM f ORDER BY ts WITHIN INTERVAL '5' SECOND")
+
 ARRIVED, TIMED = "SELECT k, v FROM f", "SELECT ts AS ROWTIME, k, v FROM f"
-SHORTER = MINUTES.replace("'1' MINUTE", "'10' SECOND")
-HOURS = TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' HOUR)"
 ROWS = [row(1, v=4), row(61), row(100, v=2)]
 SHARED = SHARED_SESSIONS + output("s", "SELECT k, n FROM z")
-HALF = MINUTES.replace("GROUP", "WHERE w = {0} GROUP") % "v" + " UNION ALL SELECT k, CAST(v AS BIGINT) FROM f WHERE w <> {0}"
 
 
 def moved(sql):

@@ -1,25 +1,28 @@
 """A rebuild that may close other windows than the state it replaces writes its results again, and loses no record of key 1."""
 import pytest
-from test_sql_closed import describe, lines, lose_snapshots, rows_of
-from test_sql_mismatches import OUTER_JOIN, RISING, SHARED_SESSIONS, SHARED_TOTALS, STAGGERED, consent, expect_wait
-from test_sql_update_inputs import END, LENIENT, MINUTES, SESSIONS, STRICT, TABLE, TOTALS, WATERMARKED, Application, bad, both_ways, output, row
 
 from harness import wait_for
+from harness.sql import END, Application, await_wait, bad, consent, describe, expect_wait, lines, lose_snapshot, output, row, rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
-PLAIN = output("p", "SELECT k, v FROM f")
-THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s;" + output("s", "SELECT k, n FROM z")
+TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s; CREATE STREAM s WITH ('stream' = 's') AS SELECT k, n FROM z;"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+RISING = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, MONOTONIC(x)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+PLAIN = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, v FROM f;"
+OUTER_JOIN = """SELECT a.k, a.v FROM (SELECT * FROM f WHERE w = 1) AS a LEFT JOIN (SELECT * FROM f WHERE w = 2) AS b
+    ON a.k = b.k AND b.v > %d AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' MINUTE"""
+SHARED_SESSIONS = WATERMARKED + f"CREATE TABLE z (k INT, n BIGINT); INSERT INTO z {SESSIONS % 'v'};"
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
+both_ways = pytest.mark.parametrize(("before", "after"), [(STRICT, LENIENT), (LENIENT, STRICT)], ids=["accepts", "rejects"])
+
 BY_ARRIVAL = TABLE + THROUGH_TABLE % (TOTALS % "v" + ", STEP(f.ROWTIME BY INTERVAL '1' DAY)")
-
-
-def lose_snapshot(app):
-    lose_snapshots(app.cluster)
-    app.cluster.local("start", "analyst-1")
-
-
-def await_wait(app):
-    wait_for("the wait", 30, lambda: "it waits" in app.trouble())
 
 
 @pytest.mark.parametrize(("updated", "last", "sums"), [("v * v", "v * v", [4, 9]), ("v", "v", [2, 3]), ("v * v", "v * v * v", [4, 27])],

@@ -1,14 +1,36 @@
 """Rebuilds that close stagger windows or sessions at other times. Each retained record of key 1 is counted."""
 import pytest
-import test_sql_expired
-from test_sql_closed import lose_snapshots
-from test_sql_expired import SHARED_MINUTES, with_copy
-from test_sql_mismatches import OVER_SESSIONS, SHARED_TOTALS, STAGGERED, consent, drains, expect_wait, expire_input, restart_later
-from test_sql_rewrites import THROUGH_TABLE, await_wait, lose_snapshot
-from test_sql_update_errors import replace
-from test_sql_update_inputs import END, LENIENT, MINUTES, STRICT, TABLE, WATERMARKED, Application, output, row
+from harness.sql import (END, Application, await_wait, consent, drains, expect_wait, expire_input, lose_snapshot, lose_snapshots, output, replace,
+                         restart_later, row)
 
-pytestmark, aged = test_sql_expired.pytestmark, test_sql_expired.aged
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+THROUGH_TABLE = "CREATE TABLE z (k INT, n BIGINT); INSERT INTO z %s; CREATE STREAM s WITH ('stream' = 's') AS SELECT k, n FROM z;"
+TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+SHARED_TOTALS = "SELECT k, SUM(n) AS n FROM z GROUP BY k"
+SHARED_MINUTES = "SELECT k, SUM(n) AS n FROM z GROUP BY k, STEP(z.ROWTIME BY INTERVAL '5' MINUTE)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+
+
+def with_copy(sql, query):
+    return sql.replace("FROM z", f"FROM ({query}) AS z")
+
+
+OVER_SESSIONS = f"SELECT k, SUM(n) AS n FROM ({SESSIONS}) AS s GROUP BY k, STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
+
+
+@pytest.fixture
+def aged(own_cluster, monkeypatch):
+    def start(sql, *expired):
+        app = Application(own_cluster, sql, *expired)
+        expire_input(own_cluster, monkeypatch)
+        return app
+    return start
+
 
 OVER_STAGGER = with_copy(SHARED_MINUTES.replace("'5'", "'1'"), STAGGERED % "v")
 CHAINED = WATERMARKED + THROUGH_TABLE % OVER_STAGGER

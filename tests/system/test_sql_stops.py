@@ -6,20 +6,42 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
-import test_sql_expired
-from test_sql_closed import describe, lines, rows_of
-from test_sql_failing import feed
-from test_sql_further import drain_by_key, wait_for_migration
-from test_sql_mismatches import expire_input, restart_later
-from test_sql_update_inputs import END, MINUTES, WATERMARKED, output, row
 
 from harness import wait_for
 from harness.feeder import Feeder
+from harness.sql import END, describe, expire_input, feed, lines, output, restart_later, row, rows_of, start, sums_of, update, wait_for_migration
 
-pytestmark = test_sql_expired.pytestmark
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+EVENTS = "CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+OTHER_KEYS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, w, TUMBLE(ts, INTERVAL '1' MINUTE)"
+
+
+def minutes(count, where="TRUE", more=""):
+    return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
+
+
+def beside(name):
+    return f"CREATE STREAM {name} WITH ('stream' = '{name}') AS {minutes(1)};"
+
+
+WINDOWS = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
+
+
+def drain_by_key(cluster):
+    """Returns the new text, whose two compute tasks have open drained windows."""
+    sql = WINDOWS.replace(minutes(1), f"{minutes(1, 'k < 70')} UNION ALL {minutes(3, 'k >= 70')}") + beside("p")
+    start(cluster, sql, "1+2")
+    sql = sql.replace("'3'", "'2'")
+    assert "drains" in update(cluster, sql)
+    wait_for("the drained rows", 60, lambda: sums_of(cluster, "o").keys() >= set(range(70, 80)))
+    assert len(describe(cluster)["tasks"]) == 3
+    return sql
+
 
 NAMES = [f"a{i}" for i in range(10)]
-OTHER_KEYS = MINUTES.replace("BY k,", "BY k, w,")
 
 
 def run(cluster, command, name, *words, query=MINUTES):

@@ -2,17 +2,24 @@
 import pathlib
 
 import pytest
-import test_sql_expired
-import test_sql_rewrites
-from test_sql_closed import lose_snapshots
-from test_sql_delayed import CHANGES, RUNNING, WINDOWED, await_loss, control, start_late, stopped
-from test_sql_mismatches import STAGGERED, expire_input, restart_later
-from test_sql_shifts import ALONE
-from test_sql_update_inputs import END, MINUTES, SESSIONS, WATERMARKED, Application, output, row
 
 from harness import wait_for
+from harness.sql import (END, Application, await_loss, await_wait, consent, control, expire_input, lose_snapshot, lose_snapshots, output, restart_later, row,
+                         start_late, stopped)
 
-pytestmark = test_sql_expired.pytestmark
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
+
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+STAGGERED = "SELECT k, SUM(%s) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '20' SECOND)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+RUNNING, WINDOWED = (WATERMARKED + output("s", query % "v") for query in [TOTALS, MINUTES])
+CHANGES = pytest.mark.parametrize(("sql", "change", "tasks"), [
+    (RUNNING, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1"), (WINDOWED, ("(v)", "(ABS(v))"), "1+2"),
+    (WINDOWED, ("BY k,", "BY k, w,"), "1+2")], ids=["totals", "window", "divided", "other keys"])
+ALONE = WATERMARKED + output("s", STAGGERED % "v")
+STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
 
 
 @pytest.fixture(scope="module")
@@ -120,8 +127,19 @@ def test_the_snapshot_of_a_stop_is_retried(own_cluster, monkeypatch, fail, stops
 
 
 def test_a_rewrite_stores_no_position_without_its_snapshot(own_cluster, fail):
+    """The rebuild ends the first session before the one that was written, and closes it only after a crash."""
     fail("describe")
-    test_sql_rewrites.test_the_marks_of_the_lost_state_hide_no_later_row(own_cluster)
+    sql = WATERMARKED + output("s", SESSIONS % "v")
+    app = Application(own_cluster, sql + LENIENT, row(1, v=4), row(3, k=3), row(12, w="bad"), row(21, w="bad"))
+    app.update(sql + STRICT, row(17, k=5))
+    lose_snapshot(app)
+    await_wait(app)
+    consent(app, sql + STRICT)
+    app.put(row(17, k=5))
+    for command in ("kill", "start"):
+        own_cluster.local(command, "analyst-1")
+    app.put(*END)
+    assert app.sums() == [4]
 
 
 @pytest.mark.parametrize("requests", ["status", "leaders"])

@@ -6,27 +6,35 @@ import time
 from collections import Counter
 
 import pytest
-from test_sql_closed import TABLES, delete_snapshots, describe, lines, rows_of, stamp, sums_of
-from test_sql_failing import ERRORS, SHARED, accept_repeats, finish, wait_for_hold
 
 from harness import wait_for, wait_until
+from harness.sql import accept_repeats, checkpointed, delete_snapshots, describe, finish, lines, replace, rows_of, stamp, sums_of, wait_for_hold
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
+EVENTS = "CREATE TABLE e (k INT, v INT, w INT, items ARRAY<ROW<a INT, b INT>>, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+REMOVED_INPUT = "CREATE TABLE g (k INT); CREATE STREAM u WITH ('stream' = 'u') AS SELECT k FROM g;"
+ERRORS = "CREATE STREAM r WITH ('stream' = 'r') AS SELECT ERROR_NAME FROM error_stream;"
+COUNTED_ERRORS = "CREATE STREAM c WITH ('stream' = 'c') AS SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME;"
+
+
+def minutes(count, where="TRUE", more=""):
+    return f"SELECT k, COUNT(*) AS n{more} FROM e WHERE {where} GROUP BY k, TUMBLE(ts, INTERVAL '{count}' MINUTE)"
+
+
+SHARED = f"""{EVENTS} CREATE TABLE x (k INT, n BIGINT); CREATE TABLE y (k INT, n BIGINT);
+    INSERT INTO x {minutes(1)}; INSERT INTO y {minutes(1).replace('TUMBLE', 'SESSION')};
+    CREATE STREAM p WITH ('stream' = 'p') AS SELECT k, SUM(n) AS n FROM y GROUP BY k;
+    CREATE STREAM q WITH ('stream' = 'q') AS SELECT k, n FROM x;
+    CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, n FROM %s;"""
+
 SORTED = """CREATE TABLE f (k INT, ts TIMESTAMP(3), us TIMESTAMP(3));
     CREATE STREAM s WITH ('stream' = 's') AS SELECT k FROM f ORDER BY %s WITHIN INTERVAL '20' SECOND;"""
-REMOVED_INPUT = "CREATE TABLE g (k INT); CREATE STREAM u WITH ('stream' = 'u') AS SELECT k FROM g;"
-COUNTED_ERRORS = "CREATE STREAM c WITH ('stream' = 'c') AS SELECT ERROR_NAME, COUNT(*) AS n FROM error_stream GROUP BY ERROR_NAME;"
 
 
 def expect_no_report(cluster):
     assert "both versions" not in cluster.log("analyst-1") and "may lack" not in cluster.log("analyst-1")
     wait_for("its state", 60, lambda: describe(cluster)["state"] == "RUNNING")
-
-
-def checkpointed(cluster):
-    counts = describe(cluster)["counts"]
-    return counts["read"] - counts["pending"]
 
 
 def put_times(cluster, *rows):
@@ -106,7 +114,7 @@ def test_errors_from_a_reference_table_are_known_at_an_update(own_cluster, tmp_p
     expect_no_report(c)
 
 
-DIVIDING = f"""{TABLES.splitlines()[0]} {ERRORS} {COUNTED_ERRORS}
+DIVIDING = f"""{EVENTS} {ERRORS} {COUNTED_ERRORS}
     CREATE STREAM o WITH ('stream' = 'o') AS SELECT k, 1 / (COUNT(*) - 1) AS n FROM e GROUP BY k, SESSION(ts, INTERVAL '1' MINUTE);"""
 COPIED = "CREATE STREAM p WITH ('stream' = 'p') AS SELECT k FROM e;"
 
@@ -152,7 +160,7 @@ def test_kept_state_counts_the_errors_of_a_drain(own_cluster, is_updated_again):
     expect_no_report(c)
 
 
-STATELESS = TABLES.splitlines()[0] + ERRORS + COPIED
+STATELESS = EVENTS + ERRORS + COPIED
 
 
 def restart_without_the_snapshot(c, cause):
@@ -230,12 +238,6 @@ def start_with(c, sql, rows, errors):
     put_times(c, *rows)
     c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
     wait_for("the first errors", 60, lambda: checkpointed(c) == len(rows) and sums_of(c, "w") == Counter(errors))
-
-
-def replace(c, sql, *options):
-    runs = c.log("analyst-1").count("resuming")
-    c.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql)
-    wait_for("the end of the old version", 60, lambda: c.log("analyst-1").count("resuming") > runs)
 
 
 def final_errors(c):
@@ -361,7 +363,7 @@ def test_a_shorter_window_without_snapshots_reports_its_error(own_cluster, tasks
 # The old version cannot run beside a new one that reads no sequence numbers.
 NUMBERED = "CREATE STREAM u WITH ('stream' = 'u') AS SELECT SEQUENCE_NUMBER FROM f;"
 DIVIDED = RUNNING.replace("FROM v", "FROM v WHERE 1 / k >= 0")
-DRAINED = TABLES.splitlines()[0] + """CREATE STREAM o WITH ('stream' = 'o') AS
+DRAINED = EVENTS + """CREATE STREAM o WITH ('stream' = 'o') AS
     SELECT k, COUNT(*) AS n FROM e GROUP BY k, %s(ts, INTERVAL '1' MINUTE);"""
 # As UPDATES, but the new version raises the old one's error again.
 DOUBTS = {

@@ -1,73 +1,25 @@
 """Updates between versions that reject different records. Key 1 has good records, and must get their right sum."""
 import pytest
-from test_sql_closed import describe, lines, rows_of, stamp
-from test_sql_update_errors import checkpointed, replace
 
-from harness import wait_for
+from harness.sql import END, Application, bad, output, row
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 TABLE = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3));"
-WATERMARKED = TABLE.replace("));", "), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);")
-IN_ORDER = TABLE + "CREATE VIEW t AS SELECT ts AS ROWTIME, k, v, x FROM f;"
-SORTED = IN_ORDER.replace("FROM f", "FROM f ORDER BY ts WITHIN INTERVAL '5' SECOND")
+WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
+IN_ORDER = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3)); CREATE VIEW t AS SELECT ts AS ROWTIME, k, v, x FROM f;"
 TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
-MINUTES = TOTALS + ", TUMBLE(ts, INTERVAL '1' MINUTE)"
-SESSIONS = TOTALS + ", SESSION(ts, INTERVAL '12' SECOND)"
-ROW_SESSIONS = SESSIONS.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME")
-ROW_MINUTES = MINUTES.replace("FROM f", "FROM t").replace("(ts", "(ROWTIME")
-
-
-def output(name, query):
-    return f"CREATE STREAM {name} WITH ('stream' = '{name}') AS {query};"
+MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
+SESSIONS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, SESSION(ts, INTERVAL '12' SECOND)"
+ROW_SESSIONS = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, SESSION(ROWTIME, INTERVAL '12' SECOND)"
+ROW_MINUTES = "SELECT k, SUM(%s) AS n FROM t GROUP BY k, TUMBLE(ROWTIME, INTERVAL '1' MINUTE)"
+SORTED = IN_ORDER.replace("FROM f", "FROM f ORDER BY ts WITHIN INTERVAL '5' SECOND")
 
 
 CHAIN = """CREATE VIEW t AS SELECT k, SUM(%s) AS n, TUMBLE_ROWTIME(ts, INTERVAL '5' SECOND) AS ts FROM f
     GROUP BY k, TUMBLE(ts, INTERVAL '5' SECOND);""" + output("s", MINUTES.replace("FROM f", "FROM t") % "n")
 STRICT, LENIENT = output("u", "SELECT w FROM f"), output("u", "SELECT k FROM f")
 both_ways = pytest.mark.parametrize(("before", "after"), [(STRICT, LENIENT), (LENIENT, STRICT)], ids=["accepts", "rejects"])
-
-
-def row(seconds, **values):
-    return {"k": 1, "v": 1, "w": 1, "x": seconds // 60, "ts": stamp(seconds), **values}
-
-
-def bad(seconds):
-    return row(seconds, k=2, w="bad")
-
-
-END = [row(500, k=9), row(900, k=9)]
-
-
-class Application:
-    def __init__(self, cluster, sql, *rows, tasks="1"):
-        self.cluster, self.records = cluster, 0
-        for name in "fpsu":
-            cluster.create(name, 1)
-        cluster.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", tasks, stdin=sql)
-        self.put(*rows)
-
-    def put(self, *rows):
-        self.cluster.run("weir", "put", "f", stdin=lines(rows))
-        self.records += len(rows)
-        wait_for("a checkpoint", 90, lambda: checkpointed(self.cluster) == self.records)
-
-    def update(self, sql, *rows):
-        replace(self.cluster, sql)
-        self.put(*rows)
-
-    def update_after_crash(self, sql, *rows):
-        self.cluster.local("kill", "analyst-1")
-        self.cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql)
-        self.cluster.local("start", "analyst-1")
-        wait_for("the migration", 90, lambda: "the update keeps" in self.cluster.log("analyst-1"))
-        self.put(*rows)
-
-    def sums(self, name="s"):
-        return [total for key, total in rows_of(self.cluster, name) if key == 1]
-
-    def trouble(self):
-        return describe(self.cluster)["trouble"]
 
 
 @both_ways
