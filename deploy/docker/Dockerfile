@@ -17,7 +17,7 @@ COPY . .
 RUN deploy/docker/make-packages "${PACKAGES}" /packages
 
 FROM ${BASE} AS servers
-# openssl makes certificates, curl asks health ports and the Kubernetes API.
+# openssl makes certificates, curl asks health ports and the Kubernetes API. A user ID that the image does not know runs in the group root.
 COPY --from=packages /packages /packages
 RUN export DEBIAN_FRONTEND=noninteractive \
  && apt-get update -qq \
@@ -26,7 +26,8 @@ RUN export DEBIAN_FRONTEND=noninteractive \
            /usr/share/man/* /usr/share/locale/* /etc/weir/*.conf \
  && find /usr/share/doc -type f ! -name copyright -delete \
  && usermod --uid 7311 weir && groupmod --gid 7311 weir \
- && install -d -o weir -g weir -m 0700 /var/lib/weir /var/lib/weir/data /run/weir \
+ && install -d -o weir -g root -m 0775 /var/lib/weir \
+ && install -d -o weir -g root -m 0770 /var/lib/weir/data /run/weir \
  && install -d -o weir -g weir -m 0755 /etc/weir /etc/weir/certs /etc/weir/authority \
       /etc/weir/issued /etc/weir/issued/controller /etc/weir/issued/broker /etc/weir/issued/client /etc/weir/issued/worker \
       /etc/weir/issued/console

@@ -5,7 +5,7 @@
 certificates: {issuer: cert-manager}
 multiZone: true
 tools: false
-monitoring: {monitors: true}
+monitoring: {monitors: true, rules: true}
 
 controller:
   resources:

@@ -21,7 +21,16 @@ certificates:
 
 # true: a broker's zone is the label topology.kubernetes.io/zone of its node, pods must spread over zones, and no two brokers or
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.
+# Only true needs a ClusterRole, to read nodes.
 multiZone: false
+
+# For every pod and every container. These are merged into the chart's own, which meet the Pod Security Standard "restricted".
+# Any IDs work. Where the cluster assigns them, as OpenShift does, set all three to null.
+podSecurityContext: {runAsUser: 7311, runAsGroup: 7311, fsGroup: 7311}
+securityContext: {}
+
+# stdout: brokers and controllers also print the audit trail, one JSON object to a line, for your log collector.
+audit: {stdout: false}
 
 # Labels for every object and pod. The chart reserves app.kubernetes.io/name, instance, component and part-of.
 commonLabels: {}

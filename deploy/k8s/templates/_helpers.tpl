@@ -69,17 +69,37 @@
     {{- $_ := set $container "imagePullPolicy" $root.Values.image.pullPolicy }}
     {{- with $root.Values.image.pullSecrets }}{{ $_ := set $pod.spec "imagePullSecrets" . }}{{ end }}
     {{- range $object.spec.volumeClaimTemplates }}{{ $_ := set .metadata "labels" $fixed }}{{ end }}{{/* they are immutable */}}
-    {{- if eq $object.kind "Job" }}
-      {{- include "weir.job" . }}
-    {{- else if ne $object.kind "Pod" }}
-      {{- include "weir.component" . }}
-    {{- end }}
+    {{- if has $object.kind (list "StatefulSet" "Deployment") }}{{ include "weir.component" . }}{{ end }}
+    {{- include "weir.security" (list $root $pod.spec) }}
+    {{- if eq $object.kind "Job" }}{{ include "weir.job" . }}{{ end }}
   {{- else if eq $object.kind "Service" }}
     {{- include "weir.service" . }}
   {{- else if and (eq $object.kind "NetworkPolicy") (ne (($root.Values.service).type | default "ClusterIP") "ClusterIP") }}
     {{- /* Outside clients may arrive with a node's address, so only the load balancer can tell them apart. */}}
     {{- range $object.spec.ingress }}
       {{- if eq (first .ports).port "kinesis" }}{{ $_ := unset . "from" }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* (root, pod's spec): `helm upgrade --reuse-values` may bring no podSecurityContext, and then the manifests' IDs stay. */}}
+{{- define "weir.security" }}
+  {{- $values := (first .).Values }}
+  {{- $pod := last . }}
+  {{- if hasKey $values "podSecurityContext" }}
+    {{- $_ := set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup" "fsGroup") }}
+  {{- end }}
+  {{- range list (list $pod $values.podSecurityContext) (list (first $pod.containers) $values.securityContext) }}
+    {{- $context := (first .).securityContext }}
+    {{- range $key, $value := last . }}
+      {{- $_ := set $context $key $value }}
+      {{- if kindIs "invalid" $value }}{{ $_ := unset $context $key }}{{ end }}
+    {{- end }}
+  {{- end }}
+  {{- range $volume := $pod.volumes }}
+    {{- if and (eq .name "certificates") .csi }}
+      {{- $_ := unset .csi.volumeAttributes "csi.cert-manager.io/fs-group" }}
+      {{- with $pod.securityContext.fsGroup }}{{ $_ := set $volume.csi.volumeAttributes "csi.cert-manager.io/fs-group" (int64 . | toString) }}{{ end }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -150,6 +170,9 @@
   {{- if eq $object.metadata.name "controller" }}
     {{- include "weir.quotas" (list $root $container) }}
   {{- end }}
+  {{- if and ($root.Values.audit).stdout (eq $object.kind "StatefulSet") }}
+    {{- include "weir.env" (list $container (dict "audit-stdout" true)) }}
+  {{- end }}
   {{- if ($values.ingress).enabled }}
     {{- $_ := or (get $values.config "trusted-proxies") (get $values.config "console-cert-file")
           | required "console.ingress needs console.config.trusted-proxies: the addresses of the Ingress controller" }}
@@ -158,6 +181,7 @@
     {{- fail "the console listens on loopback: for console.service.type, set listen and public-url in console.config" }}
   {{- end }}
   {{- include "weir.env" (list $container $values.config) }}
+  {{- if eq $object.metadata.name "broker" }}{{ $_ := set $pod.spec "automountServiceAccountToken" $root.Values.readsNodes }}{{ end }}
   {{- include "weir.upsert" (list $pod.spec "volumes" $values.extraVolumes) }}
   {{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($values.extraVolumeMounts | default list)) }}
 {{- end }}

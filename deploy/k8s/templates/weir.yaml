@@ -84,7 +84,14 @@
   {{- $_ := set $size $mostKey (max $most $values.replicas (get $counts . | default 0) | toString) }}
 {{- end }}
 
-{{- $objects := include "weir.load" (list $ $files) | fromJsonArray }}
+{{- /* Brokers get a token and a ClusterRole only if they look up their zone. */}}
+{{- $broker := .Values.broker.config | default dict }}
+{{- $looksUp := hasKey $broker "zone-lookup" | ternary (get $broker "zone-lookup") .Values.multiZone }}
+{{- $_ := set .Values "readsNodes" (and (not (empty $looksUp)) (not (get $broker "zone")) (not (get $broker "zone-file"))) }}
+{{- $objects := list }}
+{{- range include "weir.load" (list $ $files) | fromJsonArray }}
+  {{- if or $.Values.readsNodes (ne .metadata.name "weir-zone") }}{{ $objects = append $objects . }}{{ end }}
+{{- end }}
 {{- $more := print (include "weir.storeObjects" $) (include "weir.alerts" $)
       (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
       (include "weir.ingress" (list .Values.console.ingress "weir-console" "http")) }}

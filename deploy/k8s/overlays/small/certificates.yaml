@@ -16,6 +16,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 7311
         runAsGroup: 7311
+        fsGroup: 7311
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: certificates

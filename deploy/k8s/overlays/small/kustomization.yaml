@@ -18,6 +18,9 @@ images:
 patches:
   - path: broker.yaml
   - path: controller.yaml
+  - target: {name: weir-zone} # no broker reads its node
+    patch: |
+      {$patch: delete, apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: weir-zone}}
   - target: {kind: Deployment}
     patch: |
       - {op: replace, path: /spec/template/spec/containers/0/resources/requests, value: {cpu: 50m, memory: 128Mi}}
