@@ -221,20 +221,30 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
 
 /* ---- the rules ---- */
 
-/* As replace_old(). SQL_RULES_4 change the types of output columns, so no update adds or removes them. */
+/* SQL_RULES_4 change the types of output columns, so no update adds or removes that change. */
+static enum sql_rules allowed_rules(const struct preparation *p, uint32_t newest)
+{
+    bool has_field = p->plan->single_field.line != 0;
+    bool takes_field = p->old->sql.size > 0 ? definition_rules(p->old) >= SQL_RULES_4
+                                            : has_field && newest >= SQL_RULES_4;
+    if (p->plan->rules == SQL_RULES_5 && newest >= SQL_RULES_5 && (takes_field || !has_field)) {
+        return SQL_RULES_5;
+    }
+    return takes_field ? SQL_RULES_4 : p->plan->rules < SQL_RULES_3 ? p->plan->rules : SQL_RULES_3;
+}
+
+/* As replace_old(). */
 static enum weir_status replace_keeping_types(const struct preparation *p,
                                               struct definition_body *body, struct forecast *out,
                                               struct weir_error *error)
 {
-    bool is_newest = p->old->sql.size > 0
-                         ? definition_rules(p->old) >= SQL_RULES_4
-                         : p->plan->rules == SQL_RULES_4 && p->worker_rules >= SQL_RULES_4;
-    if (is_newest == (p->plan->rules == SQL_RULES_4)) {
+    const struct plan_given given = {.rules = allowed_rules(p, p->worker_rules)};
+    if (given.rules == p->plan->rules) {
         return replace_old(p, p->plan, body, out, error);
     }
-    const struct plan_given given = {.rules = is_newest ? SQL_RULES_4 : SQL_RULES_3};
+    bool is_newest = given.rules >= SQL_RULES_4;
     struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
-    if (!plan || (is_newest && plan->single_field.line != 0)) {
+    if (!plan || (plan->single_field.line != 0 && p->plan->single_field.line == 0)) {
         plan_free(plan);
         return fail(
             error, WEIR_INVALID,
@@ -276,7 +286,19 @@ static enum weir_status choose_rules(const struct preparation *p, struct definit
 {
     enum weir_status status = WEIR_OK;
     const char *reason = NULL;
-    if (body->revision == SQL_RULES_3 && definition_rules(p->old) < SQL_RULES_3) {
+    if (body->revision == SQL_RULES_5 && definition_rules(p->old) < SQL_RULES_5) {
+        status = fall_back(p, allowed_rules(p, SQL_RULES_4), body, out, &reason, error);
+    }
+    if (p->plan->rules == SQL_RULES_5 && body->revision < SQL_RULES_5) {
+        out->lacks_correction = true;
+        sql_error_add(&out->warnings, p->plan->clock,
+                      reason ? reason
+                             : "declare a column in the input, arrived AS PROCTIME(), and use that",
+                      "warning: as in release 1.1, this is the row's event time, not its arrival");
+    }
+    reason = NULL;
+    if (status == WEIR_OK && body->revision >= SQL_RULES_3 &&
+        definition_rules(p->old) < SQL_RULES_3) {
         status = fall_back(p, SQL_RULES_2, body, out, &reason, error);
     }
     if (reason && p->plan->corrected.line != 0) {
@@ -339,7 +361,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
     status = replace_keeping_types(&complete, body, out, error);
     status = status == WEIR_OK ? choose_rules(&complete, body, out, error) : status;
-    if (plan->rules == SQL_RULES_4 && body->revision < SQL_RULES_4) {
+    if (plan->single_field.line != 0 && body->revision < SQL_RULES_4) {
         sql_error_add(
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");

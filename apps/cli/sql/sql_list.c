@@ -91,7 +91,7 @@ static bool body_lacks_correction(const struct definition_body *body)
 {
     const struct plan_given given = {.is_stored = true, .rules = definition_rules(body)};
     struct plan *plan =
-        given.rules == SQL_RULES_2 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
+        given.rules >= SQL_RULES_2 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
     bool lacks = plan && plan->lacks_correction;
     plan_free(plan);
     return lacks;

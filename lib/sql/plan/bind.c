@@ -58,30 +58,6 @@ struct expression *bind_boolean(struct binder *binder, const struct node *node, 
     return e ? expression_convert(&binder->planner->plan->arena, e, type_of(TYPE_BOOLEAN)) : NULL;
 }
 
-/* CURRENT_TIMESTAMP and its like are the row's time: a clock would make replays differ. */
-static struct expression *clock_name(struct binder *binder, const struct node *node)
-{
-    static const struct {
-        const char *name;
-        enum type_kind kind;
-    } clocks[] = {{"CURRENT_ROW_TIMESTAMP", TYPE_TIMESTAMP},
-                  {"CURRENT_TIMESTAMP", TYPE_TIMESTAMP},
-                  {"LOCALTIMESTAMP", TYPE_TIMESTAMP},
-                  {"CURRENT_DATE", TYPE_DATE},
-                  {"CURRENT_TIME", TYPE_TIME},
-                  {"LOCALTIME", TYPE_TIME}};
-    struct arena *arena = &binder->planner->plan->arena;
-    for (size_t i = 0; i < sizeof(clocks) / sizeof(clocks[0]); i++) {
-        if (!node->quoted && node->qualifier.size == 0 &&
-            bytes_equal(node->name, bytes_of_string(clocks[i].name))) {
-            struct expression *time =
-                expression_column(arena, type_of(TYPE_TIMESTAMP), COLUMN_TIME);
-            return expression_convert(arena, time, type_of(clocks[i].kind));
-        }
-    }
-    return NULL;
-}
-
 const struct node *aliased_node(const struct binder *binder, const struct item *items,
                                 const struct node *node)
 {
@@ -129,7 +105,7 @@ static struct expression *bind_name(struct binder *binder, const struct node *no
     if (member) {
         return bind_call(binder, member);
     }
-    struct expression *clock = clock_name(binder, node);
+    struct expression *clock = bind_clock(binder, node);
     if (clock) {
         return clock;
     }

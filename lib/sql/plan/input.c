@@ -77,7 +77,17 @@ static void compute_time_column(struct planner *planner, struct input_rows *inpu
     input->event_time = *clause;
 }
 
-/* A row that has waited in the watermark still reads a table as of its arrival. */
+static void add_arrival_time(struct planner *planner, struct place place, const char *name,
+                             struct relation *rows)
+{
+    const struct item item = {.value = made_row_time(planner, place, 0),
+                              .alias = bytes_of_string(name)};
+    if (extend_input(planner, rows, &item)) {
+        rows->columns[rows->count - 1].is_hidden = true;
+    }
+}
+
+/* A row that has waited in the watermark still reads a table, and the clock, as of its arrival. */
 static void keep_arrival_time(struct planner *planner, const struct statement *input,
                               struct relation *rows)
 {
@@ -85,10 +95,11 @@ static void keep_arrival_time(struct planner *planner, const struct statement *i
     while (table && !(table->kind == STATEMENT_INPUT && table->has_primary_key)) {
         table = table->next;
     }
-    const struct item item = {.value = made_row_time(planner, input->place, 0),
-                              .alias = bytes_of_string(ARRIVAL_COLUMN)};
-    if (table && !input->has_primary_key && extend_input(planner, rows, &item)) {
-        rows->columns[rows->count - 1].is_hidden = true;
+    if (table && !input->has_primary_key) {
+        add_arrival_time(planner, input->place, ARRIVAL_COLUMN, rows);
+    }
+    if (planner->plan->rules >= SQL_RULES_5 && !input->has_primary_key) {
+        add_arrival_time(planner, input->place, CLOCK_COLUMN, rows);
     }
 }
 

@@ -142,7 +142,8 @@ struct plan_attempt {
     unsigned omitted, needed; /* corrections */
     struct place days;        /* of a difference of dates that counts days; line 0: none */
     bool counts_seconds;      /* with `days`: script.counts_seconds */
-    bool wants_newer;         /* the newest rules would correct its result */
+    bool wants_newer;         /* SQL_RULES_4 would correct its result */
+    bool reads_clock;         /* in rows that do not have their time of arrival */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
 };
 
@@ -298,6 +299,9 @@ struct expression *bind_as(struct binder *binder, const struct node *node, struc
 struct expression *convert_to(struct binder *binder, const struct node *node, struct expression *e,
                               struct type type, const char *what);
 struct expression *bind_call(struct binder *binder, const struct node *node);
+/* NULL also if the name is not CURRENT_TIMESTAMP or its like. */
+struct expression *bind_clock(struct binder *binder, const struct node *node);
+#define CLOCK_COLUMN "CLOCK TIME" /* hidden: what they give behind a watermark */
 
 /* A value that does not depend on rows. False: it does. */
 bool constant_of(const struct expression *e, union cell *out);

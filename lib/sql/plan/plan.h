@@ -92,7 +92,8 @@ struct plan {
     struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     struct place corrected;          /* likewise, a term whose result SQL_RULES_3 have changed */
-    bool lacks_correction;           /* SQL_RULES_3 would correct its result, or reject it */
+    struct place clock;              /* likewise, a CURRENT_TIMESTAMP that SQL_RULES_5 change */
+    bool lacks_correction;           /* newer rules would correct its result, or reject it */
     bool has_star;                   /* a SELECT list has * */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */

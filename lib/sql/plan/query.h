@@ -21,7 +21,8 @@ struct query {
     struct grouping grouping;
     struct sliding sliding;
     struct expression *where, *having;
-    struct expression *key; /* of PARTITION BY; NULL: there is none */
+    struct expression *key;     /* of PARTITION BY; NULL: there is none */
+    struct expression *arrival; /* the last column, CLOCK_COLUMN; NULL: there is none */
     struct result *results;
     size_t result_count;
     size_t using_count;            /* of the results with is_using */
@@ -46,6 +47,10 @@ bool record_item(struct query *query, const struct item *item, bool *out_is_one)
 
 /* AS ROWTIME and ORDER BY's terms, before the operators are made: there may be aggregates that only they have. */
 bool query_bind_order(struct query *query);
+
+/* Sets `arrival`, if an outer SELECT may need it. False: an error was added. */
+bool query_pass_arrival(struct query *query);
+void query_name_arrival(const struct query *query, struct relation *result);
 
 /* The projection and what comes behind it; `out` gets the names of the columns. */
 bool query_result(struct query *query, struct relation *out);

@@ -384,6 +384,8 @@ static bool compute(struct query *query, struct expression **columns, struct typ
     if (query->retraction) {
         columns[width - 1] =
             expression_column(&planner->plan->arena, type_of(TYPE_BOOLEAN), query->retraction);
+    } else if (query->arrival) {
+        columns[width - 1] = query->arrival;
     }
     for (size_t i = 0; i < query->result_count; i++) {
         size_t place = target && target->places ? target->places[i] : i;
@@ -490,7 +492,7 @@ static bool result_rows(struct query *query, struct relation *out)
 {
     struct planner *planner = query->planner;
     size_t count = query->target ? query->target->stream->count : query->result_count;
-    size_t width = COLUMN_FIRST + count + (query->retraction != 0);
+    size_t width = COLUMN_FIRST + count + (query->retraction || query->arrival);
     size_t room = width + GROUP_KEYS_MAX, terms = 0;
     struct expression **columns = plan_take(planner, room * sizeof(struct expression *));
     struct type *types = plan_take(planner, room * sizeof(struct type));
@@ -553,11 +555,11 @@ static struct rising *find_rising(struct query *query)
 /* What the SELECT is called from outside. */
 bool query_result(struct query *query, struct relation *out)
 {
-    if (!await_peers(query) || !result_rows(query, out)) {
+    if (!await_peers(query) || !query_pass_arrival(query) || !result_rows(query, out)) {
         return false;
     }
     const struct rising *rising = find_rising(query);
-    out->columns = plan_take(query->planner, (query->result_count + 1) * sizeof(struct visible));
+    out->columns = plan_take(query->planner, (query->result_count + 2) * sizeof(struct visible));
     if (!rising || !out->columns) {
         return false;
     }
@@ -589,6 +591,7 @@ bool query_result(struct query *query, struct relation *out)
                                                   .index = COLUMN_TIME,
                                                   .is_hidden = true,
                                                   .is_rowtime = true};
+    query_name_arrival(query, out);
     query_pass_key(query, out);
     return !query->select->distinct || query_distinct(query, rising, out);
 }

@@ -53,7 +53,7 @@ static struct plan *choose_date_unit(struct plan *in_days, const struct plan_att
  * rules, so every worker gets the same plan. The errors are those with all corrections. */
 static struct plan *plan_under(enum sql_rules rules, struct bytes code,
                                const struct plan_given *given, struct sql_errors *errors,
-                               bool *out_wants_newer)
+                               struct plan_attempt *out)
 {
     struct plan_attempt attempt = {.rules = rules};
     struct plan *plan = plan_try(&attempt, code, given, errors);
@@ -67,27 +67,49 @@ static struct plan *plan_under(enum sql_rules rules, struct bytes code,
             }
         }
     }
-    *out_wants_newer = attempt.wants_newer;
+    *out = attempt;
     bool has_days = plan && attempt.days.line > 0 && (attempt.omitted & CORRECTION_DAYS) == 0;
     return has_days ? choose_date_unit(plan, &attempt, code, given, errors) : plan;
 }
 
+/* The text under SQL_RULES_5; NULL: they change no clock of it, or make it invalid. */
+static struct plan *plan_with_arrivals(struct bytes code, const struct plan_given *given)
+{
+    struct plan_attempt attempt;
+    struct plan *plan = plan_under(SQL_RULES_5, code, given, &(struct sql_errors){0}, &attempt);
+    if (plan && plan->clock.line == 0) {
+        plan_free(plan);
+        return NULL;
+    }
+    return plan;
+}
+
 /* A text that was written for the whole ROW keeps working: it takes the field itself, or is invalid under
- * the newest rules. */
+ * SQL_RULES_4. */
 struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
 {
-    bool has_rules = given && given->rules, wants_newer = false;
+    bool has_rules = given && given->rules;
+    struct plan_attempt first, second;
     struct plan *usual =
-        plan_under(has_rules ? given->rules : SQL_RULES_3, code, given, errors, &wants_newer);
-    if (has_rules || !wants_newer) {
+        plan_under(has_rules ? given->rules : SQL_RULES_3, code, given, errors, &first);
+    struct plan *newer =
+        first.reads_clock && first.rules < SQL_RULES_5 ? plan_with_arrivals(code, given) : NULL;
+    if (newer && (has_rules || (newer->single_field.line != 0 && !first.wants_newer))) {
+        if (usual) {
+            usual->lacks_correction = true;
+        }
+        plan_free(newer);
         return usual;
     }
-    errors->count = 0;
-    struct plan *newest = plan_under(SQL_RULES_NEWEST, code, given, errors, &wants_newer);
-    if (usual && !newest) {
+    if (!newer && !has_rules && first.wants_newer) {
         errors->count = 0;
-        return usual;
+        newer = plan_under(SQL_RULES_4, code, given, errors, &second);
     }
-    plan_free(usual);
-    return newest;
+    if (usual || newer) {
+        errors->count = 0;
+    }
+    if (newer) {
+        plan_free(usual);
+    }
+    return newer ? newer : usual;
 }
