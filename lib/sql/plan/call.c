@@ -99,6 +99,9 @@ static bool adopt(struct call *call)
 static struct expression *compare(struct call *call, int64_t parameter)
 {
     struct type common;
+    if (!align_text_with_number(call->binder->planner, &call->arguments[0], &call->arguments[1])) {
+        return NULL;
+    }
     struct type left = call->arguments[0]->type, right = call->arguments[1]->type;
     if (!type_common(left, right, &common) && adopt(call)) {
         left = call->arguments[0]->type;
@@ -188,7 +191,8 @@ static struct expression *time_arithmetic(struct call *call, const char *sign, e
     bool scales = !is_sum && left.kind == TYPE_INTERVAL && type_is_number(right);
     bool turned = sign[0] == '*' && right.kind == TYPE_INTERVAL && type_is_number(left);
     if (!scales && !turned) {
-        return arithmetic_types(call, sign);
+        return call_adds_days(call, sign[0]) ? call_add_days(call, run)
+                                             : arithmetic_types(call, sign);
     }
     struct expression *interval = call->arguments[turned], *factor = call->arguments[!turned];
     bool is_whole = type_is_integer(factor->type);

@@ -73,6 +73,9 @@ struct expression *call_extract(struct call *call);
 struct expression *call_span(struct call *call);
 /* The difference of two dates as a number of days, unless the text expects the `interval`. */
 struct expression *call_days(struct call *call, struct expression *interval);
+/* A DATE plus or minus a number of days. */
+bool call_adds_days(const struct call *call, char sign);
+struct expression *call_add_days(struct call *call, expression_fn *run);
 
 /* Functions whose last argument is a time zone. */
 enum zone_function { ZONE_TO_LOCAL, ZONE_FROM_LOCAL, ZONE_FORMAT, ZONE_PARSE };

@@ -69,3 +69,14 @@ struct expression *call_numeric(struct call *call, int64_t unused)
     }
     return call_as(call, 0, type_is_exact(from) ? exact : nearest, "this");
 }
+
+bool align_text_with_number(struct planner *planner, struct expression **a, struct expression **b)
+{
+    struct expression **text = type_is_text((*a)->type) ? a : b, **other = text == a ? b : a;
+    struct type common;
+    if (planner->is_standard && type_is_text((*text)->type) && type_is_number((*other)->type) &&
+        !plan_common(planner, (*a)->type, (*b)->type, &common)) {
+        *text = plan_convert(planner, *text, type_of(TYPE_NUMBER));
+    }
+    return *text != NULL;
+}

@@ -1,6 +1,8 @@
 /* CREATE TABLE … WITH (…), with the options of Flink's and ksqlDB's connectors. A table that is
  * inserted into is a stream with an output; one that is only read is an input or a reference table. */
 
+#include <stdio.h>
+
 #include "lib/record/times.h"
 #include "lib/sql/plan/differences.h"
 
@@ -8,7 +10,7 @@ struct connector {
     struct planner *planner;
     struct statement *table;
     bool is_file, is_internal;
-    const struct table_option *time, *time_format, *idle, *start,
+    const struct table_option *time, *time_format, *idle, *start, *json_key,
         *partitioner; /* NULL: not given */
 };
 
@@ -142,8 +144,8 @@ static bool take_time(struct connector *c, const struct table_option *option)
 
 static bool take_key_format(struct connector *c, const struct table_option *option)
 {
-    (void)c;
-    return is_among(option->value, " kafka ");
+    c->json_key = is_among(option->value, " json ") ? option : NULL;
+    return c->json_key || is_among(option->value, " kafka ");
 }
 
 static const struct {
@@ -172,7 +174,7 @@ static const struct {
     {" scan.watermark.idle-timeout ", take_idle, "write '1 min'"},
     {" timestamp timestamp_format ", take_time,
      "write TIMESTAMP = 'column', TIMESTAMP_FORMAT = 'yyyy-MM-dd HH:mm:ss'"},
-    {" key_format ", take_key_format, "remove it: a partition key is plain text"},
+    {" key_format ", take_key_format, "use 'KAFKA' for plain text, or 'JSON'"},
 };
 
 /* Whether it concerns only how another engine reaches its streams, or what Weir does anyway. */
@@ -326,9 +328,47 @@ static void drop_computed_columns(struct statement *table)
     }
 }
 
+static bool is_key_column(const struct definition *column)
+{
+    return column->is_metadata && column->computed &&
+           bytes_equal(column->computed->arguments.list[0]->name, bytes_of_string("PARTITION_KEY"));
+}
+
+/* The only KEY column is the whole value, such as "a" or 7, or else the key as it is. Each of several is
+ * a member of an object. */
+static void read_json_key(const struct connector *c)
+{
+    struct planner *planner = c->planner;
+    size_t count = 0;
+    for (const struct definition *d = c->table->columns; d; d = d->next) {
+        count += is_key_column(d);
+    }
+    for (const struct definition *d = c->table->columns; c->json_key && d; d = d->next) {
+        if (is_key_column(d)) {
+            struct node **key = &d->computed->arguments.list[0];
+            const struct node *ways[] = {*key, *key};
+            const struct bytes names[] = {d->name, d->spelling.size ? d->spelling : d->name};
+            for (size_t i = 0; i < (count > 1 ? 2U : 1U); i++) {
+                char path[256] = "$";
+                if (count > 1) {
+                    (void)snprintf(path, sizeof(path), "$[\"%.*s\"]", NAME_ARGUMENTS(names[i]));
+                }
+                const struct bytes kept = arena_copy(&planner->plan->arena, bytes_of_string(path));
+                ways[i] = made_call(planner, d->place, "JSON FIELD", *key,
+                                    made_text(planner, d->place, kept));
+            }
+            *key = made_call(planner, d->place, "COALESCE", ways[0], ways[1]);
+        }
+    }
+}
+
 static void make_sink(const struct connector *c)
 {
     struct statement *table = c->table;
+    if (c->json_key) {
+        plan_warn(c->planner->plan, c->json_key->place, "remove KEY_FORMAT",
+                  "the partition keys of an output are plain text, not JSON");
+    }
     if (c->is_file) {
         plan_error(c->planner, table->name_place,
                    "insert into a stream, and write that to files with weirctl delivery",
@@ -474,6 +514,7 @@ void resolve_connectors(struct planner *planner, struct statement *statements)
         if (is_written) {
             make_sink(&c);
         } else {
+            read_json_key(&c);
             make_source(&c, has_queries);
         }
     }

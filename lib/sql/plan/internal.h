@@ -142,6 +142,7 @@ struct plan_attempt {
     unsigned omitted, needed; /* corrections */
     struct place days;        /* of a difference of dates that counts days; line 0: none */
     bool counts_seconds;      /* with `days`: script.counts_seconds */
+    bool adds_days;           /* it has a date plus a number */
     bool wants_newer;         /* SQL_RULES_4 would correct its result */
     bool reads_clock;         /* in rows that do not have their time of arrival */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */

@@ -77,6 +77,7 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
         struct type common;
         union cell constant;
         bool is_key = b && !constant_of(a, &constant) && !constant_of(b, &constant) &&
+                      align_text_with_number(join->planner, &a, &b) &&
                       nested_align(join->planner, &a, &b) &&
                       plan_common(join->planner, a->type, b->type, &common);
         if (is_key && common.kind == TYPE_DECIMAL && common.precision == DECIMAL_DIGITS_MAX) {

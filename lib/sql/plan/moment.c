@@ -137,6 +137,28 @@ struct expression *call_days(struct call *call, struct expression *interval)
     return expression_call(call->arena, whole, run_divide, sides, 2);
 }
 
+/* Where differences of dates count seconds it stays invalid, so a text that was valid keeps its meaning. */
+bool call_adds_days(const struct call *call, char sign)
+{
+    const struct planner *planner = call->binder->planner;
+    struct type left = call->arguments[0]->type, right = call->arguments[1]->type;
+    return planner->is_standard && (planner->attempt->omitted & CORRECTION_DAYS) == 0 &&
+           (((sign == '+' || sign == '-') && left.kind == TYPE_DATE && type_is_integer(right)) ||
+            (sign == '+' && right.kind == TYPE_DATE && type_is_integer(left)));
+}
+
+struct expression *call_add_days(struct call *call, expression_fn *run)
+{
+    struct expression **days = &call->arguments[call->arguments[0]->type.kind == TYPE_DATE];
+    struct type span = type_of(TYPE_INTERVAL);
+    struct expression *factors[] = {
+        expression_constant(call->arena, span, (union cell){.integer = MS_DAY}),
+        expression_convert(call->arena, *days, type_of(TYPE_BIGINT))};
+    call->binder->planner->attempt->adds_days = true;
+    *days = expression_call(call->arena, span, run_multiply, factors, 2);
+    return expression_call(call->arena, type_of(TYPE_DATE), run, call->arguments, 2);
+}
+
 static bool is_whole_days(const struct expression *interval)
 {
     union cell ms;

@@ -8,6 +8,8 @@
 /* As type_common(), type_converts() and expression_convert(), also for nested types. */
 bool plan_common(struct planner *planner, struct type a, struct type b, struct type *out);
 bool plan_converts(const struct planner *planner, struct type from, struct type to);
+/* In standard SQL, text that is compared with a number is read as one. False: out of memory. */
+bool align_text_with_number(struct planner *planner, struct expression **a, struct expression **b);
 struct expression *plan_convert(struct planner *planner, struct expression *e, struct type to);
 
 /* "ARRAY<INTEGER>", in the plan's arena. */

@@ -36,7 +36,7 @@ static struct plan *choose_date_unit(struct plan *in_days, const struct plan_att
                                     .omitted = attempt->omitted | CORRECTION_DAYS};
     struct sql_errors others = {0};
     struct plan *in_seconds = plan_try(&released, code, given, &others);
-    if (attempt->counts_seconds && (in_seconds || released.is_aborted)) {
+    if ((attempt->counts_seconds || attempt->adds_days) && (in_seconds || released.is_aborted)) {
         plan_free(in_days);
         *errors = others;
         return in_seconds;

@@ -129,8 +129,8 @@ static bool rename_columns(struct planner *planner, const struct source *source,
         next++;
     }
     if (next < source->columns.count) {
-        plan_error(planner, source->columns.list[next]->place, NULL, "there are only %zu columns",
-                   next);
+        plan_error(planner, source->columns.list[next]->place, "remove the other names",
+                   "there are only %zu columns", next);
     }
     return next == source->columns.count;
 }

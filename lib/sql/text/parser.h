@@ -130,6 +130,8 @@ struct order *parser_orders(struct parser *parser, int64_t *out_within_ms);
 void parser_stream_or_query(struct parser *parser, struct source *out);
 struct source *parser_sources(struct parser *parser);
 struct select *parser_select(struct parser *parser);
+/* SELECT * FROM (query). NULL: `query` is, or memory is short. */
+struct select *parser_all_of(struct parser *parser, struct select *query);
 bool parser_set_ttl(struct parser *parser); /* false: the statement is another one */
 /* Applies the hints of a SELECT, from token.hints, to its sources. */
 void parser_hints(struct parser *parser, struct place comment, struct source *from);

@@ -57,6 +57,8 @@ static const struct {
     {" HOUR ", 1, "(t)", "EXTRACT(HOUR FROM ?1)"},
     {" MINUTE ", 1, "(t)", "EXTRACT(MINUTE FROM ?1)"},
     {" SECOND ", 1, "(t)", "CAST(EXTRACT(SECOND FROM ?1) AS BIGINT)"},
+    {" LAST_DAY ", 1, "(date)",
+     "CAST(FLOOR(CAST(?1 AS TIMESTAMP) TO MONTH) + INTERVAL '1' MONTH - INTERVAL '1' DAY AS DATE)"},
     {" DATE TO_DATE ", 1, "(x)", "CAST(?1 AS DATE)"},
     {" TO_DATE PARSE_DATE ", 2, "(text, 'format')", "CHAR_TO_DATE(?2, ?1)"},
     {" TO_TIMESTAMP PARSE_TIMESTAMP ", 2, "(text, 'format')", "CHAR_TO_TIMESTAMP(?2, ?1)"},

@@ -200,7 +200,7 @@ static struct select *one_select(struct parser *parser)
 }
 
 /* SELECT * FROM (query) */
-static struct select *all_of(struct parser *parser, struct select *query)
+struct select *parser_all_of(struct parser *parser, struct select *query)
 {
     struct select *select = parser_allocate(parser, sizeof(*select));
     struct source *source = parser_allocate(parser, sizeof(*source));
@@ -219,7 +219,7 @@ static struct select *union_part(struct parser *parser)
     if (!parser_take(parser, "(")) {
         return one_select(parser);
     }
-    struct select *select = all_of(parser, parser_select(parser));
+    struct select *select = parser_all_of(parser, parser_select(parser));
     parser_want(parser, ")");
     if (select) {
         ending(parser, select);
@@ -261,7 +261,7 @@ static struct select *limit_union(struct parser *parser, struct select *first, s
     if (!last || last == first || !last->has_limit) {
         return first;
     }
-    struct select *whole = all_of(parser, first);
+    struct select *whole = parser_all_of(parser, first);
     if (whole) {
         whole->has_limit = true;
         whole->limit = last->limit;

@@ -137,8 +137,15 @@ static void view(struct parser *parser, struct statement *s)
 {
     s->kind = STATEMENT_VIEW;
     s->dialect = DIALECT_STANDARD;
+    struct nodes columns = {0};
+    if (parser_is(parser, "(")) {
+        parser_column_list(parser, &columns);
+    }
     parser_want(parser, "AS");
     s->select = parser_select(parser);
+    if (columns.count > 0 && (s->select = parser_all_of(parser, s->select)) != NULL) {
+        s->select->from->columns = columns;
+    }
 }
 
 /* CREATE TABLE and CREATE STREAM, which with columns alone is an in-application stream. */

@@ -292,3 +292,34 @@ SELECT TUMBLE_END(ts, INTERVAL '1' HOUR) FROM orders GROUP BY TUMBLE(ts, INTERVA
 SELECT CURRENT_WATERMARK(ts) FROM orders;
 --> error: there is no function CURRENT_WATERMARK
 --> hint: windows drop late rows by themselves: SELECT * FROM error_stream WHERE ERROR_NAME = 'LATE_ROW'
+
+CREATE VIEW large (number, total) AS SELECT id, amount FROM orders WHERE amount >= 30;
+SELECT number, total FROM large;
+--> number, total: 2, 40.0 | 3, 30.0
+
+CREATE VIEW large (number, total, tax) AS SELECT id, amount FROM orders;
+SELECT * FROM large;
+--> error: there are only 2 columns
+--> hint: remove the other names
+
+CREATE VIEW timed (t) AS SELECT ts FROM orders;
+SELECT COUNT(*) AS n FROM TABLE(TUMBLE(TABLE timed, DESCRIPTOR(t), INTERVAL '1' MINUTE)) GROUP BY window_start, window_end;
+--> n: 3 | 1 | 1
+
+SELECT LAST_DAY(ts) AS a, LAST_DAY(DATE '2028-02-29') AS b, LAST_DAY('2026-12-01') AS c FROM orders WHERE id = 1;
+--> a, b, c: 2026-03-31, 2028-02-29, 2026-12-31
+
+CREATE FUNCTION LAST_DAY(n INT) RETURNS INT RETURN n + 1;
+SELECT LAST_DAY(id) AS own FROM orders WHERE id = 1;
+--> own: 2
+
+SELECT id FROM orders WHERE amount = '40.0' OR id IN ('1', '5');
+--> id: 1 | 2 | 5
+
+CREATE TABLE keyed (n STRING);
+SELECT n FROM keyed WHERE n > 1;
+--> n: 2.50
+--> error: INVALID_ARGUMENT
+
+SELECT o.id, p.method FROM orders o JOIN payments p ON CAST(o.id AS STRING) = p.id AND p.ts BETWEEN o.ts AND o.ts + INTERVAL '1' MINUTE;
+--> id, method: 1, card | 4, cash

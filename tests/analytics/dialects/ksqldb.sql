@@ -204,3 +204,16 @@ CREATE SOURCE STREAM s (id INT) WITH (KAFKA_TOPIC='s'); INSERT INTO s SELECT id 
 CREATE TYPE address AS STRUCT<city STRING>;
 --> error: CREATE TYPE is not supported
 --> hint: write STRUCT<name type, …> in each column
+
+CREATE STREAM keyed (k VARCHAR KEY, n VARCHAR) WITH (KAFKA_TOPIC='keyed', KEY_FORMAT='JSON', VALUE_FORMAT='JSON');
+SELECT k FROM keyed WHERE n <> 'many';
+--> k: ann | bob
+
+CREATE STREAM keyed (shop INT KEY, userId VARCHAR KEY, n VARCHAR) WITH (KAFKA_TOPIC='keyed', KEY_FORMAT='JSON', VALUE_FORMAT='JSON');
+SELECT shop, userId FROM keyed;
+--> shop, userId: null, null | null, null | 7, cy
+
+CREATE STREAM big WITH (KAFKA_TOPIC='big', KEY_FORMAT='JSON') AS SELECT id FROM orders WHERE amount > 30;
+--> warning: the partition keys of an output are plain text, not JSON
+--> output "big" to stream big
+--> id: 2

@@ -220,3 +220,9 @@ select id from orders where amount;
 select avg(ts) from orders;
 --> error: AVG needs numbers, not TIMESTAMP
 --> hint: UNIX_TIMESTAMP(t) gives milliseconds
+
+SELECT ts::DATE + 7 AS a, ts::DATE - id AS b, 31 + ts::DATE AS c FROM orders WHERE id = 1;
+--> a, b, c: 2026-03-08, 2026-02-28, 2026-04-01
+
+SELECT ts::DATE + 7 AS due, ts::DATE - DATE '2026-02-20' AS days FROM orders WHERE id = 1;
+--> due, days: 2026-03-08, 9
