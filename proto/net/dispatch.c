@@ -16,14 +16,14 @@ static struct incoming *incoming_of(struct session_call *call)
 
 static void note_answer(const struct session_call *call, const struct incoming *incoming, bool ok)
 {
-    if (call->session == NULL || call->session->pipe != NULL ||
-        (unsigned)call->method >= NET_METHODS_MAX) {
+    const enum net_counter counter = net_counter_of(call->method);
+    if (call->session == NULL || call->session->pipe != NULL || counter == NET_COUNTERS) {
         return; /* nobody waits for it any more, or it is counted where it came in */
     }
     struct net_stats *stats = &call->session->options.loop->stats;
-    stats->method[call->method].calls++;
-    stats->method[call->method].failed += ok ? 0 : 1;
-    histogram_note(&stats->method[call->method].answered, net_clock_us() - incoming->came_us);
+    stats->method[counter].calls++;
+    stats->method[counter].failed += ok ? 0 : 1;
+    histogram_note(&stats->method[counter].answered, net_clock_us() - incoming->came_us);
 }
 
 /* A reply is owed, so it is queued beyond the limit of what may be refused; but not without end. */

@@ -13,9 +13,19 @@ enum {
     CHUNKS_KEPT = 128,       /* 8 MiB at most stay with an idle loop */
     READ_BYTES = 128 * 1024, /* one read of a socket; within the L2 cache */
     TRACES_PER_SECOND = 10,  /* about strangers' connections */
-    NET_METHODS_MAX = 352,   /* numbers of methods, for counting */
     TURN_ROUNDS = 8,         /* a turn may schedule turns; then the sockets get a look in */
 };
+
+/* Methods have sparse numbers, so their counters go by their rows in methods.def. */
+enum net_counter {
+#define X(number, NAME, kind, from, to, what) COUNTER_OF_##NAME,
+    RPC_METHODS(X)
+#undef X
+        NET_COUNTERS
+};
+
+/* NET_COUNTERS: there is no such method. */
+enum net_counter net_counter_of(enum rpc_method method);
 
 /* What is counted of the sessions on a loop, for metrics. */
 struct net_stats {
@@ -24,7 +34,7 @@ struct net_stats {
     struct {
         uint64_t calls, failed; /* that came in and are answered; with another status than OK */
         struct histogram answered;
-    } method[NET_METHODS_MAX];
+    } method[NET_COUNTERS];
 };
 
 /* A stretch of bytes: [begin, end) of `data` is filled. */

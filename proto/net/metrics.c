@@ -3,22 +3,23 @@
 
 #include "proto/net/loop.h"
 
-static const struct {
-    enum rpc_method method;
-    const char *name;
-} calls[] = {
-#define X(number, NAME, kind, from, to, what) {RPC_##NAME, #NAME},
-#include "proto/rpc/methods.def"
+static const char *const names[NET_COUNTERS] = {
+#define X(number, NAME, kind, from, to, what) #NAME,
     RPC_METHODS(X)
 #undef X
 };
 
+enum net_counter net_counter_of(enum rpc_method method)
+{
+    switch (method) {
 #define X(number, NAME, kind, from, to, what) \
-    static_assert((number) < NET_METHODS_MAX, #NAME " has no counter");
-RPC_METHODS(X)
+    case RPC_##NAME:                          \
+        return COUNTER_OF_##NAME;
+        RPC_METHODS(X)
 #undef X
-
-enum { CALLS = sizeof(calls) / sizeof(calls[0]) };
+    }
+    return NET_COUNTERS;
+}
 
 void net_metrics(const struct net_loop *loop, struct metrics *m)
 {
@@ -31,27 +32,24 @@ void net_metrics(const struct net_loop *loop, struct metrics *m)
                 "Connections closed before the TLS handshake completed.", (double)stats->refused);
     metrics_family(m, "weir_rpc_calls_total", METRIC_COUNTER,
                    "Completed calls of the native protocol.");
-    for (size_t i = 0; i < CALLS; i++) {
-        if (stats->method[calls[i].method].calls > 0) {
-            metrics_put(m, (double)stats->method[calls[i].method].calls, "method", calls[i].name,
-                        NULL);
+    for (size_t i = 0; i < NET_COUNTERS; i++) {
+        if (stats->method[i].calls > 0) {
+            metrics_put(m, (double)stats->method[i].calls, "method", names[i], NULL);
         }
     }
     metrics_family(m, "weir_rpc_errors_total", METRIC_COUNTER,
                    "Native calls that returned an error.");
-    for (size_t i = 0; i < CALLS; i++) {
-        if (stats->method[calls[i].method].calls > 0) {
-            metrics_put(m, (double)stats->method[calls[i].method].failed, "method", calls[i].name,
-                        NULL);
+    for (size_t i = 0; i < NET_COUNTERS; i++) {
+        if (stats->method[i].calls > 0) {
+            metrics_put(m, (double)stats->method[i].failed, "method", names[i], NULL);
         }
     }
     metrics_family(
         m, "weir_rpc_seconds", METRIC_HISTOGRAM,
         "Latency of native calls to the last response; READ includes the wait for records.");
-    for (size_t i = 0; i < CALLS; i++) {
-        if (stats->method[calls[i].method].calls > 0) {
-            metrics_put_histogram(m, &stats->method[calls[i].method].answered, "method",
-                                  calls[i].name, NULL);
+    for (size_t i = 0; i < NET_COUNTERS; i++) {
+        if (stats->method[i].calls > 0) {
+            metrics_put_histogram(m, &stats->method[i].answered, "method", names[i], NULL);
         }
     }
 }

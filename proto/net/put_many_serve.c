@@ -71,12 +71,12 @@ static void on_put_result(struct session_call *call, const struct session_payloa
         encode_result(put, error->status,
                       (struct session_payload){.packed = bytes_of_string(error->text)},
                       bytes_of_string(hint));
-        all->loop->stats.method[RPC_PUT].failed++;
+        all->loop->stats.method[COUNTER_OF_PUT].failed++;
     } else {
         uint8_t flat[FLAT_BYTES_MAX];
         encode_result(put, STATUS_OK, session_payload_flatten(*payload, flat), (struct bytes){0});
     }
-    all->loop->stats.method[RPC_PUT].calls++;
+    all->loop->stats.method[COUNTER_OF_PUT].calls++;
     put->all = NULL;
     net_turn_schedule(all->loop, &all->turn);
     release_puts(all);
