@@ -114,6 +114,17 @@ static inline bool checkpoint_follows_drain(const struct checkpoint *checkpoint)
     return checkpoint->from_ms == FROM_MS_DRAINED && !checkpoint->is_undrained;
 }
 
+/* The first drain that its snapshot lacks; NULL: none is known. */
+static inline const struct past_drain *checkpoint_next_replay(const struct checkpoint *checkpoint)
+{
+    for (size_t i = 0; checkpoint->from_ms == FROM_MS_DRAINED && i < PAST_DRAINS_MAX; i++) {
+        if (checkpoint->drains.items[i].time_ms > checkpoint->snapshot_ms) {
+            return &checkpoint->drains.items[i];
+        }
+    }
+    return NULL;
+}
+
 /* What a writer has counted in its layout, of the input before `until_ms`. That time never goes back,
  * although an update may rewind the checkpoint. Zeroed: unknown. */
 struct task_tally {

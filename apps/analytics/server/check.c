@@ -5,17 +5,6 @@
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
-bool check_fail_without_snapshot(struct run *run)
-{
-    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    uint32_t unchecked = run->runner->transition.checked & ~(uint32_t)checkpoint->mismatched;
-    if (unchecked == 0 || checkpoint->snapshot_ms == checkpoint->time_ms) {
-        return false;
-    }
-    checkpoint->mismatched |= (uint16_t)unchecked;
-    return true;
-}
-
 static bool shared_state_could_differ(const struct run *run)
 {
     const struct plan_diff *diff = &run->migration.diff;
@@ -38,26 +27,6 @@ bool check_find_expiry(struct run *run)
     }
     diff->lacks_input = status == WEIR_INVALID;
     return true;
-}
-
-bool check_is_due(const struct run *run)
-{
-    const struct runner *runner = run->runner;
-    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    bool is_decided = runner->checked_ms == checkpoint->time_ms || checkpoint->mismatched != 0 ||
-                      checkpoint->is_checked;
-    if (is_decided || checkpoint->snapshot_ms == 0) {
-        return false;
-    }
-    return (runner->transition.checked != 0 && checkpoint->snapshot_ms == checkpoint->time_ms) ||
-           shared_state_could_differ(run);
-}
-
-bool check_is_due_again(const struct run *run)
-{
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    return checkpoint->snapshot_ms != 0 && !checkpoint->keeps_mismatch &&
-           run->runner->rechecked_ms != checkpoint->time_ms && shared_state_could_differ(run);
 }
 
 struct row_errors check_errors(const struct run *run)
@@ -98,11 +67,8 @@ bool check_finish(struct run *run)
         return false;
     }
     checkpoint->keeps_mismatch = shared_state_differs(run);
-    if (run->migration.is_second_check) {
-        runner->rechecked_ms = checkpoint->time_ms;
-        return false;
-    }
-    for (size_t i = 0; i < plan->output_count; i++) {
+    update_note_check(&runner->update, checkpoint, drained);
+    for (size_t i = 0; run_phase(run) != PHASE_RECHECK && i < plan->output_count; i++) {
         if (drained >> i & 1) {
             trace(
                 TRACE_WARNING, "sql",
@@ -110,10 +76,7 @@ bool check_finish(struct run *run)
                 runner->label, NAME_ARGUMENTS(plan->outputs[i].target));
         }
     }
-    checkpoint->mismatched = (uint16_t)drained;
-    runner->checked_ms = drained == 0 ? checkpoint->time_ms : 0;
-    runner->has_tried_recovery &= drained == 0; /* after a crash, a drain needs a later position */
-    return drained == 0 && !checkpoint->keeps_mismatch && !run->migration.is_dry_run;
+    return drained == 0 && !checkpoint->keeps_mismatch && !phase_is_dry(run_phase(run));
 }
 
 /* A rebuild from a part of the input could lose records, which consent to repeats does not cover. */

@@ -147,8 +147,8 @@ void tally_begin_drain(struct run *run)
 static void add_drain_errors(struct run *run)
 {
     struct runner *runner = run->runner;
-    if (runner->drain_errors > 0 && runner->drain_state == DRAIN_DONE &&
-        !run->migration.is_recovery) {
+    if (runner->drain_errors > 0 && runner->update.drain == DRAIN_DONE &&
+        !phase_runs_old(run_phase(run))) {
         runner->news.status.tally.errors += runner->drain_errors;
         runner->drain_errors = 0;
         run->last_error = runner->drain_error;
@@ -225,7 +225,7 @@ void tally_tend(struct run *run)
         moments_compact(&run->tally.moments, course->last);
     }
     /* In one order all shards wait anyway, and a recovery must reach its position in one run. */
-    if (!course->is_in_order && run->migration.time_ms == 0) {
+    if (!course->is_in_order && run_phase(run) == PHASE_RUN) {
         moments_limit(&run->tally.moments, course->last, clock_steady_ms());
     }
 }
@@ -244,7 +244,7 @@ void tally_store(struct run *run, int64_t position_ms)
     if (run->left_out.until_ms != 0 && position_ms >= run->left_out.until_ms) {
         end_left_out(run);
     }
-    if (run->left_out.until_ms == 0 && !run->migration.is_recovery) {
+    if (run->left_out.until_ms == 0 && !phase_runs_old(run_phase(run))) {
         loss_report_update(run->runner);
         report_mismatch(run->runner);
     }

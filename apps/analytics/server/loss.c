@@ -96,7 +96,7 @@ static bool find_update_loss(struct run *run, bool *out_loses)
     }
     bool drained[PLAN_OPERATORS_MAX] = {0};
     if (checkpoint.is_checked && checkpoint.snapshot_ms != 0 &&
-        runner->drain_state != DRAIN_FAILED) {
+        runner->update.drain != DRAIN_FAILED) {
         mark_drained_only(m->old.plan, &runner->transition.drain, drained);
     }
     if ((m->diff.rebuilt > 0 || runner->transition.rewinds) &&
@@ -218,7 +218,7 @@ bool loss_report_backlog(struct run *run)
         return false;
     }
     if (loses || inputs.retained_ms > checkpoint->snapshot_ms) {
-        runner->loses_state |= run->migration.is_recovery;
+        runner->loses_state |= phase_runs_old(run_phase(run));
         warn_of_expiry(runner, "from an older snapshot");
     }
     return true;
@@ -230,7 +230,7 @@ bool loss_report_rebuild(struct run *run)
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct scheduled_app *app = &runner->view.app;
     bool has_new_keys = app->epoch_ms != 0 && app->epoch_ms == checkpoint->time_ms &&
-                        !app_has_fallback(app) && !run->migration.is_recovery &&
+                        !app_has_fallback(app) && !phase_runs_old(run_phase(run)) &&
                         run->text.body.loss_version != run->version;
     bool loses = false;
     if (checkpoint->text_sum == run->text.sum && (has_new_keys || lacks_snapshot(checkpoint)) &&

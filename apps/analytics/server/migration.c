@@ -14,7 +14,6 @@
  * a drain follows: every worker must do that at the same position. Nor does it if each shard is read at
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
-enum { RECOVERY_RETRIES = 5 };
 
 static enum status restore_old(struct run *run, struct snapshot_reader *reader)
 {
@@ -46,13 +45,15 @@ static bool find_closed_results(struct run *run)
     return true;
 }
 
-bool migration_must_replan(struct runner *runner, const struct plan *old)
+bool migration_must_replan(struct run *run, const struct plan *old)
 {
+    struct runner *runner = run->runner;
     for (size_t i = 0; !runner->lacks_starts && i < old->operator_count; i++) {
         if (shape_is_session(old->operators[i]) &&
             session_oldest_start(old->operators[i]) == INT64_MIN) {
             runner->lacks_starts = true;
-            runner->drain_state = DRAIN_NONE;
+            runner->update.drain = DRAIN_NONE;
+            run->outcome = STEP_AGAIN;
             return true;
         }
     }
@@ -157,10 +158,10 @@ int64_t migration_from_ms(const struct run *run, int64_t position_ms)
 bool migration_start(struct run *run)
 {
     struct migration *m = &run->migration;
-    if (m->is_recovery || m->is_replay) {
+    if (phase_runs_old(run_phase(run)) || phase_replays(run_phase(run))) {
         return true;
     }
-    if (m->is_dry_run && !m->has_snapshot) {
+    if (phase_is_dry(run_phase(run)) && !m->has_snapshot) {
         return rerun_start(run);
     }
     if (m->has_snapshot) {
@@ -168,7 +169,7 @@ bool migration_start(struct run *run)
         if (m->task && !run_read_snapshot(run, m->task, restore_old)) {
             return false;
         }
-        if (m->task && migration_must_replan(run->runner, m->old.plan)) {
+        if (m->task && migration_must_replan(run, m->old.plan)) {
             return false;
         }
         if (!m->task || (m->reads_input && !find_closed_results(run))) {
@@ -180,8 +181,8 @@ bool migration_start(struct run *run)
             !repeats_allowed(run, "shared state needs records that were drained before")) {
             return false;
         }
-        if (!rerun_start(run) ||
-            (run->runner->transition.drain.defers_errors && !m->is_dry_run && !rerun_drain(run))) {
+        if (!rerun_start(run) || (run->runner->transition.drain.defers_errors &&
+                                  !phase_is_dry(run_phase(run)) && !rerun_drain(run))) {
             return false;
         }
         plan_diff_inherit(&m->diff);
@@ -199,8 +200,8 @@ static void finish_recovery(struct run *run, int64_t position_ms)
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     if (run_write_snapshot(run, run_save_course, &run->error)) {
         tally_store(run, position_ms);
-        if (run->runner
-                ->is_rolling_back) { /* the text cannot show that the next rows are not its own */
+        /* The text cannot show that the next rows are not its own. */
+        if (run->runner->update.is_rolling_back) {
             run->runner->news.status.ahead_version = 0;
         }
         checkpoint->text_sum = checkpoint->text_sum != 0 ? checkpoint->text_sum : run->text.sum;
@@ -212,52 +213,26 @@ static void finish_recovery(struct run *run, int64_t position_ms)
     }
 }
 
-void migration_end_recovery(const struct run *run, bool is_trouble, bool is_rejected)
-{
-    struct runner *runner = run->runner;
-    enum weir_status why = run->error.status;
-    const bool is_in_doubt = run_is_transient(why) && why == run->doubt.status;
-    is_trouble &= !is_in_doubt;
-    if (is_trouble) {
-        (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
-                       "the old version fails: %.200s", run->error.text);
-    } else if (why == WEIR_OK && !runner->stops_at_checkpoint &&
-               runner->drain_state != DRAIN_FAILED) {
-        runner->old_trouble[0] = '\0';
-    }
-    if (run->counts.is_short || why == WEIR_PRODUCER_FENCED || is_in_doubt) {
-        runner->has_tried_recovery = false; /* none is a fault of the old version */
-    }
-    if (runner->drain_state == DRAIN_DUE) {
-        runner->drain_state = why == WEIR_OK ? DRAIN_DONE : is_rejected ? DRAIN_FAILED : DRAIN_NONE;
-    } else if (is_trouble && !is_rejected && runner->recovery_retries++ < RECOVERY_RETRIES) {
-        runner->has_tried_recovery = false;
-    } else if (is_trouble && runner->recovers_ms > runner->news.status.checkpoint.time_ms) {
-        runner->stops_at_checkpoint = true;
-        runner->has_tried_recovery = false;
-    }
-}
-
 bool migration_continues(struct run *run, int64_t position_ms)
 {
     struct migration *m = &run->migration;
-    m->new_positions += m->is_recovery && run->course->is_in_order && run->counts.put > 0 &&
-                        run->runner->transition.drain.outputs == 0;
+    m->new_positions += phase_runs_old(run_phase(run)) && run->course->is_in_order &&
+                        run->counts.put > 0 && run->runner->transition.drain.outputs == 0;
     bool is_postponed =
-        m->is_recovery && !m->is_replay && run->runner->news.status.checkpoint.is_postponed;
+        run_phase(run) == PHASE_RECOVER && run->runner->news.status.checkpoint.is_postponed;
     bool ends_early =
         is_postponed ? run->course->is_halting : m->new_positions >= NEW_POSITIONS_MAX;
     if (position_ms < m->time_ms && !ends_early) {
         return true;
     }
-    if (m->is_check && !check_finish(run)) {
+    if (phase_checks(run_phase(run)) && !check_finish(run)) {
         return false;
     }
-    if (m->is_dry_run) {
+    if (run_phase(run) == PHASE_DRY_RUN) {
         rerun_end_dry_run(run);
-    } else if (m->is_replay) {
+    } else if (phase_replays(run_phase(run))) {
         replay_finish(run);
-    } else if (m->is_recovery) {
+    } else if (phase_runs_old(run_phase(run))) {
         finish_recovery(run, position_ms);
     } else {
         migration_finish(run);

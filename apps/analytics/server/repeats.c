@@ -94,7 +94,7 @@ bool repeats_are_accepted(struct run *run, const char *cause)
         runner->hold, sizeof(runner->hold),
         "it waits so as not to repeat results (weirctl sql update --accept-repeats continues): %.160s",
         cause);
-    run->is_held = true;
+    run->outcome = STEP_HELD;
     return false;
 }
 
@@ -103,10 +103,7 @@ void run_wait_for_update(struct run *run, const char *cause, const char *ways_ou
     struct runner *runner = run->runner;
     (void)snprintf(runner->hold, sizeof(runner->hold), "it waits because %.100s: %.135s", cause,
                    runner->old_trouble[0] != '\0' ? runner->old_trouble : ways_out);
-    run->is_held = true;
-    if (input_may_expire(run)) {
-        migration_postpone(run);
-    }
+    run->outcome = input_may_expire(run) ? STEP_POSTPONED : STEP_HELD;
 }
 
 bool run_warning_lasts(bool *flag, uint64_t *until_ms)
@@ -147,7 +144,7 @@ void repeats_end_wait(struct runner *runner)
         runner->hold[0] = runner->news.status.trouble[0] = '\0';
         runner->news.status.is_stuck = false;
     }
-    runner->is_rolling_back = false;
+    runner->update.is_rolling_back = false;
     runner->quiet_outputs = 0;
     runner->news.status.ahead_version = 0;
     runner->rejections = runner->old_trouble[0] != '\0' ? 0 : runner->rejections;

@@ -39,16 +39,6 @@ static uint32_t sum_clocks(const struct plan_diff *diff, const bool *empties)
     return sum;
 }
 
-const struct past_drain *replay_next(const struct checkpoint *checkpoint)
-{
-    for (size_t i = 0; checkpoint->from_ms == FROM_MS_DRAINED && i < PAST_DRAINS_MAX; i++) {
-        if (checkpoint->drains.items[i].time_ms > checkpoint->snapshot_ms) {
-            return &checkpoint->drains.items[i];
-        }
-    }
-    return NULL;
-}
-
 /* ---- at an update ---- */
 
 static int64_t longer(int64_t a_ms, int64_t b_ms)
@@ -135,7 +125,8 @@ struct past_drains replay_history(const struct run *run, enum update_history own
     int64_t shortened_ms = 0;
     /* The next entry also covers the time of those that are dropped, so it gets their longest delay. */
     int64_t dropped_ms = INT64_MIN;
-    bool is_exact = m->has_snapshot && !replay_next(checkpoint) && own != HISTORY_WINDOWS;
+    bool is_exact =
+        m->has_snapshot && !checkpoint_next_replay(checkpoint) && own != HISTORY_WINDOWS;
     bool has_new_delay = changes_delay(&m->diff, &shortened_ms);
     if (checkpoint->from_ms == FROM_MS_DRAINED) {
         is_exact &= checkpoint->drains.items[0].time_ms != 0;
@@ -168,10 +159,9 @@ struct past_drains replay_history(const struct run *run, enum update_history own
 void replay_plan(struct run *run, struct position *position)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct past_drain *past = replay_next(checkpoint);
-    if (past && checkpoint->text_sum == run->text.sum) {
+    const struct past_drain *past = checkpoint_next_replay(checkpoint);
+    if (past && phase_replays(run_phase(run))) {
         trace(TRACE_INFO, "sql", "%s: replaying a drain", run->runner->label);
-        run->migration.is_replay = true;
         run->migration.time_ms = run->migration.resume_ms = position->time_ms = past->time_ms;
         struct op *watermark = find_watermark(run->text.plan);
         if (watermark && past->watermark != 0) {
@@ -209,7 +199,7 @@ static bool make_identity(struct plan_diff *diff, struct plan *plan)
 void replay_finish(struct run *run)
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct past_drain *past = replay_next(checkpoint);
+    const struct past_drain *past = checkpoint_next_replay(checkpoint);
     struct plan *plan = run->text.plan;
     struct drain drain = {0};
     if (!past) {
@@ -241,8 +231,5 @@ void replay_finish(struct run *run)
     } else if (migration_save(run, &drain)) {
         checkpoint->snapshot_ms = past->time_ms;
         checkpoint->has_backlog = true;
-    } else {
-        return;
     }
-    run->runner->has_tried_recovery = false; /* this run may have taken its place */
 }

@@ -121,26 +121,31 @@ static bool prepare_comparison(struct run *run)
     return true;
 }
 
-static void begin_dry_run(struct run *run, bool has_current_snapshot)
+static bool has_current_snapshot(const struct run *run)
+{
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    return run->migration.has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms;
+}
+
+void rerun_begin_dry_run(struct run *run)
 {
     struct migration *m = &run->migration;
     trace(TRACE_INFO, "sql", "%s: checking whether the update would repeat errors",
           run->runner->label);
-    if (!has_current_snapshot) { /* then no error of the rewind is left out */
+    if (!has_current_snapshot(run)) { /* then no error of the rewind is left out */
         migration_release(m);
         m->rerun = (struct rerun){.is_due = true, .options.rejecting = UINT32_MAX};
     }
-    m->is_dry_run = m->reads_input = true;
+    m->reads_input = true;
     m->time_ms = run->runner->news.status.checkpoint.time_ms;
 }
 
 /* Errors that may be known already are written only after a dry run has ruled that out, or with consent. */
 static bool guard_errors(struct run *run, const struct error_outputs *errors)
 {
-    const struct migration *m = &run->migration;
+    struct migration *m = &run->migration;
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct dry_run *last = &run->runner->dry_run;
-    bool is_current = m->has_snapshot && checkpoint->snapshot_ms == checkpoint->time_ms;
     bool has_run =
         last->time_ms == checkpoint->time_ms && last->snapshot_ms == checkpoint->snapshot_ms;
     bool is_harmless = !errors->reach_kept_state && repeats_are_ruled_out(run, errors->existing);
@@ -148,12 +153,11 @@ static bool guard_errors(struct run *run, const struct error_outputs *errors)
         !repeats_are_accepted(run, "the update may write earlier errors again")) {
         return false;
     }
-    if (is_current && !prepare_comparison(run)) {
+    if (has_current_snapshot(run) && !prepare_comparison(run)) {
         return false;
     }
-    if (!is_harmless && (!has_run || (last->has_compared && !m->rerun.options.task))) {
-        begin_dry_run(run, is_current);
-    }
+    m->rerun.needs_dry_run =
+        !is_harmless && (!has_run || (last->has_compared && !m->rerun.options.task));
     return true;
 }
 

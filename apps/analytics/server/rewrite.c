@@ -7,8 +7,8 @@ bool rewrite_lacks_history(const struct run *run)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     return checkpoint->from_ms == FROM_MS_DRAINED &&
-           (checkpoint->snapshot_ms == 0 || replay_next(checkpoint)) && !run->migration.is_replay &&
-           run->text.plan->has_state;
+           (checkpoint->snapshot_ms == 0 || checkpoint_next_replay(checkpoint)) &&
+           !phase_replays(run_phase(run)) && run->text.plan->has_state;
 }
 
 void rewrite_without_history(struct run *run)
@@ -47,7 +47,7 @@ struct rewrite rewrite_plan(struct run *run)
         m->reads_input = true; /* else a migration would end before it has asked for consent */
     }
     run->rewritten |= staggers_to_rewrite(run);
-    if (run->rewritten == 0 || m->is_dry_run) {
+    if (run->rewritten == 0 || phase_is_dry(run_phase(run))) {
         return (struct rewrite){0};
     }
     struct rewrite rewrite = {.outputs = run->rewritten, .until_ms = stored.time_ms};

@@ -5,7 +5,7 @@
  *     tasks.c      the run itself
  *     tenancy.c    its share of the worker
  *     counts.c     its records and errors
- *     transition.c the steps after an update
+ *     transition.c the work of an update's phases that read no input
  *     migration.c  taking over the state of the version before
  *     check.c      whether its rebuild holds the same rows
  *     repeats.c    waiting where that could repeat results
@@ -20,6 +20,7 @@
 #include "apps/analytics/live/history.h"
 #include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/live/left_out.h"
+#include "apps/analytics/live/phase.h"
 #include "apps/analytics/server/server.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "apps/analytics/tables/tables.h"
@@ -57,8 +58,6 @@ enum weir_status profile_find(const struct app_text *text, struct weir_client *c
 void profile_refresh(const struct app_text *text, struct weir_client *client,
                      struct profile *profile);
 
-enum drain_state { DRAIN_NONE, DRAIN_DUE, DRAIN_DONE, DRAIN_FAILED };
-
 /* What a rebuild without output has shown about its errors. Zeroed, none has run. */
 struct dry_run {
     int64_t time_ms, snapshot_ms; /* of the checkpoint for which it holds */
@@ -74,18 +73,10 @@ struct runner {
     struct task_view view; /* copies of the task's, without a lock */
     struct task_news news;
     unsigned rejections; /* runs since its last progress that ended with a permanent error */
-    /* The next run only gives the checkpoint a current snapshot, with this old version; 0: it does not. */
-    uint32_t recovers_version;
-    int64_t recovers_ms; /* ... at this position */
-    bool has_tried_recovery;
-    bool stops_at_checkpoint;     /* the old version has failed to recover beyond it */
-    unsigned recovery_retries;    /* after errors that may pass */
-    struct transition transition; /* from the checkpoint's version to this one */
-    enum drain_state
-        drain_state;      /* DRAIN_DUE: the old version's run drains instead of recovering */
-    bool lacks_starts;    /* as in handover_update */
-    bool is_rolling_back; /* it has begun to recover an earlier version of the same text */
-    bool accepts_repeats; /* the user does, for this version */
+    struct update update;
+    struct transition transition;               /* from the checkpoint's version to this one */
+    bool lacks_starts;                          /* as in handover_update */
+    bool accepts_repeats;                       /* the user does, for this version */
     char hold[DEFINITION_TROUBLE_BYTES];        /* why it waits for that; "": it does not */
     char old_trouble[DEFINITION_TROUBLE_BYTES]; /* why the last recovery or drain has failed */
     uint64_t warns_until_ms;                    /* steady; see repeats_warning() */
@@ -93,8 +84,6 @@ struct runner {
     uint64_t drain_errors;   /* that no tally has yet */
     const char *drain_error; /* the name of the last of them */
     struct dry_run dry_run;
-    int64_t checked_ms;        /* the position at which check_finish() has chosen no drain */
-    int64_t rechecked_ms;      /* that of the last second check */
     uint32_t shifted_outputs;  /* as in struct course ... */
     int64_t shifted_ms;        /* ... at this position */
     int64_t undrained_from_ms; /* checkpoint.from_ms before a drain has replaced it; 0: unknown */
@@ -115,24 +104,20 @@ struct tenancy {
 };
 
 struct rerun {
-    bool is_due;                         /* the rebuild may cause errors that an output must get */
+    bool is_due; /* the rebuild may cause errors that an output must get */
+    bool needs_dry_run;
     struct known_errors_options options; /* owns the task */
     struct app_text text;                /* the old one again */
     struct known_errors *known;
     struct task *drained; /* only within rerun_drain() */
 };
 
-/* Zeroed, the run is none. */
+/* Zeroed in PHASE_RUN. The old version's runs and replays have only the times. */
 struct migration {
-    int64_t time_ms;   /* of the state that is taken over */
-    int64_t resume_ms; /* the position of the next run */
-    bool reads_input;  /* up to `time_ms`, before it writes its snapshot */
-    bool has_snapshot; /* of the old text, and needs it */
-    bool is_recovery;  /* see runner.recovers_version: then only `time_ms` is set */
-    bool is_replay;    /* of the drain at `time_ms`, also in place of a recovery */
-    bool is_dry_run;   /* it writes and stores nothing, and ends a check or sets runner.dry_run */
-    bool is_check;     /* it ends with check_finish() */
-    bool is_second_check;     /* see check_is_due_again() */
+    int64_t time_ms;          /* of the state that is taken over */
+    int64_t resume_ms;        /* the position of the next run */
+    bool reads_input;         /* up to `time_ms`, before it writes its snapshot */
+    bool has_snapshot;        /* of the old text, and needs it */
     unsigned new_positions;   /* of a recovery, since it first put a row that was not stored yet */
     uint32_t optional_inputs; /* of a recovery, as in live_options */
     uint32_t returning;       /* as in handover_update */
@@ -155,10 +140,11 @@ struct run {
     uint32_t version; /* of `text` */
     struct migration migration;
     struct left_out left_out;
-    uint32_t rewritten;              /* as rewrite.outputs */
-    bool rebuilds_shared;            /* check_consent() has consent after kept_shared_differs() */
-    bool is_held, has_quiet_outputs; /* by repeats_allowed() */
-    bool is_stalled;                 /* see report_stall() */
+    uint32_t rewritten;          /* as rewrite.outputs */
+    bool rebuilds_shared;        /* check_consent() has consent after kept_shared_differs() */
+    bool has_quiet_outputs;      /* by repeats_allowed() */
+    enum update_outcome outcome; /* set by a step that ends the run without an error */
+    bool is_stalled;             /* see report_stall() */
     char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
     struct live_counts counts, counted;
@@ -175,6 +161,11 @@ struct run {
     uint64_t backlog_bytes, backlog_put, snapshot_due_ms;
     unsigned failed_snapshots;
 };
+
+static inline enum update_phase run_phase(const struct run *run)
+{
+    return run->runner->update.phase;
+}
 
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
@@ -248,13 +239,11 @@ bool targets_exist(struct run *run);
  * False: a lookup failed for now, with run.error. */
 bool targets_to_skip(struct run *run, uint32_t *out);
 
-/* For a checkpoint of another text: decides whether this run is a migration, and moves the position to
- * where the run starts. False: run.error or run.is_held, or the old version must recover or drain first. */
-bool migration_plan(struct run *run, struct position *position);
-/* In its place, for a checkpoint of the same text: a rollback may have given the outputs new marks. */
-bool migration_plan_same_text(struct run *run);
-/* Lets the old version catch up with its input, if it can, and sets checkpoint.is_postponed. */
-void migration_postpone(struct run *run);
+/* From PHASE_PLAN, steps to a phase that runs the task's version, and sets the position where that starts.
+ * False: the run must end, with run.error, run.outcome or a phase for the next one. */
+bool transition_begin(struct run *run, struct position *position);
+/* After each run: steps to the phase of the next one. `began`: that in which this one did. */
+void transition_end(struct run *run, enum update_phase began, bool is_trouble);
 /* From migration.old to the run's text, at this position. */
 struct handover_update migration_update(const struct run *run, int64_t time_ms);
 /* Before the first record. False: the run must end, because it needs no input or has run.error. */
@@ -262,11 +251,9 @@ bool migration_start(struct run *run);
 /* At a position. False: the run must end, with a snapshot of its own text in the checkpoint or with
  * run.error. */
 bool migration_continues(struct run *run, int64_t position_ms);
-/* After a run of the old version: decides whether it gets another. */
-void migration_end_recovery(const struct run *run, bool is_trouble, bool is_rejected);
 /* With the old version's state restored, before any row. True: a session lacks its start, which changes
  * what is drained, so the run must end. */
-bool migration_must_replan(struct runner *runner, const struct plan *old);
+bool migration_must_replan(struct run *run, const struct plan *old);
 /* For the checkpoint of any later run at this position: its from_ms, which may stay FROM_MS_DRAINED. */
 int64_t migration_from_ms(const struct run *run, int64_t position_ms);
 /* False: the state of either version has failed, with run.error. */
@@ -276,15 +263,8 @@ bool migration_is_sound(struct run *run);
 bool migration_save(struct run *run, const struct drain *drain);
 void migration_release(struct migration *migration);
 
-/* After the old version's recovery. True: outputs lack the snapshot for their check, and now count as
- * mismatched, so the run must end. */
-bool check_fail_without_snapshot(struct run *run);
 /* After the transition is planned: sets plan_diff.lacks_input. False: run.error. */
 NODISCARD bool check_find_expiry(struct run *run);
-/* Whether the migration must end with check_finish() before it writes a row. */
-bool check_is_due(const struct run *run);
-/* The same after a drain was cancelled, for the shared state that it would have emptied. */
-bool check_is_due_again(const struct run *run);
 /* At the position of the update. False: the run must end, since it was dry or outputs must be drained. */
 bool check_finish(struct run *run);
 /* For differences that neither a drain nor a rewind can remove. False: as repeats_allowed(). */
@@ -333,7 +313,7 @@ void staggers_end_run(struct run *run);
 uint32_t staggers_to_rewrite(const struct run *run);
 
 /* Before a step that could write results again. True sets task_status.may_repeat, or
- * run.has_quiet_outputs. False: the run must end, with run.is_held or run.error. */
+ * run.has_quiet_outputs. False: the run must end, with run.outcome or run.error. */
 NODISCARD bool repeats_allowed(struct run *run, const char *cause);
 /* The same for a step that concerns only these outputs, a bit for each. */
 NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char *cause);
@@ -341,7 +321,7 @@ NODISCARD bool repeats_allowed_in(struct run *run, uint32_t outputs, const char 
 bool repeats_are_ruled_out(struct run *run, uint32_t outputs);
 /* As repeats_allowed(), for a step that may do harm even if the outputs are empty. */
 NODISCARD bool repeats_are_accepted(struct run *run, const char *cause);
-/* For a loss, which consent to repeats does not cover. The run must end, with run.is_held. */
+/* For a loss, which consent to repeats does not cover. The run must end, with run.outcome. */
 void run_wait_for_update(struct run *run, const char *cause, const char *ways_out);
 /* Of an old version that cannot recover: whether these outputs may have rows beyond its checkpoint. */
 bool repeats_may_be_ahead(struct run *run, uint32_t outputs);
@@ -354,9 +334,10 @@ void repeats_end_wait(struct runner *runner);
 /* Whether task_status.interruptions are harmless or accepted. False: as repeats_allowed(). */
 NODISCARD bool repeats_check_interruptions(struct run *run, struct common_outputs common);
 
-/* For a migration that rewinds, after any drain: sets migration.rerun, and may make this a dry run.
+/* For a migration that rewinds, after any drain: sets migration.rerun, and whether it needs a dry run.
  * `planned`: the transition before a drain was skipped. False: run.error, or as repeats_allowed(). */
 NODISCARD bool rerun_plan(struct run *run, const struct transition *planned);
+void rerun_begin_dry_run(struct run *run);
 /* With drain.defers_errors: drains a copy of the old version, and defers its errors in the course's task.
  * False: run.error, or as repeats_allowed(). */
 bool rerun_drain(struct run *run);
@@ -368,9 +349,7 @@ void rerun_release(struct rerun *rerun);
 
 /* Of a migration, before migration_save(): the drains for the new version's checkpoint. */
 struct past_drains replay_history(const struct run *run, enum update_history own);
-/* The first drain that the checkpoint's snapshot lacks; NULL: none is known. */
-const struct past_drain *replay_next(const struct checkpoint *checkpoint);
-/* If the run's text has such a drain, makes the run its replay, and moves the position there. */
+/* If phase_replays(): moves the position to the drain. */
 void replay_plan(struct run *run, struct position *position);
 /* At that position. The run must end. */
 void replay_finish(struct run *run);

@@ -42,7 +42,6 @@ static bool was_rebuilt(const struct app_text *text, uint64_t emptied)
 static void cancel_replay(struct runner *runner)
 {
     runner->news.status.checkpoint.drains = (struct past_drains){0};
-    runner->has_tried_recovery = false;
 }
 
 bool staggers_watch(struct run *run)
@@ -60,16 +59,16 @@ bool staggers_watch(struct run *run)
         return false;
     }
     int64_t from_ms = inputs.retained_ms;
-    if (m->is_replay && from_ms > until_ms) {
+    if (phase_replays(run_phase(run)) && from_ms > until_ms) {
         cancel_replay(run->runner);
         return false;
     }
     uint64_t emptied = 0;
-    for (size_t i = 0; m->is_replay && i < PAST_DRAINS_MAX; i++) {
+    for (size_t i = 0; phase_replays(run_phase(run)) && i < PAST_DRAINS_MAX; i++) {
         emptied |= checkpoint->drains.items[i].empties;
     }
     const int64_t rewound_ms = handover_rewound_until(&former->body.handover);
-    if (rewound_ms > from_ms && (!m->is_replay || was_rebuilt(former, emptied))) {
+    if (rewound_ms > from_ms && (!phase_replays(run_phase(run)) || was_rebuilt(former, emptied))) {
         from_ms = rewound_ms;
     }
     /* An earlier rebuild may have read no further back than this, however much this one reads. */
@@ -88,7 +87,7 @@ bool staggers_watch(struct run *run)
 void staggers_end_run(struct run *run)
 {
     struct runner *runner = run->runner;
-    if (run->counts.shifted_outputs != 0 && run->migration.is_replay) {
+    if (run->counts.shifted_outputs != 0 && phase_replays(run_phase(run))) {
         cancel_replay(runner);
     }
     if (run->counts.shifted_outputs != 0) {

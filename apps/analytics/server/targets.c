@@ -62,7 +62,7 @@ static uint32_t drained_to_move(const struct runner *runner)
 {
     const struct transition *transition = &runner->transition;
     uint32_t moved = transition->drain.outputs & transition->pairing.moved, outputs = 0;
-    for (size_t i = 0; runner->drain_state == DRAIN_DUE && i < PLAN_INPUTS_MAX; i++) {
+    for (size_t i = 0; runner->update.phase == PHASE_DRAIN && i < PLAN_INPUTS_MAX; i++) {
         outputs |= moved >> i & 1 ? 1U << transition->pairing.old[i] : 0;
     }
     return outputs;
@@ -72,7 +72,7 @@ bool targets_to_skip(struct run *run, uint32_t *out)
 {
     const struct runner *runner = run->runner;
     const struct plan *plan = run->text.plan;
-    bool is_recovery = run->migration.is_recovery;
+    bool is_recovery = phase_runs_old(run_phase(run));
     *out = 0;
     if (!is_recovery && !runner->view.is_settling) {
         return true;

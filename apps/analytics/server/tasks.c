@@ -114,14 +114,14 @@ static void publish_counts(struct run *run)
     atomic_fetch_add(&server->errors, run->counts.errors - run->counted.errors);
     atomic_fetch_add(&server->put, run->counts.put - run->counted.put);
     if (run->counts.input_gaps > run->counted.input_gaps &&
-        (run->migration.time_ms == 0 || status->checkpoint.is_postponed)) {
+        (run_phase(run) == PHASE_RUN || status->checkpoint.is_postponed)) {
         count_gaps(run->runner, run->counts.input_gaps - run->counted.input_gaps);
     }
     run->counted = run->counts;
     status->records = run->counts.records;
     status->errors = run->counts.errors;
     status->put = run->counts.put;
-    status->lacks_correction = run->text.plan->lacks_correction && !run->migration.is_recovery;
+    status->lacks_correction = run->text.plan->lacks_correction && !phase_runs_old(run_phase(run));
     status->spilled_bytes = run->counts.spilled_bytes;
     status->time_ms = run->counts.time_ms > 1 ? run->counts.time_ms : status->time_ms;
 }
@@ -134,7 +134,7 @@ static void refresh_profile(struct run *run, uint64_t now_ms)
         app_has_fallback(&runner->view.app) || layout_tasks(&runner->view.app.layout) > 1 ||
         run->text.body.parallelism.tasks > 1 ||
         runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
-    if (runner->task->index == 0 && matters && !run->migration.is_recovery &&
+    if (runner->task->index == 0 && matters && !phase_runs_old(run_phase(run)) &&
         now_ms - run->profiled_ms >= PROFILE_MS) {
         profile_refresh(&run->text, runner->client, &runner->news.profile);
         (void)profile_pin(run, &runner->news.profile, &(struct weir_error){0});
@@ -206,7 +206,7 @@ static void follow_schedule(struct run *run, bool is_urgent)
     }
     sync_with_keeper(runner, is_urgent);
     run->course->limit_ms = has_limit ? runner->view.app.limit_ms : INT64_MAX;
-    if (run->migration.time_ms != 0) {
+    if (run_phase(run) != PHASE_RUN) {
         run->course->limit_ms = run->migration.time_ms;
     }
     run->course->peers_ms = runner->view.peers_ms;
@@ -227,30 +227,28 @@ static bool on_start(void *context, struct course *course)
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
         return false;
     }
-    if (!run->migration.is_dry_run && !run_check_deferred(run)) {
+    if (!phase_is_dry(run_phase(run)) && !run_check_deferred(run)) {
         return false;
     }
-    if (run->migration.time_ms != 0 && !migration_start(run)) {
+    if (run_phase(run) != PHASE_RUN && !migration_start(run)) {
         return false;
     }
     if (stage_of(run->runner) != STAGE_READ && !run_restore(run)) {
         return false;
     }
-    if (run->runner->drain_state == DRAIN_DUE) {
+    if (run_phase(run) == PHASE_DRAIN) {
         tally_begin_drain(run);
-        return !migration_must_replan(run->runner, run->text.plan);
+        return !migration_must_replan(run, run->text.plan);
     }
-    if ((run->migration.time_ms == 0 || run->migration.is_recovery) && !run->migration.is_replay &&
-        !tally_begin(run)) {
+    if ((run_phase(run) == PHASE_RUN || run_phase(run) == PHASE_RECOVER) && !tally_begin(run)) {
         return false;
     }
-    if (!run->migration.is_recovery && !run->migration.is_replay && !run->migration.is_dry_run &&
-        !run->migration.is_check) {
+    if (run_phase(run) == PHASE_REBUILD || run_phase(run) == PHASE_RUN) {
         repeats_end_wait(run->runner);
     }
     tally_begin_left_out(run);
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    if (checkpoint->time_ms == 0 && course->is_in_order && run->migration.time_ms == 0) {
+    if (checkpoint->time_ms == 0 && course->is_in_order && run_phase(run) == PHASE_RUN) {
         checkpoint->text_sum =
             run->text.sum; /* it may put rows and crash before its first position */
     }
@@ -327,7 +325,7 @@ static bool on_position(void *context, int64_t time_ms)
     if (time_ms <= 0) { /* 0: it has had no limit yet */
         return true;
     }
-    if (run->migration.time_ms != 0) {
+    if (run_phase(run) != PHASE_RUN) {
         return migration_continues(run, time_ms);
     }
     if (app_has_fallback(&runner->view.app) && checkpoint->snapshot_ms == 0 &&
@@ -395,18 +393,14 @@ static bool set_position(struct run *run, struct live_options *options)
     const struct scheduled_app *app = &runner->view.app;
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     struct position position = {.time_ms = checkpoint->time_ms, .from_ms = checkpoint->from_ms};
-    if (!run->migration.is_recovery && stage_of(runner) != STAGE_READ) {
-        run->runner->accepts_repeats = run->text.body.repeats_version == run->version;
-        if (checkpoint->text_sum == run->text.sum ? !migration_plan_same_text(run)
-                                                  : !migration_plan(run, &position)) {
-            return false;
-        }
+    if (!phase_runs_old(run_phase(run)) && !transition_begin(run, &position)) {
+        return false;
     }
     replay_plan(run, &position);
     if (stage_of(runner) != STAGE_READ) {
         options->rewrite = rewrite_plan(run);
     }
-    options->skipped_outputs |= run->migration.is_dry_run ? UINT32_MAX : 0;
+    options->skipped_outputs |= phase_is_dry(run_phase(run)) ? UINT32_MAX : 0;
     options->resume_ms = position.time_ms;
     options->from_ms = position.from_ms;
     options->attempts = checkpoint->attempts;
@@ -425,7 +419,7 @@ static void write_identity(const struct run *run, char out[IDENTITY_BYTES])
         size += snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".%u.%u", app->epoch,
                          run->runner->task->index);
     }
-    if (run->runner->drain_state == DRAIN_DUE) { /* its marks would hide the new version's rows */
+    if (run_phase(run) == PHASE_DRAIN) { /* its marks would hide the new version's rows */
         (void)snprintf(out + size, IDENTITY_BYTES - (size_t)size, ".drain.%" PRId64 ".%" PRIx32,
                        run->migration.time_ms,
                        crc32c(0, run->runner->transition.drain.closes,
@@ -449,7 +443,7 @@ static void process(struct run *run)
     char identity[IDENTITY_BYTES];
     struct weir_error error = {0};
     run->migration.optional_inputs =
-        run->migration.is_recovery ? inputs_beside_state(run->text.plan) : 0;
+        phase_runs_old(run_phase(run)) ? inputs_beside_state(run->text.plan) : 0;
     struct live_options options = {
         .client = runner->client,
         .plan = run->text.plan,
@@ -472,7 +466,7 @@ static void process(struct run *run)
         .counts = &run->counts,
         .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},
-        .drain = runner->drain_state == DRAIN_DUE ? &runner->transition.drain : NULL,
+        .drain = run_phase(run) == PHASE_DRAIN ? &runner->transition.drain : NULL,
         .optional_inputs = run->migration.optional_inputs,
         .idle_ms = idle_pause_ms(run)};
     (void)snprintf(options.part.exchange, sizeof(options.part.exchange),
@@ -498,26 +492,21 @@ static uint32_t run_once(struct runner *runner)
     struct run run = {.runner = runner,
                       .text.given = {.may_take = tenancy_may_take, .context = &run}};
     run.version = runner->view.app.layout.version;
-    bool is_recovery = runner->recovers_version != 0;
-    if (is_recovery) {
-        run.migration = (struct migration){.is_recovery = true, .time_ms = runner->recovers_ms};
-        run.version = runner->recovers_version;
-        runner->recovers_version = 0;
+    const enum update_phase began = runner->update.phase;
+    if (phase_runs_old(began)) {
+        run.migration.time_ms = runner->update.until_ms;
+        run.version = runner->update.old_version;
     }
     tenancy_begin(&run);
     if (text_fetch(&run.text, runner->client, task->name, task->app, run.version, &run.error) ==
             WEIR_OK &&
-        (task->index > 0 || run.migration.is_recovery || announce(&run) == WEIR_OK) &&
+        (task->index > 0 || phase_runs_old(began) || announce(&run) == WEIR_OK) &&
         (stage_of(runner) == STAGE_READ ||
          (tenancy_reserve_tables(&run) &&
           text_fetch_tables(&run.text, runner->client, (struct table_cancel){is_stopped, runner},
                             &run.error) == WEIR_OK))) {
         process(&run);
     }
-    tally_end(&run);
-    migration_release(&run.migration);
-    text_release(&run.text);
-    tenancy_end(&run);
     enum weir_status why = run.error.status;
     /* FENCED: another worker had its rows in hand, or an output was split or merged. */
     bool is_trouble =
@@ -528,21 +517,20 @@ static uint32_t run_once(struct runner *runner)
     if (is_trouble) {
         worker_suspect(task->server->process, ALL_TASKS, "scratch-directory");
     }
-    bool is_rejected = why != WEIR_OK && !run_is_transient(why);
-    runner->rejections += is_rejected;
-    if (run.is_held) { /* the old version gets another attempt */
-        runner->has_tried_recovery = runner->stops_at_checkpoint = false;
-        runner->drain_state = runner->drain_state == DRAIN_DONE ? DRAIN_DONE : DRAIN_NONE;
-    } else if (is_recovery) {
-        migration_end_recovery(&run, is_trouble, is_rejected);
-    }
-    bool shows_error = is_trouble && (!is_recovery || runner->hold[0] == '\0');
+    runner->rejections += why != WEIR_OK && !run_is_transient(why);
+    transition_end(&run, began, is_trouble);
+    tally_end(&run);
+    migration_release(&run.migration);
+    text_release(&run.text);
+    tenancy_end(&run);
+    bool shows_error = is_trouble && (!phase_runs_old(began) || runner->hold[0] == '\0');
     set_trouble(runner, shows_error ? run.error.text : runner->hold);
     status->millicores = is_trouble ? 0 : status->millicores;
     status->has_gap |= run.counts.has_gap;
     status->checkpoint.attempts += run.counts.is_short;
     sync_with_keeper(runner, true);
-    return is_trouble || run.is_held || run.counts.has_gap ? AFTER_FAILURE_MS : AGAIN_MS;
+    bool is_held = run.outcome == STEP_HELD || run.outcome == STEP_POSTPONED;
+    return is_trouble || is_held || run.counts.has_gap ? AFTER_FAILURE_MS : AGAIN_MS;
 }
 
 void *task_run(void *task)

@@ -1,6 +1,6 @@
-/* Decides what the next run after an update is: a recovery or drain of the old version, a dry run, or the
- * migration (docs/decisions/0089). */
-#include "apps/analytics/live/inputs.h"
+/* The work of the phases in live/phase.h that read no input, and the facts for each step. */
+#include <stdio.h>
+
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/check.h"
@@ -111,86 +111,12 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
     return true;
 }
 
-static bool holds_results(const struct plan *plan)
-{
-    bool holds = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        holds |= plan->operators[i]->kind->finish != NULL;
-    }
-    return holds;
-}
-
-/* Whether other rows would make it emit those that it holds at other times. */
-static bool depends_on_rows(const struct plan *plan)
-{
-    bool depends = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        depends |= plan->operators[i]->awaits_partners || plan->operators[i]->has_moving_ends;
-    }
-    return depends;
-}
-
-/* Whether the old version is yet to pass rows that it may have put beyond its checkpoint. A drain that has
- * begun fixes the position. */
-static bool must_catch_up(const struct runner *runner)
-{
-    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    return runner->view.app.crashed_ms > checkpoint->time_ms && !runner->stops_at_checkpoint &&
-           checkpoint->from_ms != FROM_MS_DRAINING;
-}
-
 /* Bits of the outputs in which the new version would not recognise such rows. */
 static uint32_t loses_marks(const struct run *run)
 {
     return run->migration.old.is_by_shard && run->runner->transition.changes_marks
                ? UINT32_MAX
                : common_outputs_of(run).lose_marks;
-}
-
-/* The position up to which the old version must run first; 0: it need not. After a crash, its snapshot
- * lacks the last closed results, and it may have put rows beyond its position. The marks of the outputs
- * hide those unless the update rewinds or renews them.
- *
- * The update may be meant to mend a version that cannot run, so that gets few attempts. Several tasks
- * have recovered before the update: see app_is_settled(). */
-static int64_t recovery_position(const struct run *run, bool has_closed_results, bool rewinds)
-{
-    const struct runner *runner = run->runner;
-    const struct scheduled_app *app = &runner->view.app;
-    const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    const struct app_text *old = &run->migration.old;
-    bool needs_snapshot =
-        runner->transition.needs_snapshot ||
-        (old->plan && (replay_next(checkpoint) || runner->news.status.defers_errors));
-    if (loses_marks(run) && must_catch_up(runner) && !runner->has_tried_recovery &&
-        layout_tasks(&app->layout) == 1) {
-        return app->crashed_ms;
-    }
-    /* Else the new version would replay the records since the snapshot, and could fail on other ones. */
-    const struct plan_diff *diff = &run->migration.diff;
-    bool replays =
-        runner->transition.checked != 0 || (diff->rebuilt > 0 && depends_on_rows(old->plan)) ||
-        (diff->kept > 0 && (diff->rebuilt > 0 || inputs_differ(old->plan, run->text.plan)));
-    if ((diff->dropped == 0 && !has_closed_results && !needs_snapshot && !replays) ||
-        runner->has_tried_recovery || layout_tasks(&app->layout) > 1) {
-        return 0;
-    }
-    bool renews = renews_after(&run->text, run->migration.old_version);
-    if (must_catch_up(runner) &&
-        (rewinds || renews || needs_snapshot || checkpoint->time_ms == 0)) {
-        return app->crashed_ms;
-    }
-    if (runner->news.status.defers_errors && run->migration.diff.kept == 0 &&
-        runner->transition.drain.outputs == 0 && checkpoint->snapshot_ms == checkpoint->time_ms) {
-        return checkpoint->time_ms + 1; /* it emits them, since its snapshot may not be used */
-    }
-    bool may_lack_marks = runner->transition.errors.all != 0 || renews_after(&run->text, 0);
-    needs_snapshot |=
-        has_closed_results && ((rewinds && may_lack_marks) ||
-                               task_needs_snapshots(old->plan, runner->task->server->snapshot_ms));
-    return (needs_snapshot || replays) && checkpoint->snapshot_ms < checkpoint->time_ms
-               ? checkpoint->time_ms
-               : 0;
 }
 
 /* One of several writers has had none if it has never had a snapshot, unless it has taken keys over. */
@@ -213,13 +139,13 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
     bool needs_snapshot = run->migration.old.plan && transition->needs_snapshot;
     *outputs = (needs_snapshot ? transition->needs_snapshot : 0) | transition->drain.outputs |
                loses_marks(run);
-    if (runner->stops_at_checkpoint && repeats_may_be_ahead(run, *outputs)) {
+    if (runner->update.stops_at_checkpoint && repeats_may_be_ahead(run, *outputs)) {
         return runner->old_trouble;
     }
     /* Without a migration all outputs rewind, and new marks may hide nothing yet. */
     bool migrates = run->text.plan->has_state && checkpoint->snapshot_ms == checkpoint->time_ms;
     *outputs |= !migrates && transition->needs.rewind_ms != 0 ? renews_after(&run->text, 0) : 0;
-    if (runner->drain_state == DRAIN_FAILED) {
+    if (runner->update.drain == DRAIN_FAILED) {
         *outputs = migrates ? transition->drain.outputs : *outputs;
         return runner->old_trouble[0] != '\0' ? runner->old_trouble
                                               : "the old version could not be drained";
@@ -228,7 +154,8 @@ static const char *find_repeat_cause(struct run *run, uint32_t *outputs)
         return NULL;
     }
     if ((needs_snapshot && checkpoint->snapshot_ms < checkpoint->time_ms) ||
-        (transition->drain.outputs != 0 && must_catch_up(runner))) {
+        (transition->drain.outputs != 0 &&
+         update_must_catch_up(&runner->update, &runner->view.app, checkpoint))) {
         return runner->old_trouble[0] != '\0' ? runner->old_trouble
                                               : "the old version has no current snapshot";
     }
@@ -266,34 +193,9 @@ static bool check_ahead_version(struct run *run)
            repeats_allowed(run, "the version that wrote the last rows is gone");
 }
 
-/* Makes the next run the old version's, up to this position. */
-static void begin_recovery(struct run *run, int64_t position_ms)
-{
-    run->runner->recovers_ms = position_ms;
-    run->runner->recovers_version = run->migration.old_version;
-    run->runner->has_tried_recovery = true;
-    run->runner->quiet_outputs = 0; /* it may write rows and then fail */
-}
-
-/* A drain fixes the position, and several tasks must all change at the same one. The schedule must have the flag
- * and the limit first, to know how far a crash may have left rows. */
-void migration_postpone(struct run *run)
-{
-    const struct task_view *view = &run->runner->view;
-    struct task_status *status = &run->runner->news.status;
-    if (layout_tasks(&view->app.layout) > 1 || status->checkpoint.is_checked) {
-        return;
-    }
-    status->wanted_ms = view->now_ms;
-    status->checkpoint.is_postponed = true;
-    if (view->stored.is_postponed && view->app.limit_ms > view->now_ms - MS_MINUTE) {
-        begin_recovery(run, view->app.limit_ms < view->now_ms ? view->app.limit_ms : view->now_ms);
-    }
-}
-
-/* An updater keeps the marks of a checked output if it is of release 1.0, or for an added input. They would
- * hide rows of the rewind. */
-static void cancel_drain(struct run *run)
+/* PHASE_CANCEL. An updater keeps the marks of a checked output if it is of release 1.0, or for an added input. They would
+ * hide rows of the rewind. False: the run must end. */
+static bool cancel_drain(struct run *run)
 {
     struct transition *transition = &run->runner->transition;
     if (has_had_records(run->runner)) {
@@ -301,100 +203,31 @@ static void cancel_drain(struct run *run)
                           transition->checkable & transition->drain.outputs;
     }
     handover_cancel_drain(transition);
+    return check_find_expiry(run) && check_consent(run);
 }
 
-/* A drain needs a snapshot that covers every row which was put. That must be stored first, so that another
- * worker would drain the same rows. False: this run must end, to wait for that or for the drain. */
-static bool drain_first(struct run *run)
+/* A reader has no state, so any checkpoint will do. */
+static bool is_same_text(const struct run *run)
 {
-    struct runner *runner = run->runner;
-    struct checkpoint *checkpoint = &runner->news.status.checkpoint;
-    const struct task_view *view = &runner->view;
-    bool is_current = checkpoint->snapshot_ms == checkpoint->time_ms && !must_catch_up(runner);
-    if (checkpoint->time_ms == 0 || !is_current || runner->drain_state == DRAIN_FAILED ||
-        (runner->transition.drain.outputs & run->rewritten) != 0) {
-        cancel_drain(run);
-        return true;
-    }
-    if (checkpoint->from_ms != FROM_MS_DRAINED) {
-        checkpoint->from_ms = FROM_MS_DRAINING; /* the coordinator then holds further updates */
-    }
-    checkpoint->is_checked = true;
-    if (runner->drain_state == DRAIN_NONE && view->stored.is_checked &&
-        view->stored.snapshot_ms == checkpoint->snapshot_ms &&
-        view->stored.from_ms == checkpoint->from_ms &&
-        view->stored.mismatched == checkpoint->mismatched && !atomic_load(&runner->task->stop)) {
-        trace(TRACE_INFO, "sql", "%s: draining the old version", runner->label);
-        runner->drain_state = DRAIN_DUE;
-        runner->recovers_version = run->migration.old_version;
-        runner->recovers_ms = checkpoint->time_ms;
-    }
-    return runner->drain_state == DRAIN_DONE;
+    const struct runner *runner = run->runner;
+    return runner->news.status.checkpoint.text_sum == run->text.sum ||
+           layout_stage(&runner->view.app.layout, runner->task->index) == STAGE_READ;
 }
 
-/* False: this run must end. */
-static bool drain_and_rewrite(struct run *run, const struct transition *planned)
-{
-    const struct drain *drain = &run->runner->transition.drain;
-    if ((run->rebuilds_shared && !rewrite_shared(run)) ||
-        (drain->outputs != 0 && !drain_first(run))) {
-        return false;
-    }
-    if (drain->outputs == planned->drain.outputs) {
-        return true;
-    }
-    /* The state that it would have emptied is kept after all, and may differ too. */
-    return check_find_expiry(run) && check_consent(run) &&
-           (!run->rebuilds_shared || rewrite_shared(run));
-}
-
-/* Checks for repeats, drains, and plans for the errors of the rebuild. False: this run must end. */
-static bool end_old_version(struct run *run, bool rewinds, bool has_closed_results)
+/* PHASE_PLAN. False: run.error, or as repeats_allowed(). */
+static bool plan_update(struct run *run)
 {
     struct migration *m = &run->migration;
-    struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct transition *transition = &run->runner->transition;
-    const struct plan *plan = run->text.plan;
-    const struct transition planned = *transition; /* either step may clear it */
-    if ((has_had_records(run->runner) && check_fail_without_snapshot(run)) ||
-        !loss_check_update(run) || !check_consent(run) || !check_repeats(run)) {
-        return false;
-    }
-    m->is_check = check_is_due(run);
-    m->is_dry_run = m->is_check && (rewinds || transition->drain.outputs != 0);
-    if (!m->is_check && !drain_and_rewrite(run, &planned)) {
-        return false;
-    }
-    const uint32_t drained = transition->drain.outputs;
-    if (!m->is_check && drained != planned.drain.outputs && check_is_due_again(run)) {
-        m->is_check = m->is_dry_run = m->is_second_check = true;
-    }
-    m->has_snapshot = plan->has_state && checkpoint->snapshot_ms != 0 &&
-                      (m->diff.kept > 0 || drained != 0 || has_closed_results || m->is_check ||
-                       run->rebuilds_shared);
-    if (m->diff.rebuilt > 0) {
-        left_out_plan(&run->left_out, &m->diff, &transition->drain, &m->old.body.handover,
-                      checkpoint->time_ms);
-    }
-    return !rewinds || m->is_check || (drained != 0 && !planned.rewinds) ||
-           rerun_plan(run, &planned);
-}
-
-bool migration_plan(struct run *run, struct position *position)
-{
-    struct migration *m = &run->migration;
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    struct transition *transition = &run->runner->transition;
-    bool needs_old = run->text.plan->has_state || run->runner->news.status.defers_errors;
-    bool may_drain = layout_tasks(&run->runner->view.app.layout) <= 1;
-    bool may_be_ahead = run->runner->view.app.crashed_ms > checkpoint->time_ms ||
-                        run->runner->news.status.interruptions != 0;
+    const struct task_status *status = &run->runner->news.status;
+    const struct scheduled_app *app = &run->runner->view.app;
+    const struct checkpoint *checkpoint = &status->checkpoint;
+    bool needs_old = run->text.plan->has_state || status->defers_errors;
+    bool may_be_ahead = app->crashed_ms > checkpoint->time_ms || status->interruptions != 0;
     /* Tasks that read by shard can put rows before any checkpoint names their text. */
     bool has_old_version =
-        checkpoint->text_sum != 0 ||
-        (checkpoint->time_ms == 0 && run->runner->news.status.ahead_version != 0);
-    *transition = (struct transition){0};
-    if (has_old_version && (needs_old || may_drain || may_be_ahead) &&
+        checkpoint->text_sum != 0 || (checkpoint->time_ms == 0 && status->ahead_version != 0);
+    run->runner->transition = (struct transition){0};
+    if (has_old_version && (needs_old || layout_tasks(&app->layout) <= 1 || may_be_ahead) &&
         !compare_texts(run, checkpoint)) {
         return false;
     }
@@ -402,91 +235,200 @@ bool migration_plan(struct run *run, struct position *position)
         !repeats_check_interruptions(run, common_outputs_of(run))) {
         return false;
     }
-    if (!needs_old && transition->drain.outputs == 0 && !(may_be_ahead && loses_marks(run))) {
+    if (!needs_old && run->runner->transition.drain.outputs == 0 &&
+        !(may_be_ahead && loses_marks(run))) {
         migration_release(m);
     }
-    if (m->diff.kept == 0 || m->diff.rebuilt + m->diff.dropped > 0 || transition->reroutes) {
-        *position = handover_position(&run->text.body.handover, *position);
-    }
-    if (m->diff.rebuilt > 0 && checkpoint->lacks_rows && position->from_ms != FROM_MS_DRAINED) {
-        position->from_ms = 0; /* those rows may be older than all that the old version holds */
-    }
-    bool has_closed_results =
-        transition->reroutes || (m->diff.dropped > 0 && holds_results(m->old.plan));
-    bool rewinds = position->time_ms < checkpoint->time_ms;
-    int64_t recovers_ms = recovery_position(run, has_closed_results, rewinds);
-    /* Neither step can be undone, so a version that cannot start takes none. */
-    if ((recovers_ms != 0 || transition->drain.outputs != 0) && !targets_exist(run)) {
-        return false;
-    }
-    if (recovers_ms != 0) {
-        begin_recovery(run, recovers_ms);
-        return false;
-    }
-    if (!end_old_version(run, rewinds, has_closed_results)) {
-        return false;
-    }
-    if (m->is_dry_run && !m->is_check) {
+    return true;
+}
+
+/* The same for a checkpoint of the task's own text: finds an earlier version of it that may be ahead. */
+static bool plan_same_text(struct run *run)
+{
+    const struct runner *runner = run->runner;
+    const struct task_status *status = &runner->news.status;
+    bool is_ahead = status->ahead_version != 0 && layout_tasks(&runner->view.app.layout) == 1 &&
+                    update_must_catch_up(&runner->update, &runner->view.app, &status->checkpoint);
+    struct weir_error error = {0};
+    if (!is_ahead && status->interruptions == 0) {
         return true;
     }
-    bool is_drained = transition->drain.outputs != 0;
-    if (is_drained && !transition->rewinds) {
+    enum weir_status found = text_fetch_old(run, run->text.sum, &error);
+    if (found != WEIR_OK && found != WEIR_NOT_FOUND) {
+        run->error = error;
+        return false;
+    }
+    return check_ahead_version(run);
+}
+
+/* PHASE_CONSENT. False: as repeats_allowed(). */
+static bool ask_consent(struct run *run)
+{
+    struct runner *runner = run->runner;
+    if (!is_same_text(run)) {
+        return loss_check_update(run) && check_consent(run) && check_repeats(run);
+    }
+    const struct common_outputs common = common_outputs_of(run);
+    migration_release(&run->migration);
+    if ((runner->update.is_rolling_back && runner->update.stops_at_checkpoint &&
+         repeats_may_be_ahead(run, UINT32_MAX) && !repeats_allowed(run, runner->old_trouble)) ||
+        !repeats_check_interruptions(run, common)) {
+        return false;
+    }
+    runner->news.status.ahead_version = 0;
+    return true;
+}
+
+/* PHASE_PREPARE, and before a check. False: as rerun_plan(). */
+static bool prepare_rebuild(struct run *run, const struct update_facts *facts)
+{
+    struct migration *m = &run->migration;
+    const struct drain *drain = &facts->transition->drain;
+    m->has_snapshot = update_needs_snapshot(&run->runner->update, facts);
+    if (m->diff.rebuilt > 0) {
+        left_out_plan(&run->left_out, &m->diff, drain, &m->old.body.handover,
+                      facts->status->checkpoint.time_ms);
+    }
+    return !facts->rewinds || phase_checks(run_phase(run)) ||
+           (drain->outputs != 0 && !facts->planned->rewinds) || rerun_plan(run, facts->planned);
+}
+
+/* Of a check, a rebuild, or the first run of a version that needs neither. */
+static void set_start(struct run *run, struct position *position)
+{
+    struct migration *m = &run->migration;
+    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
+    bool is_drained = run->runner->transition.drain.outputs != 0;
+    if (is_drained && !run->runner->transition.rewinds) {
         position->time_ms = checkpoint->time_ms;
     }
-    if (!m->has_snapshot && (m->diff.restated == 0 || checkpoint->time_ms == 0)) {
+    if (run_phase(run) == PHASE_RUN) {
         migration_release(m);
-        return true;
+        return;
     }
     m->time_ms = m->has_snapshot ? checkpoint->snapshot_ms : checkpoint->time_ms;
-    CHECK(m->time_ms != 0); /* else a dry run would never end, and store checkpoints */
+    CHECK(m->time_ms != 0); /* else a dry run would never end */
     m->resume_ms = position->time_ms > m->time_ms ? position->time_ms : m->time_ms;
-    m->reads_input =
-        is_drained || m->is_check || m->diff.rebuilt > 0 || position->time_ms < m->time_ms;
+    m->reads_input = is_drained || phase_checks(run_phase(run)) || m->diff.rebuilt > 0 ||
+                     position->time_ms < m->time_ms;
     if (position->time_ms > m->time_ms) {
         *position = (struct position){.time_ms = m->time_ms};
     }
     trace(TRACE_INFO, "sql",
           "%s: the update keeps the state of %zu operators, and rebuilds that of %zu",
           run->runner->label, m->diff.kept, m->diff.rebuilt);
-    return true;
 }
 
-bool migration_plan_same_text(struct run *run)
+/* Does what the phase needs before any record. False: the run must end. */
+static bool enter_phase(struct run *run, const struct update_facts *facts,
+                        struct position *position)
+{
+    const enum update_phase phase = run_phase(run);
+    if (phase == PHASE_CONSENT) {
+        return ask_consent(run);
+    }
+    if (phase == PHASE_CANCEL || phase == PHASE_REWRITE) {
+        return (phase == PHASE_REWRITE || cancel_drain(run)) &&
+               (!run->rebuilds_shared || rewrite_shared(run));
+    }
+    if ((phase == PHASE_PREPARE || phase_checks(phase)) && !prepare_rebuild(run, facts)) {
+        return false;
+    }
+    if (phase == PHASE_DRAIN) {
+        trace(TRACE_INFO, "sql", "%s: draining the old version", run->runner->label);
+    } else if (phase == PHASE_DRY_RUN) {
+        rerun_begin_dry_run(run);
+    } else if (phase_runs_new(phase) && !facts->is_same_text) {
+        set_start(run, position);
+    }
+    return phase == PHASE_PREPARE || phase_runs_new(phase);
+}
+
+static struct update_facts task_facts(const struct run *run, enum update_outcome outcome)
 {
     struct runner *runner = run->runner;
-    struct common_outputs common = {.exist = true};
-    if (runner->is_rolling_back &&
-        runner->view.stored.time_ms < runner->news.status.checkpoint.time_ms) {
-        return false; /* else another worker would let the old version write this one's rows again */
+    return (struct update_facts){.outcome = outcome,
+                                 .status = &runner->news.status,
+                                 .stored = &runner->view.stored,
+                                 .app = &runner->view.app,
+                                 .now_ms = runner->view.now_ms,
+                                 .old_version = run->migration.old_version};
+}
+
+bool transition_begin(struct run *run, struct position *position)
+{
+    struct runner *runner = run->runner;
+    struct update_facts facts = task_facts(run, STEP_DONE);
+    if (runner->update.phase != PHASE_PLAN) { /* it has waited */
+        (void)update_step(&runner->update, &facts);
     }
-    bool is_ahead = runner->news.status.ahead_version != 0 &&
-                    layout_tasks(&runner->view.app.layout) == 1 && must_catch_up(runner);
-    if (is_ahead || runner->news.status.interruptions != 0) {
-        struct weir_error error = {0};
-        enum weir_status status = text_fetch_old(run, run->text.sum, &error);
-        if (status == WEIR_OK) {
-            common = common_outputs_of(run);
-        } else if (status != WEIR_NOT_FOUND) {
-            run->error = error;
-            return false;
+    runner->accepts_repeats = run->text.body.repeats_version == run->version;
+    facts.is_same_text = is_same_text(run);
+    if (!(facts.is_same_text ? plan_same_text(run) : plan_update(run))) {
+        return false;
+    }
+    const struct transition planned = runner->transition;
+    facts.old_version = run->migration.old_version;
+    facts.plan = run->text.plan;
+    facts.diff = &run->migration.diff;
+    facts.planned = &planned;
+    facts.transition = &runner->transition;
+    facts.snapshot_interval_ms = runner->task->server->snapshot_ms;
+    facts.has_had_records = has_had_records(runner);
+    facts.loses_marks =
+        (facts.is_same_text ? common_outputs_of(run).lose_marks : loses_marks(run)) != 0;
+    facts.renews_marks = renews_after(&run->text, facts.old_version) != 0;
+    facts.has_later_marks = renews_after(&run->text, 0) != 0;
+    *position = facts.is_same_text ? *position : update_position(&facts, &run->text.body.handover);
+    facts.rewinds = position->time_ms < facts.status->checkpoint.time_ms;
+    /* Neither a recovery nor a drain can be undone, so a version that cannot start takes none. */
+    bool recovers = phase_runs_old(update_step(&runner->update, &facts));
+    if (!facts.is_same_text && (recovers || planned.drain.outputs != 0) && !targets_exist(run)) {
+        return false;
+    }
+    while (enter_phase(run, &facts, position)) {
+        if (phase_runs_new(run_phase(run))) {
+            return true;
         }
-        if (!check_ahead_version(run)) {
-            return false;
-        }
+        facts.rewritten = run->rewritten;
+        facts.rebuilds_shared = run->rebuilds_shared;
+        facts.needs_dry_run = run->migration.rerun.needs_dry_run;
+        facts.is_stopping = atomic_load(&runner->task->stop);
+        (void)update_step(&runner->update, &facts);
     }
-    if (is_ahead && common.lose_marks) {
-        runner->is_rolling_back = true;
-        begin_recovery(run, runner->view.app.crashed_ms);
-        return false;
+    return false;
+}
+
+/* Of a run of the old version. It notes the trouble. */
+static enum update_outcome old_outcome(const struct run *run, bool is_trouble)
+{
+    struct runner *runner = run->runner;
+    const enum weir_status why = run->error.status;
+    if (is_trouble && !(run_is_transient(why) && why == run->doubt.status)) {
+        (void)snprintf(runner->old_trouble, sizeof(runner->old_trouble),
+                       "the old version fails: %.200s", run->error.text);
+        return run_is_transient(why) ? STEP_FAILED : STEP_REJECTED;
     }
-    migration_release(&run->migration);
-    if (runner->is_rolling_back && runner->stops_at_checkpoint &&
-        repeats_may_be_ahead(run, UINT32_MAX) && !repeats_allowed(run, runner->old_trouble)) {
-        return false;
+    if (why == WEIR_OK && !runner->update.stops_at_checkpoint &&
+        runner->update.drain != DRAIN_FAILED) {
+        runner->old_trouble[0] = '\0';
     }
-    if (!repeats_check_interruptions(run, common)) {
-        return false;
+    return why == WEIR_OK && !run->counts.is_short ? STEP_DONE : STEP_AGAIN;
+}
+
+void transition_end(struct run *run, enum update_phase began, bool is_trouble)
+{
+    struct runner *runner = run->runner;
+    enum update_outcome outcome = run->outcome;
+    if (outcome == STEP_DONE) {
+        outcome = phase_runs_old(began) ? old_outcome(run, is_trouble) : STEP_AGAIN;
     }
-    runner->news.status.ahead_version = 0;
-    return true;
+    /* A run that has only chosen a phase of the old version leaves it to the next one. */
+    if (phase_runs_old(began) || !phase_runs_old(run_phase(run)) || run->error.status != WEIR_OK) {
+        const struct update_facts facts = task_facts(run, outcome);
+        (void)update_step(&runner->update, &facts);
+    }
+    if (phase_runs_old(run_phase(run)) && run_phase(run) != PHASE_DRAIN) {
+        runner->quiet_outputs = 0; /* it may write rows and then fail */
+    }
 }

@@ -159,7 +159,7 @@ static size_t first_needed(const struct world *w)
     return first;
 }
 
-/* As migration_start() and migration_finish(). False: it must be planned again. */
+/* A check or a rebuild. False: it has stored no snapshot. */
 static bool migrate(struct world *w, struct version *v, const struct handover_update *change,
                     struct plan_diff *diff, const struct transition *transition)
 {
@@ -168,11 +168,12 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     struct reader in = reader_of(buf_bytes(&w->state));
     struct buf marks = {0};
     int64_t last_ms[PLAN_STREAMS_MAX];
-    bool reads_input =
-        drain->outputs != 0 || diff->rebuilt > 0 || w->position.time_ms < change->now_ms;
+    const enum update_phase phase = w->update.phase;
+    bool reads_input = phase_checks(phase) || drain->outputs != 0 || diff->rebuilt > 0 ||
+                       w->position.time_ms < change->now_ms;
     struct task *old = task_new(change->before, &(struct task_limits){0}, NULL, NULL);
     begin(w, v, change->after, false);
-    w->mark = v->is_checked ? w->mark : NULL;
+    w->mark = phase_is_dry(phase) ? NULL : w->mark;
     assert_int_equal(task_restore(old, &marks, read_state, &in), STATUS_OK);
     course_last_times(buf_bytes(&marks), change->before->stream_count, last_ms);
     assert_true(!reads_input || handover_close(change, drain, last_ms, &w->course.closed));
@@ -189,12 +190,14 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
         (void)left_out_start(&left, change->after, task_errors(w->course.task));
         feed(w, first_needed(w), w->count);
     }
-    bool is_done = !w->course.is_short && v->is_checked;
+    bool is_done = !w->course.is_short && !phase_is_dry(phase);
     v->attempts += w->course.is_short;
     const struct row_errors errors = {left.count > 0, w->has_errors || w->lacks_rows};
-    if (!w->course.is_short && !v->is_checked) {
-        v->mismatched = mismatch_find(diff, transition->checks, transition->checked, errors);
-        v->is_checked = true;
+    if (!w->course.is_short && phase_checks(phase)) {
+        update_note_check(&w->update, &w->status.checkpoint,
+                          mismatch_find(diff, transition->checks, transition->checked, errors));
+        v->mismatched = w->status.checkpoint.mismatched;
+        is_done &= v->mismatched == 0;
     }
     if (is_done) {
         v->has_history |= history_of(diff, transition, errors, false) != HISTORY_NONE;
@@ -228,39 +231,58 @@ static struct handover_update change_of(const struct world *w, const struct vers
                                     .follows_drain = v->follows_drain};
 }
 
-/* As migration_plan(). False: as migrate(). */
+/* Does the work of the phase. Consent is always given, and no crash calls for a recovery. True: the update is over. */
+static bool work(struct world *w, struct version *v, const struct handover_update *change,
+                 struct plan_diff *diff, struct transition *transition)
+{
+    const enum update_phase phase = w->update.phase;
+    assert_true(phase == PHASE_DRAIN || !phase_runs_old(phase));
+    if (phase == PHASE_CANCEL) {
+        handover_cancel_drain(transition);
+    } else if (phase == PHASE_DRAIN && !w->cancels_drains) {
+        v->drains = true;
+        w->position.time_ms = change->now_ms;
+        drain_old(w, v - 1, &transition->drain);
+    } else if (phase_runs_new(phase)) {
+        if (transition->drain.outputs != 0 && !transition->rewinds) {
+            w->position.time_ms = change->now_ms;
+        }
+        if (phase != PHASE_RUN) {
+            return migrate(w, v, change, diff, transition);
+        }
+        w->state.size = 0;
+    }
+    return phase == PHASE_RUN;
+}
+
+/* From one PHASE_PLAN to the next. True: the update is over. */
 static bool attempt(struct world *w, struct version *v)
 {
     const struct handover_update change = change_of(w, v);
+    const struct checkpoint stored = w->status.checkpoint;
     struct handover handover = v->body.handover;
     struct plan_diff diff = {.before.plan = change.before, .after.plan = change.after};
     struct transition transition;
-    bool is_done = true;
+    bool is_done = false;
     assert_true(handover_transition(&change, &transition) && plan_diff(&diff, true));
     assert_int_equal(transition.repeating, 0);
     handover_adopt(&handover, &transition);
-    const bool reroutes = transition.reroutes;
-    if (w->cancels_drains && transition.drain.outputs != 0) {
-        handover_cancel_drain(&transition);
-    }
-    v->is_checked |= transition.checked == 0;
-    if (v->is_checked && !v->drains && transition.drain.outputs != 0) {
-        v->drains = true;
-        drain_old(w, v - 1, &transition.drain);
-    }
-    if (diff.kept == 0 || diff.rebuilt + diff.dropped > 0 || reroutes) {
-        w->position = handover_position(&handover, w->position);
-    }
-    if (diff.rebuilt > 0 && w->lacks_rows && !v->has_history) {
-        w->position.from_ms = 0;
-    }
-    if (v->drains && !transition.rewinds) {
-        w->position.time_ms = change.now_ms;
-    }
-    if (change.after->has_state) {
-        is_done = migrate(w, v, &change, &diff, &transition);
-    } else {
-        w->state.size = 0;
+    const struct transition planned = transition;
+    struct update_facts facts = {.status = &w->status,
+                                 .stored = &stored,
+                                 .app = &(struct scheduled_app){.layout.writers = 1},
+                                 .old_version = change.version - 1,
+                                 .plan = change.after,
+                                 .diff = &diff,
+                                 .planned = &planned,
+                                 .transition = &transition,
+                                 .has_had_records = true};
+    w->position = update_position(&facts, &handover);
+    facts.rewinds = w->position.time_ms < change.now_ms;
+    while (update_step(&w->update, &facts) != PHASE_PLAN) {
+        is_done = work(w, v, &change, &diff, &transition);
+        bool fails = w->update.phase == PHASE_DRAIN && w->cancels_drains;
+        facts.outcome = fails ? STEP_REJECTED : STEP_DONE;
     }
     arena_release(&diff.arena);
     plan_free(change.before);
@@ -283,6 +305,11 @@ void world_update(struct world *w, struct version *v)
     handover->retired = (struct bytes){0}; /* no output returns */
     plan_free(change.before);
     plan_free(change.after);
+    w->update = (struct update){0};
+    w->status.checkpoint = (struct checkpoint){.time_ms = stored.time_ms,
+                                               .from_ms = stored.from_ms,
+                                               .snapshot_ms = stored.time_ms,
+                                               .lacks_rows = w->lacks_rows};
     while (!attempt(w, v)) {
         w->position = stored;
     }

@@ -1,8 +1,8 @@
-/* A worker in memory, which runs a chain of versions by the steps of apps/analytics/server/transition.c.
+/* A worker in memory, which runs a chain of versions through the phases that update_step() chooses.
  * The last column of the first output lists the numbers of a row's records, each followed by a space. */
 #pragma once
 
-#include "apps/analytics/live/handover.h"
+#include "apps/analytics/live/phase.h"
 #include "tests/unit/apps/analytics/live/queries.h"
 
 enum { VERSIONS = 5, RECORDS = 130 * VERSIONS, SQL_BYTES = 2048 };
@@ -20,7 +20,7 @@ struct version {
     size_t start;      /* its first record */
     unsigned attempts; /* as in course_options */
     uint32_t mismatched;
-    bool is_checked, drains, follows_drain, has_history;
+    bool drains, follows_drain, has_history;
 };
 
 /* Zeroed, with the records set. Release `state`. */
@@ -29,7 +29,9 @@ struct world {
     struct version versions[VERSIONS];
     size_t count; /* of records that were read */
     struct position position;
-    struct buf state; /* empty: there is no snapshot */
+    struct update update;
+    struct task_status status; /* of the update */
+    struct buf state;          /* empty: there is no snapshot */
     bool has_errors, lacks_rows, is_undrained;
     bool has_lost_history; /* so results may be repeated */
     struct rewrite rewrite;
