@@ -1,9 +1,12 @@
 /* Kafka's Produce v3 with acks=all, and Fetch v4. A shard is a partition. Like Kafka's own consumer
  * and the driver for Weir, it verifies the checksum of each batch. */
+#include <lz4frame.h>
+
 #include "base/crc32c.h"
 #include "tests/bench/load/load.h"
 
 enum { PRODUCE = 0, FETCH = 1, FETCH_BYTES = 4 * 1024 * 1024, FETCH_WAIT_MS = 500 };
+enum { CODEC_MASK = 7, CODEC_LZ4 = 3, PLAIN_BYTES_MAX = 16 * 1024 * 1024 };
 #define NONE UINT64_MAX /* -1 of any width */
 
 static uint64_t next_offset[SHARDS_MAX];
@@ -64,6 +67,31 @@ static void add_record(struct buf *out, const struct batch *batch, uint32_t inde
     add_varint(out, 0); /* headers */
 }
 
+/* Replaces the bytes from `from` on by a frame, with the blocks of Kafka's own producer. */
+static void compress(struct buf *out, size_t from)
+{
+    static struct buf frame;
+    const LZ4F_preferences_t preferences = {
+        .frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent}};
+    size_t size = out->size - from, room = LZ4F_compressFrameBound(size, &preferences);
+    frame.size = 0;
+    size = LZ4F_compressFrame(add_space(&frame, room), room, out->data + from, size, &preferences);
+    CHECK(!LZ4F_isError(size));
+    out->size = from;
+    add_bytes(out, bytes_of(frame.data, size));
+}
+
+/* Valid until the next call. */
+static struct bytes decompress(struct bytes frame)
+{
+    static uint8_t plain[PLAIN_BYTES_MAX];
+    static LZ4F_dctx *context;
+    size_t size = sizeof(plain);
+    CHECK(context || !LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION)));
+    CHECK(LZ4F_decompress(context, plain, &size, frame.data, &frame.size, NULL) == 0);
+    return bytes_of(plain, size);
+}
+
 static void add_batch(struct buf *out, const struct batch *batch)
 {
     uint64_t now_ms = clock_unix_ms();
@@ -73,15 +101,19 @@ static void add_batch(struct buf *out, const struct batch *batch)
     add_be(out, 1, 2);    /* magic */
     add_be(out, 4, 0);    /* checksum, see below */
     size_t checked = out->size;
-    add_be(out, 2, 0); /* attributes */
+    add_be(out, 2, options.lz4 ? CODEC_LZ4 : 0); /* attributes */
     add_be(out, 4, batch->count - 1);
     add_be(out, 8, now_ms);
     add_be(out, 8, now_ms);
     add_be(out, 8, NONE); /* producer id */
     add_be(out, 6, NONE); /* its epoch and sequence */
     add_be(out, 4, batch->count);
+    size_t records = out->size;
     for (uint32_t i = 0; i < batch->count; i++) {
         add_record(out, batch, i);
+    }
+    if (options.lz4) {
+        compress(out, records);
     }
     put_be(out->data + checked - 4, 4, crc32c(0, out->data + checked, out->size - checked));
     end_sized(out, body);
@@ -126,8 +158,12 @@ static bool read_batch(const struct connection *c, struct reader *batches)
     struct reader in = reader_of(body);
     skip_bytes(&in, BEFORE_CHECKSUM);
     CHECK(read_be(&in, 4) == crc32c(0, body.data + BEFORE_CHECKED, body.size - BEFORE_CHECKED));
-    skip_bytes(&in, BEFORE_COUNT - BEFORE_CHECKED);
+    bool is_compressed = (read_be(&in, 2) & CODEC_MASK) == CODEC_LZ4;
+    skip_bytes(&in, BEFORE_COUNT - BEFORE_CHECKED - 2);
     uint64_t count = read_be(&in, 4);
+    if (is_compressed) {
+        in = reader_of(decompress(reader_take(&in, body.size - BEFORE_COUNT - 4)));
+    }
     for (uint64_t i = 0; i < count; i++) {
         struct bytes record = reader_take(&in, read_varint(&in));
         CHECK(record.size > options.record_bytes);

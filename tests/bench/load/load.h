@@ -18,7 +18,7 @@ struct options {
     char *protocol, *ports, *stream, *leaders;
     uint32_t shards, record_bytes, batch, window, connections, rate, limit, rereaders;
     uint64_t records, warm_up_ms, duration_ms, timeout_ms;
-    bool produce, consume, tls, cbor, spread;
+    bool produce, consume, tls, cbor, spread, json, lz4;
     char *cert, *key, *cluster, *access_key, *secret_key, *consumer_arn;
     uint32_t stream_id;
 };

@@ -4,7 +4,7 @@
  * however late it is sent: a stall is charged to all records that it delays. Without a rate, every
  * shard keeps its window full. */
 #include "base/minmax.h"
-#include "base/rng.h"
+#include "tests/bench/load/contents.h"
 #include "tests/bench/load/load.h"
 
 enum { FILLER_BYTES = 1024 * 1024, BACKOFF_US = 20000, TICK_US = 1000 };
@@ -33,11 +33,7 @@ static bool is_running;
 
 void producer_init(void)
 {
-    struct rng rng;
-    rng_init(&rng, 1);
-    for (size_t i = 0; i < sizeof(filler); i++) {
-        filler[i] = (uint8_t)('0' + rng_below(&rng, 64));
-    }
+    contents_fill(filler, sizeof(filler), options.json);
     for (uint32_t i = 0; i < options.shards; i++) {
         shards[i].node = initial_leader(i);
         shards[i].window = calloc(options.window, sizeof(struct request));

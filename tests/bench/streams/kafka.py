@@ -102,19 +102,37 @@ class TlsKafka(Kafka):
         }
 
 
-class SyncedKafka(Kafka):
-    """Topics that are flushed before each acknowledgement, on the same warm cluster."""
+class OtherTopics(Kafka):
+    """Another way to use a warm cluster."""
 
-    name, topic_config, has_jit = "Kafka, synced", {"flush.messages": "1"}, False
-    guarantee = "synced on 3 of 3"
-    unsupported = ("backlog", "cold", "shards", "failover")
+    has_jit = False
 
     def __init__(self, cluster):
-        self.cluster = cluster
+        self.cluster, self.port, self.has_tls = cluster, cluster.port, cluster.has_tls
 
     def __enter__(self):
-        self.dir, self.processes = self.cluster.dir, self.cluster.processes
+        self.dir, self.processes, self.tls_context = self.cluster.dir, self.cluster.processes, self.cluster.tls_context
         return self
 
     def __exit__(self, *_):
         pass
+
+
+class SyncedKafka(OtherTopics):
+    """Topics that are flushed before each acknowledgement."""
+
+    name, topic_config = "Kafka, synced", {"flush.messages": "1"}
+    guarantee = "synced on 3 of 3"
+    unsupported = ("backlog", "cold", "shards", "failover")
+
+
+class CompressingKafka(OtherTopics):
+    """The producer compresses, and the consumer decompresses. Neither counts as the servers' CPU time."""
+
+    name = "Kafka, TLS, lz4"
+
+    def supports(self, workload):
+        return workload in ("json", "json-backlog")
+
+    def create(self, stream, shards):
+        return {**super().create(stream, shards), "lz4": True}

@@ -1,5 +1,6 @@
 """The network, the page cache, and the kernel's counters for processes and for the disk that holds the temporary directory."""
 import contextlib
+import hashlib
 import os
 import subprocess
 import tempfile
@@ -49,10 +50,17 @@ def jit_seconds(pids):
 
 
 def counters(servers=(), clients=()):
-    user, nice, system, _, _, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
+    user, nice, system, _, _, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split()[1:9])
     return {"seconds": time.monotonic(), "all_cpu": (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK"),
-            "server_cpu": sum_over(servers, cpu_seconds), "client_cpu": sum_over(clients, cpu_seconds),
+            "stolen_cpu": steal / os.sysconf("SC_CLK_TCK"), "server_cpu": sum_over(servers, cpu_seconds), "client_cpu": sum_over(clients, cpu_seconds),
             "run_queue": sum_over(servers, run_queue_seconds), **disk_counters()}
+
+
+def calibration_ms():
+    """The CPU time of a fixed calculation, which follows the speed that the host gives this machine."""
+    data, began = bytes(2**22), time.thread_time()
+    hashlib.sha512(data).digest()
+    return 1000 * (time.thread_time() - began)
 
 
 def since(before, servers=(), clients=()):

@@ -8,6 +8,7 @@ import sys
 import peers
 from cluster import VENV
 
+from . import pairs
 from .workloads import RECORD_BYTES, SMALL_RECORD_BYTES, WORKLOADS
 
 MATPLOTLIB_VERSION = "3.9.4"
@@ -50,22 +51,24 @@ def summary(row):
 
 
 def print_table(title, figures, systems):
-    print(f"\n{title:26}" + "".join(f"{figure:38}" for figure in figures).rstrip())
+    print(f"\n{title:26}{'limit':18}" + "".join(f"{figure:48}" for figure in figures).rstrip())
     first = next(iter(systems.values()))
     for system, rows in systems.items():
-        line = f"  {system:24}"
+        line = f"  {system:24}{pairs.limits(rows):17} "
         for figure in figures:
             values = sorted(row[figure] for row in rows)
-            ratio = f" x{median(rows, figure) / median(first, figure):.2f}" if rows is not first and median(first, figure) else ""
-            line += f"{number(median(rows, figure))} ({number(values[0])}-{number(values[-1])}){ratio}".ljust(38)
+            ratio = pairs.ratio_text(rows, first, figure) if rows is not first else ""
+            line += f"{number(median(rows, figure))} ({number(values[0])}-{number(values[-1])}) {ratio} ".ljust(48)
         print(line.rstrip())
 
 
 def print_tables(rows):
-    """Each cell has the median, the range, and the ratio to the first system's median."""
+    """Each cell has the median and the range, and then those of the ratios to the first system in the same turn."""
     for workload, of_workload in grouped(rows, "workload").items():
         for value, of_value in grouped(of_workload, "value").items():
             print_table(f"{workload} {value or ''}", WORKLOADS[workload][1], grouped(of_value, "system"))
+    print()
+    pairs.print_machine(rows)
 
 
 def headline_cell(rows, figures):

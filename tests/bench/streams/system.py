@@ -7,6 +7,7 @@ import peers
 from cluster import need_program
 
 KINESIS_WORKLOADS = ("floor", "put-records", "put-record", "get-records", "fan-out")
+LIKE = {"json": "sustained", "wide": "sustained", "json-backlog": "backlog"}  # a system has both workloads, or neither
 
 
 class System:
@@ -25,7 +26,7 @@ class System:
         return {**self.saturating, "batch": self.saturating["batch"] * (1024 // record_bytes)}
 
     def supports(self, workload):
-        return workload not in self.unsupported and (workload not in KINESIS_WORKLOADS or self.protocol == "kinesis")
+        return {workload, LIKE.get(workload)}.isdisjoint(self.unsupported) and (workload not in KINESIS_WORKLOADS or self.protocol == "kinesis")
 
     def subscribing(self, stream):
         """Returns the options with which the load generator's consumers wait for new records."""
@@ -72,7 +73,7 @@ class KinesisApi(System):
     protocol = "kinesis"
     saturating = {"batch": 500, "window": 1, "connections": 12}
     trickling = {"batch": 1, "window": 16, "connections": 64}
-    unsupported = ("ramp", "cold", "shards", "failover")
+    unsupported = ("ramp", "shards", "failover")
     is_cbor = False
 
     def saturating_with(self, record_bytes):
@@ -85,7 +86,7 @@ class KinesisApi(System):
 class Kinesalite(KinesisApi, peers.Peer):
     name, port, nodes = "kinesalite", 15400, range(1)
     backlog_records, guarantee = 30_000, "in memory on 1 of 1"
-    unsupported = (*KinesisApi.unsupported, "sustained", "tail", "floor", "fan-out")
+    unsupported = (*KinesisApi.unsupported, "cold", "sustained", "tail", "floor", "fan-out")
     folder = peers.TOOLS / "kinesalite-3.3.3"
 
     def install(self):

@@ -83,7 +83,7 @@ class WeirLibrary(Weir):
     """libweir hashes keys, and decides on batches and connections by itself."""
 
     generator, saturating = "weir_bench_library", {"wait": False}
-    unsupported = ("tail", "ramp", "shards", "failover")
+    unsupported = ("tail", "ramp", "shards", "failover", "json", "json-backlog")
 
     @property
     def environment(self):

@@ -10,7 +10,7 @@ import time
 
 from cluster import expect, wait_until
 
-from . import machine
+from . import machine, pairs
 
 RECORD_BYTES, SMALL_RECORD_BYTES, SDK_RECORD_BYTES = 1024, 100, 200
 OVERHEAD_BYTES = 50  # no system stores more beside a record
@@ -54,14 +54,16 @@ class Stream:
             result["seconds"] = used["seconds"]
         records = max(seen["records"], 1)
         payload = records * load.get("record_bytes", RECORD_BYTES)
-        return {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / records * 1e6,
-                "seconds": result["seconds"], "disk_busy": used["disk_busy"] / used["seconds"],
-                "cores": used["server_cpu"] / used["seconds"], "client_cores": used["client_cpu"] / used["seconds"],
-                "other_cores": (used["all_cpu"] - used["server_cpu"] - used["client_cpu"]) / used["seconds"], "resident_mb": machine.resident_mb(servers),
-                "jit_cores": (machine.jit_seconds(servers) - jit_before) / (time.monotonic() - began),
-                "main_threads_waiting": used["run_queue"] / used["seconds"],
-                "written_per_byte": used["written_bytes"] / payload, "read_per_byte": used["read_bytes"] / payload,
-                "writes_per_gib": used["writes"] / payload * 2**30, "flushes_per_gib": used["flushes"] / payload * 2**30}
+        figures = {**seen, "records_per_s": seen["records"] / result["seconds"], "cpu_s_per_million": used["server_cpu"] / records * 1e6,
+                   "seconds": result["seconds"], "disk_busy": used["disk_busy"] / used["seconds"],
+                   "cores": used["server_cpu"] / used["seconds"], "client_cores": used["client_cpu"] / used["seconds"],
+                   "other_cores": (used["all_cpu"] - used["server_cpu"] - used["client_cpu"]) / used["seconds"], "resident_mb": machine.resident_mb(servers),
+                   "jit_cores": (machine.jit_seconds(servers) - jit_before) / (time.monotonic() - began),
+                   "main_threads_waiting": used["run_queue"] / used["seconds"],
+                   "written_per_byte": used["written_bytes"] / payload, "read_per_byte": used["read_bytes"] / payload,
+                   "writes_per_gib": used["writes"] / payload * 2**30, "flushes_per_gib": used["flushes"] / payload * 2**30,
+                   "stolen_cores": used["stolen_cpu"] / used["seconds"], "calibration_ms": machine.calibration_ms()}
+        return {**figures, "limit": pairs.limit_of(figures)}
 
     def fill(self, records, **load):
         return self.load(**self.system.saturating, **load, records=records, warm_up="0s", duration="2m")["total"]
@@ -84,15 +86,26 @@ def saturation(system, options):
         return stream.load(**system.saturating)
 
 
-def sustained(system, options, record_bytes):
+def sustained(system, options, record_bytes, shard_count=12, **load):
     """like saturation, but for longer, with records of 1 KiB and of 100 bytes, and until the disk has them all"""
     stored = machine.stored_bytes(system.dir)
-    with Stream(system, options) as stream, machine.writing_back():
+    with Stream(system, options, shard_count) as stream, machine.writing_back():
         fitting = shutil.disk_usage(system.dir).free * 2 // 3 // (3 * (record_bytes + OVERHEAD_BYTES))
         figures = stream.load(**system.saturating_with(record_bytes), record_bytes=record_bytes, records=fitting, warm_up="0s",
-                              duration=f"{options.sustain}s", until_synced=True)
+                              duration=f"{options.sustain}s", until_synced=True, **load)
     wait_until(lambda: machine.stored_bytes(system.dir) < stored + 2**30, 120, f"{system.name} keeps the space of a deleted stream", every=0.2)
     return figures
+
+
+def json_records(system, options):
+    """like sustained, with 1 KiB of generated click events as JSON; all other records are random bytes"""
+    return sustained(system, options, RECORD_BYTES, json=True)
+
+
+def wide(system, options):
+    """like sustained, with records of 1 KiB in 48 shards"""
+    producers = {"shards": 12, "leaders": "012"} if system.protocol == "kinesis" else {}  # each call reaches all shards
+    return sustained(system, options, RECORD_BYTES, 48, **producers)
 
 
 def tail(system, options):
@@ -107,13 +120,18 @@ def ramp(system, options, rate):
         return stream.load(**system.saturating, rate=rate, consume=True)
 
 
-def backlog(system, options, record_bytes=RECORD_BYTES, reading=lambda stream: {}):
+def backlog(system, options, record_bytes=RECORD_BYTES, reading=lambda stream: {}, **writing):
     """reading 400,000 records from the start, just after they were written; the median of five reads"""
     with Stream(system, options) as stream:
-        records = stream.fill(system.backlog_records, record_bytes=record_bytes)
+        records = stream.fill(system.backlog_records, record_bytes=record_bytes, **writing)
         machine.settle(options.settle)
         reads = [stream.read(records, record_bytes=record_bytes, **reading(stream.name)) for _ in range(5)]
         return {**sorted(reads, key=lambda read: read["records_per_s"])[2], "first_read_per_s": reads[0]["records_per_s"]}
+
+
+def json_backlog(system, options):
+    """like backlog, with the records of json"""
+    return backlog(system, options, json=True)
 
 
 def cold(system, options):
@@ -196,6 +214,8 @@ def warm_up(system, options):
         with Stream(system, options) as stream:
             written = stream.load(**system.saturating, duration="2s")
             read = stream.read(written["total"])
+            if system.protocol == "kafka":
+                stream.load(**system.saturating, json=True, lz4=True, warm_up="0s", duration="1s")
             stream.load(**system.saturating_with(SMALL_RECORD_BYTES), record_bytes=SMALL_RECORD_BYTES, warm_up="0s", duration="1s")
         with Stream(system, options, shards=3) as stream:
             stream.load(consume=True, duration="2s")
@@ -216,6 +236,9 @@ WORKLOADS = {
     "fan-out": (fan_out, ("records_per_s", "cpu_s_per_million", "client_cores", "resident_mb"), (RECORD_BYTES, SDK_RECORD_BYTES)),
     "sustained": (sustained, ("records_per_s", "taken_per_s", "cpu_s_per_million", "written_per_byte", "written_under_load", "seconds", "jit_cores"),
                   (RECORD_BYTES, SMALL_RECORD_BYTES)),
+    "json": (json_records, ("records_per_s", "cpu_s_per_million", "written_per_byte", "client_cores"), ()),
+    "json-backlog": (json_backlog, ("records_per_s", "cpu_s_per_million", "client_cores"), ()),
+    "wide": (wide, ("records_per_s", "cpu_s_per_million", "written_per_byte"), ()),
     "cold": (cold, ("records_per_s", "cpu_s_per_million", "read_per_byte"), ()),
     "ramp": (ramp, ("records_per_s", "p50_ms", "p99_ms"), (2_000, 10_000, 30_000, 60_000, 120_000, 240_000)),
     "shards": (shards, ("create_s", "idle_cores", "cores", "p99_ms"), (10, 100, 1000)),
