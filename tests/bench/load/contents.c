@@ -38,6 +38,7 @@ static void add_event(struct buf *out, struct rng *rng, uint64_t number)
 
 void contents_fill(uint8_t *out, size_t size, bool is_json)
 {
+    CHECK(size > 0);
     struct rng rng;
     struct buf text = {0};
     rng_init(&rng, 1);
