@@ -258,7 +258,11 @@ static void put_done(struct session_request *request, const struct session_reply
         batch_done(batch, batch->delivery.maybe ? STATUS_UNCERTAIN : status, batch->detail);
         break;
     case DELIVERY_KEPT:
-        (void)snprintf(lane->refusal, sizeof(lane->refusal), "%s", reply->error.text);
+        /* The batches behind a rejected one find a gap, which must not hide the cause. */
+        if (lane->refusal[0] == '\0' ||
+            (status != STATUS_OUT_OF_ORDER && status != STATUS_UNKNOWN_PRODUCER)) {
+            (void)snprintf(lane->refusal, sizeof(lane->refusal), "%s", reply->error.text);
+        }
         if (status == STATUS_NOT_LEADER) {
             take_hint(lane, reply->hint);
         }
