@@ -37,6 +37,7 @@ LAYERS = {
     "lib/flow": "proto/schema",
     "lib/identity": "proto/schema",
     "lib/risk": "",
+    "lib/team": "lib/iam/rights proto/schema",
     "lib/dynamodb": "",
     "lib/gzip": "",
     "lib/record": "lib/gzip",
@@ -55,15 +56,17 @@ LAYERS = {
     "broker/storage/disks": "lib/identity proto/schema broker/storage/disk broker/storage/log",
     "broker/stream/shard": "proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
     "broker/stream/api": "lib/archive lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
-                         "proto/route broker/stream/shard",
+                         "proto/route broker/stream/quota broker/stream/shard",
     "broker/stream/route": "broker/stream/shard proto/net proto/route proto/schema",
     "broker/stream/history": "proto/schema",
+    "broker/stream/quota": "lib/team proto/schema",
     "broker/queue/core": "proto/wire proto/schema",
     "broker/queue/catalog": "lib/iam lib/iam/rights proto/schema",
     "broker/queue/leader": "lib/access proto/* broker/stream/api broker/queue/catalog broker/storage/crypt broker/stream/history broker/storage/log "
-                           "broker/queue/core broker/queue/router broker/stream/route broker/stream/shard",
+                           "broker/queue/core broker/queue/router lib/team broker/stream/route broker/stream/shard",
     "broker/queue/relay": "proto/schema proto/wire broker/queue/catalog broker/queue/router",
-    "broker/queue/router": "lib/aws proto/net proto/route proto/schema broker/queue/catalog broker/queue/core broker/stream/history broker/stream/route",
+    "broker/queue/router": "lib/aws proto/net proto/route proto/schema broker/queue/catalog broker/queue/core broker/stream/history broker/stream/route "
+                           "broker/stream/quota",
     "broker/gateway/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/analytics lib/access lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
                       "broker/stream/api broker/queue/catalog broker/queue/router broker/stream/history broker/stream/shard broker/gateway/keys "
@@ -71,7 +74,7 @@ LAYERS = {
     # The AWS services. None uses another.
     "broker/gateway/*": "lib/access lib/analytics lib/aws lib/topics lib/delivery/* lib/dynamodb lib/http lib/iam lib/iam/rights proto/* broker/stream/api "
                         "broker/queue/catalog broker/queue/router broker/gateway broker/stream/history broker/stream/shard broker/gateway/keys lib/gzip "
-                        "lib/record",
+                        "lib/record broker/stream/quota",
     "broker/cluster/health": "",
     "broker/cluster/peers": "lib/risk proto/net proto/schema broker/stream/api broker/cluster/health proto/route broker/stream/shard broker/replica",
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
@@ -80,7 +83,7 @@ LAYERS = {
     "broker/server": "lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
-                     "broker/queue/router broker/stream/history broker/queue/leader broker/queue/relay broker/stream/route proto/wire",
+                     "broker/queue/router broker/stream/history broker/stream/quota broker/queue/leader broker/queue/relay broker/stream/route proto/wire",
     "controller/core/election": "",
     "controller/core": "",
     "controller/core/lag": "",
@@ -92,13 +95,13 @@ LAYERS = {
     "controller/state/secret": "",
     "controller/state/db": "lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
-    "controller/state/command": "lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
+    "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "controller/state/db controller/core/lease controller/core/moves controller/core controller/state",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance controller/state/db lib/analytics "
+                         "controller/core/balance controller/state/db lib/analytics lib/team "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
@@ -164,7 +167,8 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
           "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/",
+        "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/team/",
+        "broker/stream/quota/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

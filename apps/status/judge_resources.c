@@ -10,6 +10,8 @@
 enum { LOW_PERCENT = 10, AMPLE_INODES = 100000, CONTROLLER_MIN_BYTES = 16 << 20 };
 static const double controller_ample_bytes = 4.0 * (1 << 30);
 
+enum { QUOTA_NEAR_PERCENT = 80 };
+
 static bool is_low(double left, double all)
 {
     return left < all * LOW_PERCENT / 100;
@@ -61,6 +63,31 @@ static void judge_warm_throughput(struct judge *judge, const char *metrics)
     }
 }
 
+static void judge_teams(struct judge *judge, const char *metrics)
+{
+    static const char metric[] = "weir_team_quota_used_ratio", command[] = "weirctl team describe ";
+    char team[PROM_LABEL_BYTES], quota[PROM_LABEL_BYTES];
+    const char *again = metrics;
+    double used = 0;
+    while (prom_next(&metrics, metric, "team", team, &used) &&
+           prom_next(&again, metric, "quota", quota, &used)) {
+        if (used >= 1 && strcmp(quota, "stored-bytes") == 0) {
+            judge_add(judge, ABOUT(CODE(team_storage_full), "cluster", team, command), PROBLEM,
+                      "have it consume or delete data, or raise the quota with weirctl team set",
+                      "team %s has reached its quota of stored bytes: its writes are rejected",
+                      team);
+        } else if (used >= 1 && strcmp(quota, "write-bytes") == 0) {
+            judge_add(judge, ABOUT(CODE(team_throttled), "cluster", team, command), WARNING,
+                      "have it slow down, or raise the quota with weirctl team set",
+                      "team %s has been throttled by its quota of bytes a second", team);
+        } else if (used * 100 >= QUOTA_NEAR_PERCENT) {
+            judge_add(judge, ABOUT(CODE(team_quota_near), "cluster", team, command), WARNING,
+                      "tell the team, or raise the quota with weirctl team set",
+                      "team %s uses %.0f %% of its quota of %s", team, used * 100, quota);
+        }
+    }
+}
+
 static void judge_history_divisor(struct judge *judge, const char *name, const char *metrics)
 {
     double divisor = prom_max(metrics, "weir_controller_history_divisor");
@@ -98,6 +125,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
     if (strcmp(judge_kind_of(name), "controller") == 0) {
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);
+        judge_teams(judge, metrics);
         judge_history_divisor(judge, name, metrics);
     }
 }

@@ -40,6 +40,7 @@ struct gateway_options {
     const struct route *route;
     struct rights *rights;
     struct catalog *catalog; /* the rows of queues */
+    struct quotas *quotas;   /* of teams; may be NULL */
     struct front *front;     /* their data path */
     bool keeps_batches;      /* that go to leaders which we follow (payload_cache.h) */
     struct verify_source signatures;

@@ -127,6 +127,9 @@ static void apply_update(struct server_loop *l, void *context)
         }
     }
     l->error.status = cluster_view_apply(&l->view, update, &l->error);
+    if (update->kind == VIEW_METADATA && l->quotas != NULL) {
+        loop_update_quotas(l); /* also after a failure: they borrow the settings */
+    }
     if (l->error.status == STATUS_OK && update->kind == VIEW_METADATA) {
         loop_on_route_changed(l);
     } else if (l->error.status == STATUS_OK && update->kind == VIEW_RIGHTS) {

@@ -74,6 +74,7 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
         .route = l->view.route,
         .rights = l->view.rights,
         .catalog = l->view.catalog,
+        .quotas = l->quotas,
         .sqs_url_base = s->config->sqs_url_base,
         .front = l->front,
         .keeps_batches = true,

@@ -355,6 +355,7 @@ static bool open_parts(struct group *g)
     g->tips = tips_new(g->shards, g->peers, g, group_schedule);
     const struct api_options api = {
         .history = l->history,
+        .quotas = l->quotas,
         .loop = l->net,
         .shards = g->shards,
         .route = l->view.route,

@@ -68,6 +68,7 @@ static void on_housekeeping(struct net_timer *timer)
         loop_take_state(l);
     }
     history_tick(l->history, health_cluster_ms(&l->time));
+    loop_report_teams(l);
     FOR_EACH_GROUP (l) {
         group_housekeep(g);
     }
@@ -121,7 +122,8 @@ NODISCARD static enum status open_parts(struct server_loop *l, struct error *err
                                            .route = l->view.route,
                                            .history = l->history,
                                            .limits = server_api_limits(l->server)});
-    if (l->history == NULL || l->api == NULL || uplink_open(l) != STATUS_OK) {
+    l->quotas = quotas_new();
+    if (l->history == NULL || l->api == NULL || l->quotas == NULL || uplink_open(l) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     enum status status = routing_open(l, error);
@@ -189,6 +191,7 @@ void loop_free(struct server_loop *l)
     }
     api_free(l->api);
     history_free(l->history);
+    quotas_free(l->quotas);
     rights_journal_free(l->journal);
     cluster_view_release(&l->view);
 }

@@ -111,6 +111,7 @@ enum status routing_open(struct server_loop *l, struct error *error)
                                     .router = &l->router,
                                     .find_row = find_row,
                                     .history = l->history,
+                                    .quotas = l->quotas,
                                     .context = l->view.catalog};
     random_fill(&options.seed, sizeof(options.seed));
     l->front = front_new(&options);

@@ -33,6 +33,7 @@
 #include "broker/server/server.h"
 #include "broker/stream/api/api.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/quota/quota.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/process/process.h"
 #include "proto/net/pool.h"
@@ -111,6 +112,9 @@ struct server_loop {
     struct judge judge;
     struct rights_journal *journal; /* which allowed requests the audit log has */
     struct history *history;
+    struct quotas *quotas; /* NULL on a control thread of its own */
+    struct session_request team_loads;
+    bool awaits_shares;
     struct api *api; /* without shards */
     struct route_exit exit;
     struct router router;
@@ -226,6 +230,9 @@ bool loop_knows_metadata(struct server_loop *l);
 struct group *loop_find_group(const struct server_loop *l, uint32_t disk_gen);
 void loop_take_state(struct server_loop *l); /* the control thread's clock and doubts */
 void loop_on_route_changed(struct server_loop *l);
+/* quotas.c: after each change of the metadata, and once a second. */
+void loop_update_quotas(struct server_loop *l);
+void loop_report_teams(struct server_loop *l);
 void loop_on_rights_changed(struct server_loop *l); /* whoever reads for long is judged again */
 void loop_close(struct server_loop *l); /* answers whoever waits, and makes everything durable */
 void loop_free(struct server_loop *l);

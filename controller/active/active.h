@@ -55,6 +55,9 @@ bool elections_is_open(const struct controller *c, uint64_t shard);
 uint32_t scaling_warm_shards(const struct controller *c, const Weir__StreamLimits *limits,
                              uint32_t mibps);
 void scaling_metrics(const struct controller *c, struct metrics *m);
+void teams_metrics(const struct controller *c, struct metrics *m);
+/* How many more open shards the stream's team may have, as of a second ago. */
+uint32_t teams_spare_shards(const struct controller *c, const struct db_stream *stream);
 /* Replicas that should move and do not yet; and what they wait for, or "". */
 uint32_t moves_missing(const struct controller *c);
 const char *moves_wait_for(const struct controller *c);

@@ -186,7 +186,9 @@ static void look(struct controller *c, const struct db_stream *stream)
     }
     size_t count = 0;
     AUTO(free_pointer) struct reshard_shard *open = open_of(c, stream->id, &count);
-    uint32_t warm = scaling_warm_shards(c, attributes->limits, attributes->warm_mibps);
+    uint32_t spare = teams_spare_shards(c, stream);
+    uint32_t warm = (uint32_t)min_u64(
+        scaling_warm_shards(c, attributes->limits, attributes->warm_mibps), count + spare);
     for (size_t i = 0; open != NULL && i < count; i++) {
         const struct db_shard *row = watch_shard(c->watch, db_shard_id(stream->id, open[i].number));
         scaling_extend_idle(core(c), now_ms, row->id,
@@ -196,9 +198,10 @@ static void look(struct controller *c, const struct db_stream *stream)
     if (open == NULL || !scaling_judge(core(c), now_ms, stream->id, open, count, warm, &plan)) {
         return;
     }
+    plan.split_count = min_u64(plan.split_count, spare + plan.merge_count);
     if (plan.equal_count > 0) {
         submit_count(c, stream, plan.equal_count);
-    } else {
+    } else if (plan.split_count + plan.merge_count > 0) {
         submit(c, stream, &plan);
     }
 }

@@ -353,6 +353,12 @@ enum status rights_emit(struct controller *c, struct session_call *call, bool wa
     }
     struct arena arena = {0};
     Weir__MetadataUpdate shorter = *update;
+    Weir__ClusterSettings settings;
+    if (update->settings != NULL && role == RPC_ROLE_USER) {
+        settings = *update->settings;
+        settings.n_teams = 0;
+        shorter.settings = &settings;
+    }
     enum status status =
         filter(c, call, role == RPC_ROLE_CONSOLE && wants_ledgers, &arena, &shorter);
     status = status == STATUS_OK ? emit(call, &shorter) : status;

@@ -2,4 +2,4 @@
 foreach(folder IN ITEMS balance election lag lease moves scaling)
     add_subdirectory(${folder})
 endforeach()
-weir_library(controller_core SOURCES fitness.c liveness.c placement.c queue_layout.c rejoin.c reshard.c zone.c LINK base)
+weir_library(controller_core SOURCES fitness.c liveness.c placement.c queue_layout.c rejoin.c reshard.c team_rate.c zone.c LINK base)

@@ -129,6 +129,7 @@ static void write_work(const struct controller *c, struct metrics *m)
     balance_metrics(c, m);
     sizes_metrics(c, m);
     scaling_metrics(c, m);
+    teams_metrics(c, m);
     archive_metrics(c, m);
     flows_metrics(c, m);
 }

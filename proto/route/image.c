@@ -135,7 +135,11 @@ enum status route_image(const struct route *route, route_view_fn *view_of, void 
     out->version = route_version(route);
     out->cluster =
         (ProtobufCBinaryData){.data = BORROW(route_cluster(route)), .len = CLUSTER_ID_BYTES};
-    out->settings = BORROW(route_settings(route));
+    out->settings = arena_take(arena, sizeof(*out->settings));
+    if (out->settings != NULL) {
+        *out->settings = *route_settings(route);
+        out->settings->n_teams = 0;
+    }
     out->brokers = arena_take(arena, (brokers + 1) * sizeof(Weir__BrokerInfo *));
     out->streams = arena_take(arena, (streams + 1) * sizeof(Weir__StreamInfo *));
     out->shards = arena_take(arena, (shards + 1) * sizeof(Weir__ShardInfo *));

@@ -232,6 +232,9 @@ def cluster():
                  "weirctl topic rotate-key", "weirctl topic isolate {topic}", "weirctl leader move {stream} 0 broker-1",
                  "POST /streams/{stream}/move-leader shard=0 broker=broker-1", changes=None, lookups=DESCRIBE)
     yield change("weir_OperateCluster", "weirctl cluster limits --open-shards 20000", changes=None, lookups=DESCRIBE, since="2ec14c71")
+    yield change("weir_OperateCluster", team := "weirctl team set ads --prefix ads- --shards 9", changes=None, lookups=DESCRIBE, is_released=False)
+    yield change("weir_OperateCluster", "weirctl team delete ads", given=team, changes=None, is_released=False)
+    yield look("weir_DescribeCluster", "weirctl team list", "weirctl team describe ads", given=team, is_released=False)
     yield change("weir_OperateCluster", "weirctl broker drain broker-1 --no-wait", "POST /brokers/broker-1/drain", then="add a broker first")
     yield change("weir_OperateCluster", "weirctl broker replace broker-1 --no-wait", "POST /brokers/broker-1/replace", then="is alive")
 
@@ -304,7 +307,7 @@ def methods():
     for method, (check, rule) in USER_METHODS.items():
         if method == "SPACE":
             yield frames(method, rule, since="2ec14c71")
-        elif method in ("RISKS", "FLOW_ACKNOWLEDGE"):
+        elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL"):
             yield frames(method, rule, is_released=False)
         elif rule != "NO_RULE":
             yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}) if check == "ON_SHARD" else frames(method, rule)

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "base/sha256.h"
 #include "broker/gateway/kinesis/put_private.h"
+#include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/payload_cache.h"
 #include "lib/aws/validate.h"
 #include "proto/net/flat.h"
@@ -216,6 +217,8 @@ static void group_done(struct leader_call *call, const struct leader_reply *repl
         outcome.generation = message->generation;
         outcome.refused = bytes_of(message->refused.data, message->refused.len);
         put->hold_ms = message->hold_ms > put->hold_ms ? message->hold_ms : put->hold_ms;
+    } else if (status == STATUS_THROTTLED && quota_is_reason(reply->text)) {
+        put->quota = (const char *)arena_copy(&put->r->arena, bytes_of_string(reply->text)).data;
     }
     group->outcome = outcome;
     group->next = put->replied;

@@ -43,7 +43,9 @@ static void answer_one(struct put *put)
 {
     struct gateway_request *r = put->r;
     const struct put_entry *e = &put->entries[0];
-    if (e->state == PUT_THROTTLED) {
+    if (e->state == PUT_THROTTLED && put->quota != NULL) {
+        gateway_reject_status(r, STATUS_THROTTLED, put->quota);
+    } else if (e->state == PUT_THROTTLED) {
         refuse_throttled(r, e->shard, put->stream);
     } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
         put_refuse_ordering(r, bytes_of_string(put->stream));
@@ -68,8 +70,9 @@ static void add_failure(struct put *put, struct value *to, const struct put_entr
     if (e->state == PUT_THROTTLED) {
         value_add_text(arena, to, "ErrorCode", "ProvisionedThroughputExceededException");
         value_add_format(arena, to, "ErrorMessage",
-                         "Rate exceeded for shard %s in stream %s under account %s.", id,
-                         put->stream, account);
+                         "Rate exceeded for shard %s in stream %s under account %s.%s%s", id,
+                         put->stream, account, put->quota != NULL ? " " : "",
+                         put->quota != NULL ? put->quota : "");
     } else {
         value_add_text(arena, to, "ErrorCode", "InternalFailure");
         value_add_format(arena, to, "ErrorMessage",

@@ -17,6 +17,7 @@ struct put {
     bool encrypted;
     bool spreads;           /* records go to all shards alike */
     uint32_t hold_ms;       /* until the answer may go */
+    const char *quota;      /* why its team has no room; NULL: it has */
     struct seqnum ordering; /* SequenceNumberForOrdering; all zero: none */
 };
 

@@ -7,6 +7,7 @@
 #include "broker/gateway/front_call.h"
 #include "broker/gateway/sns/private.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/quota/quota.h"
 #include "lib/aws/message_attribute.h"
 #include "lib/aws/tree.h"
 #include "lib/topics/message_id.h"
@@ -307,6 +308,14 @@ static void publish(struct sns_request *q, const Weir__TopicRow *row, const stru
         }
         p->sizes[p->count++] = p->bytes - before;
     }
+    struct quota *quota = quotas_of_topic(q->r->options->quotas, row);
+    if (!quota_has_room(quota, gateway_now_ms(q->r->gateway))) {
+        struct error error;
+        enum status status = quota_reject(quota, &error);
+        gateway_fail(q->r, status, error.text);
+        return;
+    }
+    quota_spend(quota, p->bytes);
     if (row->entrance != 0) {
         send_to_entrance(q, row->entrance);
     } else {

@@ -330,6 +330,8 @@ void orders_apply(struct ledgers *set, uint64_t ledger);
 
 void report_note_call(struct leadership *l, uint64_t part, size_t messages, size_t bytes);
 void report_send(struct ledgers *set);
+/* teams.c: fills in out->teams. It looks at every part, if there are teams. */
+void teams_report(const struct leadership *l, struct arena *arena, Weir__QueueLoads__Ledger *out);
 
 /* lanes.c: adds them to every few reports on a ledger with so many parts. */
 void lanes_report(struct leadership *l, uint64_t parts, struct arena *arena,

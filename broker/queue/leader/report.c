@@ -433,6 +433,7 @@ static Weir__QueueLoads__Ledger *describe(struct ledger_host *host, struct arena
     add_busy(r, period_ms);
     add_orders(r);
     add_notable(r);
+    teams_report(r->leadership, arena, message);
     lanes_report(r->leadership, r->leadership->watched_parts, arena, message);
     return message;
 }

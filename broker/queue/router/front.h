@@ -36,6 +36,7 @@ struct front_options {
     uint64_t seed;           /* of tokens and attempt ids: random, and different in each process */
     uint32_t polls_max;      /* long polls at a time; 0: FRONT_WAITERS_MAX */
     struct history *history; /* may be NULL */
+    struct quotas *quotas;   /* of teams; may be NULL */
 };
 
 /* NULL when out of memory. */

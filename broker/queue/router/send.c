@@ -13,6 +13,7 @@
 #include "broker/queue/core/queue.h"
 #include "broker/queue/router/ids.h"
 #include "broker/queue/router/internal.h"
+#include "broker/stream/quota/quota.h"
 
 enum { TRANSFER_RUN = 1024 }; /* numbers that go to the same part of a standard queue */
 
@@ -211,6 +212,20 @@ static void advance(struct front_job *job, const Weir__QueueRow *row)
     }
 }
 
+/* False: the job has failed. */
+static bool spend_quota(struct front_job *job, const Weir__QueueRow *row, size_t bytes)
+{
+    struct quota *quota = quotas_of_queue(job->front->options.quotas, row);
+    struct error error;
+    if (!quota_has_room(quota, net_now_ms(job->front->loop))) {
+        enum status status = quota_reject(quota, &error);
+        job_fail(job, status, "%s", error.text);
+        return false;
+    }
+    quota_spend(quota, bytes);
+    return true;
+}
+
 void send_start(struct front *front, struct front_call *call, const Weir__QueueRow *row)
 {
     struct send *s = job_new(front, call, sizeof(*s));
@@ -256,7 +271,7 @@ void send_start(struct front *front, struct front_call *call, const Weir__QueueR
     if (bytes > FRONT_SEND_BYTES_MAX) {
         job_fail(&s->job, STATUS_INVALID, "the messages of a send have up to %d bytes together",
                  FRONT_SEND_BYTES_MAX);
-    } else if (job_ensure_token(&s->job, &s->request->token)) {
+    } else if (spend_quota(&s->job, row, bytes) && job_ensure_token(&s->job, &s->request->token)) {
         advance(&s->job, row);
     }
 }

@@ -41,6 +41,7 @@ struct api_tip {
 };
 
 struct history;
+struct quotas;
 
 struct api_options {
     struct net_loop *loop;
@@ -61,6 +62,7 @@ struct api_options {
     uint32_t third_copy_ms;  /* puts wait so long at most for their last copy */
     struct vault *vault;     /* NULL: encrypted batches are given out as they are */
     struct history *history; /* of metrics; NULL: none is kept */
+    struct quotas *quotas;   /* of teams; NULL: none hold */
 };
 
 struct api;

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/quota/quota.h"
 #include "proto/net/flat.h"
 #include "proto/wire/call_token.h"
 
@@ -168,6 +169,34 @@ static bool may_be_retry(const struct shard *shard, struct bytes batch)
     return status == STATUS_EXISTS || status == STATUS_BUSY;
 }
 
+/* ---- quotas ---- */
+
+static struct quota *quota_of_shard(const struct api *api, uint64_t shard)
+{
+    const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(shard >> 32));
+    return stream == NULL ? NULL
+                          : quotas_of_stream(api->options.quotas, stream->id, stream->name,
+                                             stream->attributes);
+}
+
+/* Only what would be appended is THROTTLED: the sender of a retry must learn that it is stored. */
+static bool exceeds_quota(struct api *api, struct session_call *call, const struct shard *shard,
+                          struct quota *quota)
+{
+    struct batch_header h;
+    struct token_batch original;
+    struct error error;
+    if (quota_has_room(quota, net_now_ms(api->options.loop)) || !shard->open || shard->sealed ||
+        shard->seal_end != 0 || batch_header_decode(call->attachment, &h) != STATUS_OK ||
+        shard_find_original(shard, &h, &original) != STATUS_OK) {
+        return false;
+    }
+    enum status status = quota_reject(quota, &error);
+    api_record_put(api, shard->id, 0, 0, h.count);
+    api_refuse(api, call, shard->id, status, error.text);
+    return true;
+}
+
 void api_append(struct api *api, struct session_call *call, const struct put_request *request)
 {
     uint64_t id = request->shard;
@@ -179,6 +208,10 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
         !may_be_retry(shard, call->attachment)) {
         api_refuse(api, call, id, STATUS_INVALID,
                    "the record would come before the one it follows");
+        return;
+    }
+    struct quota *quota = quota_of_shard(api, id);
+    if (quota != NULL && exceeds_quota(api, call, shard, quota)) {
         return;
     }
     struct pending_put *p = pending_put(api);
@@ -210,6 +243,7 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
     status = status == STATUS_OK ? shard_put(shard, batch, &p->put, &error) : status;
     if (status == STATUS_OK) {
         api_measure(api, p);
+        quota_spend(quota, p->bytes);
         limits_spend(api->limits, &rates, id, net_now_ms(api->options.loop), &cost);
     } else {
         recycle(p);

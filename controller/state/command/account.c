@@ -5,8 +5,10 @@
 static void store_settings(struct control *c)
 {
     db_settings_put(c->db, c->settings);
+    Weir__ClusterSettings shown = *c->settings;
+    shown.n_teams = 0;
     Weir__StreamReply reply = WEIR__STREAM_REPLY__INIT;
-    reply.settings = c->settings;
+    reply.settings = &shown;
     reply.version = db_next_version(c->db);
     command_answer(c->result, &reply.base);
 }

@@ -11,6 +11,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/empty_shard.h"
 #include "controller/state/command/place.h"
+#include "controller/state/command/teams.h"
 #include "lib/archive/wire.h"
 #include "lib/delivery/spec/spec.h"
 #include "proto/schema/archive_rules.h"
@@ -319,6 +320,18 @@ static void revive_stream(struct db *db, const struct archive_plan *plan)
              "was deleted, and comes back from the archive");
 }
 
+static bool team_allows_revival(struct db *db, const Weir__ClusterSettings *settings,
+                                const struct archive_plan *plan, struct db_result *result)
+{
+    const Weir__StreamAttributes *a = plan->deleted->stream->attributes;
+    uint64_t open = 0;
+    for (size_t i = 0; i < plan->deleted->n_shards; i++) {
+        open += plan->deleted->shards[i]->state == DB_SHARD_OPEN;
+    }
+    return teams_allow_shards(db, settings, team_of_stream(settings, plan->stream.name, a), open,
+                              result);
+}
+
 void archive_undo(struct db *db, const Weir__ArchiveControl *in, struct db_result *result)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -338,6 +351,9 @@ void archive_undo(struct db *db, const Weir__ArchiveControl *in, struct db_resul
     if (plan.kind == PLAN_RETENTION) {
         db_stream_put(db, &plan.stream);
         db_event(db, DB_TOPIC_STREAM, plan.stream.name, "has its former retention again");
+        return;
+    }
+    if (plan.kind != PLAN_SHARD && !team_allows_revival(db, settings, &plan, result)) {
         return;
     }
     if (db_archive_count(db, ARCHIVE_RESTORING) ==

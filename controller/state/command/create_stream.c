@@ -6,6 +6,7 @@
 #include "base/stream_name.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/stream_control.h"
+#include "controller/state/command/teams.h"
 #include "controller/state/db/indexes.h"
 #include "proto/schema/cluster_limits.h"
 #include "proto/schema/command_version.h"
@@ -162,7 +163,8 @@ static bool make_attributes(struct control *c, const Weir__CmdCreateStream *in)
         command_refuse(c->result, STATUS_INVALID, "A stream has at most %d tags.", TAGS_MAX);
         return false;
     }
-    return true;
+    return teams_allow_shards(c->db, c->settings, team_of_stream(c->settings, in->name, a),
+                              in->shards, c->result);
 }
 
 static bool request_is_good(struct db *db, const Weir__CmdCreateStream *in,

@@ -7,6 +7,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/command/teams.h"
 #include "controller/state/db/definition_tags.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
@@ -130,6 +131,26 @@ static void keep_tags(struct db *db, const Weir__Definition *row, struct db_resu
     }
 }
 
+/* The tags in a Firehose stream's body may choose the team of its own stream. */
+static bool teams_allow_body(struct db *db, const Weir__Definition *in, struct db_result *result)
+{
+    struct db_stream stream;
+    if (!find_own_stream(db, in, &stream)) {
+        return true;
+    }
+    AUTO(free_settings) Weir__ClusterSettings *settings = db_settings_get(db);
+    AUTO(attributes_free) Weir__StreamAttributes *before = db_attributes_get(db, stream.id);
+    AUTO(attributes_free) Weir__StreamAttributes *after = db_attributes_get(db, stream.id);
+    if (settings == NULL || before == NULL || after == NULL ||
+        !definition_tags_inherit(db, stream.name, before) ||
+        !definition_tags_inherit_from(bytes_of(in->body.data, in->body.len), stream.name, after)) {
+        result->status = STATUS_NO_MEMORY;
+        return false;
+    }
+    return teams_allow_move(db, settings, team_of_stream(settings, stream.name, before),
+                            team_of_stream(settings, stream.name, after), &stream, result);
+}
+
 static void create(struct db *db, Weir__Definition *in, struct db_result *result)
 {
     AUTO(free_row) Weir__Definition *other = db_definition_find(db, in->kind, in->name);
@@ -140,6 +161,9 @@ static void create(struct db *db, Weir__Definition *in, struct db_result *result
     if (db_definition_count(db, in->kind) >= DEFINITIONS_MAX) {
         command_refuse(result, STATUS_LIMIT, "there are %d of kind %s: delete one first",
                        DEFINITIONS_MAX, in->kind);
+        return;
+    }
+    if (!teams_allow_body(db, in, result)) {
         return;
     }
     Weir__Definition row = *in;
@@ -190,6 +214,9 @@ static void update(struct db *db, const Weir__Definition *row, const Weir__Defin
         return;
     }
     if (in->body.len > 0) {
+        if (!teams_allow_body(db, in, result)) {
+            return;
+        }
         next.version++;
         db_definition_body_put(db, row->id, next.version, bytes_of(in->body.data, in->body.len));
         if (next.version > VERSIONS_KEPT) {

@@ -52,6 +52,7 @@
     X(table_control, TABLE_CONTROL)           \
     X(table_writes, TABLE_WRITES)             \
     X(rights, RIGHTS)                         \
+    X(team, TEAM)                             \
     X(queue, QUEUE)                           \
     X(archive, ARCHIVE)                       \
     X(low_disks, LOW_DISKS)                   \

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
+#include "controller/state/command/teams.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/queue_unread.h"
 
@@ -158,8 +159,8 @@ size_t queue_tag_remove(Weir__Tag **tags, size_t *count, const char *key, const 
     return at;
 }
 
-bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
-                       const struct queue_tags *in)
+static bool edit_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
+                      const struct queue_tags *in)
 {
     const char *old;
     for (size_t i = 0; i < in->n_untag; i++) {
@@ -183,10 +184,27 @@ bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
     return true;
 }
 
+bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
+                       const struct queue_tags *in)
+{
+    if (in->owner == NULL) {
+        return edit_tags(c, tags, count, in);
+    }
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(c->db);
+    if (settings == NULL) {
+        return QUEUE_REJECT(c, STATUS_NO_MEMORY, "out of memory");
+    }
+    const Weir__Team *team = team_of(settings, in->owner, *tags, *count);
+    return edit_tags(c, tags, count, in) &&
+           teams_allow_move(c->db, settings, team, team_of(settings, in->owner, *tags, *count),
+                            NULL, c->result);
+}
+
 static bool change_tags(struct queue_change *c, Weir__QueueRow *row)
 {
     const Weir__QueueControl *in = c->command->control;
-    const struct queue_tags tags = {in->tags, in->n_tags, in->untag, in->n_untag};
+    const struct queue_tags tags = {in->tags, in->n_tags, in->untag, in->n_untag,
+                                    row->kind == WEIR__QUEUE_ROW__KIND__STREAM ? NULL : row->name};
     return queue_change_tags(c, &row->tags, &row->n_tags, &tags);
 }
 

@@ -62,6 +62,7 @@ struct queue_tags {
     size_t n_tags;
     char **untag;
     size_t n_untag;
+    const char *owner; /* the name of a queue or topic that must not leave its team; or NULL */
 };
 bool queue_change_tags(struct queue_change *c, Weir__Tag ***tags, size_t *count,
                        const struct queue_tags *in);

@@ -9,6 +9,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/stream_control.h"
+#include "controller/state/command/teams.h"
 #include "proto/schema/cluster_limits.h"
 
 struct request {
@@ -192,10 +193,13 @@ static bool count_is_good(struct request *r, const Weir__Reshard__Count *in)
     return true;
 }
 
-/* More open shards than the account may have. */
+/* More open shards than the team or the account may have. */
 static bool account_allows(struct request *r, size_t target)
 {
     uint32_t limit = cluster_limits(r->settings).shard_limit;
+    if (!teams_allow_growth(r->db, &r->stream, target, r->result)) {
+        return false;
+    }
     if (!r->in->limited || limit == UINT32_MAX || target <= r->open.count) {
         return true;
     }

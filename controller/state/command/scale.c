@@ -6,6 +6,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/reshard.h"
+#include "controller/state/command/teams.h"
 
 struct scale {
     struct open_shards open;
@@ -106,6 +107,9 @@ void command_scale(struct db *db, const Weir__Command *command, struct db_result
     }
     if (!fill(&scale, in) || stream.shard_count > RESHARD_SHARDS_EVER_MAX - scale.step.count ||
         reshard_lacks_space(db, stream.id, &scale.step, &waits)) {
+        return;
+    }
+    if (!teams_allow_growth(db, &stream, scale.open.count + in->n_splits - in->n_merges, result)) {
         return;
     }
     stream.state = DB_STREAM_UPDATING;

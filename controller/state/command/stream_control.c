@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/reshard.h"
+#include "controller/state/command/teams.h"
 #include "controller/state/db/indexes.h"
 #include "proto/schema/cluster_limits.h"
 
@@ -358,6 +359,9 @@ static void store(struct control *c, uint32_t warm_shards)
                        "The tags and policies of stream %s under account %s would need %zu bytes "
                        "together; the limit is %d.",
                        c->stream.name, settings_account(c->settings), size, ATTRIBUTES_BYTES_MAX);
+        return;
+    }
+    if (warm_shards != 0 && !teams_allow_growth(c->db, &c->stream, warm_shards, c->result)) {
         return;
     }
     db_attributes_put(c->db, c->stream.id, c->attributes);

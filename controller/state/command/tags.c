@@ -1,5 +1,6 @@
 /* Tags and policies, of streams and of their consumers. */
 #include "controller/state/command/stream_control.h"
+#include "controller/state/command/teams.h"
 
 static bool is_there(struct control *c)
 {
@@ -22,6 +23,7 @@ bool control_tags(struct control *c)
         tags = &consumer->tags;
         count = &consumer->n_tags;
     }
+    const Weir__Team *team = team_of_stream(c->settings, c->stream.name, c->attributes);
     tags_remove(tags, count, in->remove, in->n_remove);
     if (!tags_set(tags, count, in->set, in->n_set, c->result)) {
         return false;
@@ -33,7 +35,9 @@ bool control_tags(struct control *c)
                        c->stream.name, settings_account(c->settings), TAGS_MAX);
         return false;
     }
-    return true;
+    return teams_allow_move(c->db, c->settings, team,
+                            team_of_stream(c->settings, c->stream.name, c->attributes), &c->stream,
+                            c->result);
 }
 
 bool control_policy(struct control *c)

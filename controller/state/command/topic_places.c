@@ -5,9 +5,11 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
+#include "controller/state/command/attributes.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/topics.h"
 #include "controller/state/keyring.h"
+#include "lib/team/team.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
@@ -79,6 +81,16 @@ static bool has_room_for_archive(struct queue_change *c)
     return place_hidden(c->db, &alive, 1, &choice, &error) == STATUS_OK;
 }
 
+/* The size of a shared stream does not say whose its bytes are. */
+static char *team_with_own_streams(struct queue_change *c, const Weir__TopicRow *row)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(c->db);
+    if (settings == NULL) {
+        db_abort(c->db, STATUS_NO_MEMORY, "out of memory");
+    }
+    return queue_text(c, settings == NULL ? "" : team_of_topic_stream(settings, row));
+}
+
 /* Without a usable key the topic stays under the one that it has, and its row rejects publishing. */
 static Weir__TopicStream *wanted_stream(struct queue_change *c, Weir__TopicRow *row,
                                         uint32_t slices, bool has_new_key)
@@ -94,12 +106,13 @@ static Weir__TopicStream *wanted_stream(struct queue_change *c, Weir__TopicRow *
         wanted->key = row->key_status == 0 ? queue_text(c, key) : wanted->key;
     }
     wanted->stream = 0;
+    wanted->team = team_with_own_streams(c, row);
     wanted->topic = slices != 0 ? row->id : wanted->topic;
     wanted->slices = slices != 0 ? slices : wanted->topic != 0 ? wanted->slices : 1;
     wanted->retention_hours = row->settings->archive_days != 0 ? 24 * row->settings->archive_days
                                                                : c->command->topic->retention_hours;
     if (wanted->topic != 0 || wanted->retention_hours != present.retention_hours ||
-        strcmp(wanted->key, present.key) != 0) {
+        strcmp(wanted->key, present.key) != 0 || strcmp(wanted->team, present.team) != 0) {
         bool is_long = wanted->retention_hours > c->command->topic->retention_hours;
         wanted->archive_of = wanted->topic == 0 && is_long && has_room_for_archive(c) ? row->id : 0;
     }
@@ -114,7 +127,7 @@ static uint32_t find_stream(struct queue_change *c, Weir__TopicStream *wanted)
          s = db_topic_stream_seek(c->db, s->stream + 1, &c->arena)) {
         if (s->topic == wanted->topic && s->archive_of == wanted->archive_of &&
             s->slices == wanted->slices && s->retention_hours == wanted->retention_hours &&
-            strcmp(s->key, wanted->key) == 0) {
+            strcmp(s->key, wanted->key) == 0 && strcmp(s->team, wanted->team) == 0) {
             *wanted = *s;
             return 0;
         }

@@ -102,7 +102,7 @@ static bool matches(struct queue_change *c, Weir__TopicRow *row)
 static bool update(struct queue_change *c, Weir__TopicRow *row, size_t old_bytes)
 {
     const Weir__TopicControl *in = topic_control(c);
-    const struct queue_tags tags = {in->tags, in->n_tags, in->untag, in->n_untag};
+    const struct queue_tags tags = {in->tags, in->n_tags, in->untag, in->n_untag, row->name};
     const char *key = row->settings->key;
     uint32_t days = row->settings->archive_days;
     uint32_t slices = in->action != WEIR__TOPIC_CONTROL__ACTION__ISOLATE ? 0

@@ -43,6 +43,7 @@ static const struct since {
     {&weir__table_control__descriptor, 7 /* index_units */, 4},
     {&weir__table_control__descriptor, 8 /* with_settings */, 4},
     {&weir__app_control__descriptor, 300 /* in_table */, 4},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_TEAM, 7},
     {&weir__app_control__descriptor, 720 /* group */, 7},
     {&weir__app_control__descriptor, 721 /* later_action */, 7},
     {&weir__cmd_app_control__descriptor, 720 /* removes_stream */, 7},

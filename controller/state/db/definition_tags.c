@@ -106,6 +106,21 @@ static bool set_owner_tags(Weir__StreamAttributes *a, const struct definition_ta
     return good;
 }
 
+bool definition_tags_inherit_from(struct bytes body, const char *stream,
+                                  Weir__StreamAttributes *attributes)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    bool good = true;
+    /* A later delivery of the same name owns the stream only if it is a DirectPut stream too. */
+    const struct node *tree = parse(body, &arena);
+    const struct node *source = node_get(tree, "api") == NULL ? NULL : node_get(tree, "source");
+    if (source != NULL && bytes_equal(source->text, bytes_of_string(stream))) {
+        const struct definition_tags found = definition_tags_read(body, &arena);
+        good = set_owner_tags(attributes, &found);
+    }
+    return good && !arena.failed;
+}
+
 bool definition_tags_inherit(struct db *db, const char *stream, Weir__StreamAttributes *attributes)
 {
     const size_t prefix = strlen(FIREHOSE_STREAM);
@@ -116,16 +131,8 @@ bool definition_tags_inherit(struct db *db, const char *stream, Weir__StreamAttr
     if (row == NULL) {
         return true;
     }
-    AUTO(arena_release) struct arena arena = {0};
     AUTO(buf_release) struct buf body = {0};
     bool good = db_definition_body_get(db, row->id, row->version, &body);
     weir__definition__free_unpacked(row, NULL);
-    /* A later delivery of the same name owns the stream only if it is a DirectPut stream too. */
-    const struct node *tree = good ? parse(buf_bytes(&body), &arena) : NULL;
-    const struct node *source = node_get(tree, "api") == NULL ? NULL : node_get(tree, "source");
-    if (source != NULL && bytes_equal(source->text, bytes_of_string(stream))) {
-        const struct definition_tags found = definition_tags_read(buf_bytes(&body), &arena);
-        good = set_owner_tags(attributes, &found);
-    }
-    return good && !arena.failed;
+    return good && definition_tags_inherit_from(buf_bytes(&body), stream, attributes);
 }

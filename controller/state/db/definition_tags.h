@@ -19,3 +19,6 @@ struct definition_tags definition_tags_read(struct bytes body, struct arena *are
  * which are on the heap. False: out of memory. */
 NODISCARD bool definition_tags_inherit(struct db *db, const char *stream,
                                        Weir__StreamAttributes *attributes);
+/* The same from this body of its owner, which need not be stored. */
+NODISCARD bool definition_tags_inherit_from(struct bytes body, const char *stream,
+                                            Weir__StreamAttributes *attributes);

@@ -393,6 +393,14 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of {{ $labels.limit }} are used'
           description: 'What would go beyond it is refused.'
+      - alert: WeirTeamQuotaNear
+        # Way out: Tell the team, or [raise its quota](../operating/teams.md).
+        expr: 'weir_team_quota_used_ratio >= 0.8'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'team {{ $labels.team }} uses most of its quota of {{ $labels.quota }}'
+          description: 'What would go beyond it is rejected.'
       - alert: WeirConnectionsRefused
         # Way out: The log lists the addresses. For legitimate clients, raise `connections-max`, or `source-connections` and `source-handshakes` if set. Expired certificates also trigger this alert.
         expr: 'sum by (instance) (rate(weir_connections_turned_away_total[5m]) + rate(weir_tls_handshakes_refused_total[5m])) > 1'
