@@ -47,6 +47,7 @@ LAYERS = {
     "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
+    "lib/oidc": "lib/objects",
     "lib/delivery/event": "lib/aws",
     "broker/replica": "",
     "broker/storage/disk": "",
@@ -101,13 +102,13 @@ LAYERS = {
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance controller/state/db lib/analytics lib/team "
+                         "controller/core/balance controller/state/db lib/analytics lib/team lib/oidc "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
-    "controller/gateway/iam": "lib/access lib/aws lib/iam lib/iam/rights proto/schema",
+    "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
-    "controller/gateway": "lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context controller/gateway/iam "
-                          "controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
+    "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
+                          "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
     "controller/rpc": "lib/risk controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
@@ -150,14 +151,14 @@ OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core
         "broker/gateway", "broker/gateway/keys", "broker/storage/crypt", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/core", "controller/core/moves", "controller/state", "lib/analytics", "lib/archive", "lib/aws",
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
-        "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
+        "lib/oidc", "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
 PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
-          "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/gateway/key_pairs.h",
+          "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",

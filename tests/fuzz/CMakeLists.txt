@@ -30,6 +30,7 @@ weir_fuzz(sigv4 LINK aws)
 weir_fuzz(iterator LINK broker_gateway_keys)
 weir_fuzz(eventstream LINK aws)
 weir_fuzz(iam LINK iam)
+weir_fuzz(token CHANGES 128 LINK oidc)
 weir_fuzz(tables LINK dynamodb)
 
 # Every message of the schema, for message.c.
