@@ -392,6 +392,13 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
             WARNING,
             "check its disks; it retries by itself. A restore of the controllers needs these copies",
             "%s", flow->error);
+    } else if (strcmp(flow->detail, FLOW_ROLE_PROVIDER) == 0) {
+        judge_add(
+            judge,
+            ABOUT(CODE(provider_unreachable), "cluster", flow->name, "weirctl iam provider list"),
+            WARNING,
+            "check the provider, its CA and the controllers' way to it; the known keys stay valid",
+            "the keys of identity provider %s cannot be fetched: %s", flow->name, flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESTART) == 0) {
         judge_add(judge, ABOUT(CODE(restart_would_fail), "cluster", flow->name), PROBLEM,
                   CORRECT_FILE, "worker %s runs, but it could not start again: %s", flow->name,

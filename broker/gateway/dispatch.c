@@ -228,7 +228,6 @@ static void dispatch(struct gateway_request *r)
         dev_reset_cluster(r);
         return;
     }
-    bool is_federated = is_federation(r->http);
     if (!(gateway_is_dev(r->gateway) ? dev_prepare(r) : is_served(r))) {
         return;
     }
@@ -242,11 +241,11 @@ static void dispatch(struct gateway_request *r)
         gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
                        "This broker does not serve %s: its configuration has neighbours = false.",
                        service->name);
-    } else if (is_forwarded(r) && is_federated) {
-        gateway_reject_code(r, 400, "InvalidAction",
-                            "This cluster has no identity providers, so AssumeRoleWithWebIdentity "
-                            "and AssumeRoleWithSAML are not supported. Use AssumeRole with an "
-                            "access key.");
+    } else if (is_forwarded(r) && bytes_equal(gateway_operation_name(r, r->http->body),
+                                              bytes_of_string("AssumeRoleWithSAML"))) {
+        gateway_reject_code(
+            r, 400, "InvalidAction",
+            "SAML is not supported. Use AssumeRoleWithWebIdentity with an OpenID Connect provider.");
     } else {
         begin(r);
     }

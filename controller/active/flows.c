@@ -255,6 +255,7 @@ void flows_run_round(struct flows *all)
     flows_sample_keys(all);
     flows_sample_escrow(all);
     flows_sample_seals(all);
+    flows_sample_providers(all);
     flows_sample_reseal(all);
     flows_sample_losses(all);
     db_reads_end(c->db);

@@ -76,6 +76,7 @@ void flows_sample_archive(struct flows *all);
 void flows_sample_keys(struct flows *all);
 void flows_sample_escrow(struct flows *all);
 void flows_sample_seals(struct flows *all);
+void flows_sample_providers(struct flows *all);
 void flows_sample_reseal(struct flows *all);
 void flows_sample_losses(struct flows *all); /* after all others */
 

@@ -244,6 +244,16 @@ static const char *kms_region(struct aws_request *r, struct bytes authorization)
     return r->region;
 }
 
+/* A signature, which some clients add, means nothing to this operation. */
+static bool is_web_identity(struct aws_request *r, const Weir__ServiceRequest *in)
+{
+    struct bytes text = r->body.size > 0 ? r->body : bytes_of_binary(in->query);
+    return r->protocol == AWS_QUERY && text.size > 0 &&
+           memmem(text.data, text.size, WEB_IDENTITY_ACTION, strlen(WEB_IDENTITY_ACTION)) != NULL &&
+           form_parse(text, &r->arena, &r->form) == STATUS_OK &&
+           bytes_equal(form_get(&r->form, "Action"), bytes_of_string(WEB_IDENTITY_ACTION));
+}
+
 static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
 {
     char service[16] = "";
@@ -265,6 +275,10 @@ static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
     r->invocation = header(in, "amz-sdk-invocation-id");
     if (!aws_protocol_of(header(in, "smithy-protocol"), header(in, "content-type"), &r->protocol)) {
         r->protocol = AWS_QUERY;
+    }
+    if (is_web_identity(r, in)) {
+        web_identity_requested(r);
+        return;
     }
     struct bytes target = header(in, "x-amz-target");
     const uint8_t *dot = target.size == 0 ? NULL : memchr(target.data, '.', target.size);

@@ -46,3 +46,7 @@ void sts_answer(struct aws_request *r, const char *operation, struct bytes resul
 void sts_requested(struct aws_request *r);
 void iam_requested(struct aws_request *r);
 void kms_requested(struct aws_request *r);
+
+#define WEB_IDENTITY_ACTION "AssumeRoleWithWebIdentity"
+/* Nobody has signed it: `caller` and `who` are empty. */
+void web_identity_requested(struct aws_request *r);

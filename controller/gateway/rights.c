@@ -429,19 +429,24 @@ static void add_explained(struct controller *c, const struct rights_ask *ask, st
     }
 }
 
-/* For native clients with an access key, which may have no way to STS. */
-static void assume(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
+void rights_answer_session(struct session_call *asker, struct iam_call *call)
 {
     struct json *json = &call->answer.json;
-    json_object_begin(json, NULL);
-    role_assume(c, call);
     if (call->http != 0) {
-        refuse(ask->call, NULL, call->http, call->code, call->text);
+        refuse(asker, NULL, call->http, call->code, call->text);
         return;
     }
     json_object_end(json);
-    reply_body(ask->call, json->failed ? 500 : 200, buf_bytes(&json->out));
+    reply_body(asker, json->failed ? 500 : 200, buf_bytes(&json->out));
     secret_wipe(json->out.data, json->out.size);
+}
+
+/* For native clients with an access key, which may have no way to STS. */
+static void assume(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
+{
+    json_object_begin(&call->answer.json, NULL);
+    role_assume(c, call, NULL);
+    rights_answer_session(ask->call, call);
 }
 
 void rights_ask(struct controller *c, const struct rights_ask *ask)

@@ -17,3 +17,5 @@ struct rights_ask {
 };
 
 void rights_ask(struct controller *c, const struct rights_ask *ask);
+/* Replies to a native client with what role_assume() has written into an open JSON object. */
+void rights_answer_session(struct session_call *asker, struct iam_call *call);

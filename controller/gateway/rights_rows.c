@@ -57,7 +57,7 @@ static void add_to_part(const Weir__RightsRow *row, void *context)
     /* An older broker would fail on it. None is registered while a setting is on. */
     bool is_unknown = row->kind == WEIR__RIGHTS_ROW__KIND__SETTING && row->gone &&
                       session_commands(part->call->session) < COMMAND_VERSION_6;
-    if (part->status != STATUS_OK || is_unknown || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+    if (part->status != STATUS_OK || is_unknown || !rights_row_is_for_brokers(row)) {
         return;
     }
     Weir__RightsRow *copy = copy_for_brokers(row, &bytes);

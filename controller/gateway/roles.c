@@ -291,18 +291,30 @@ static void write_session(struct iam_call *call, const Weir__RoleSession *sessio
     }
 }
 
-void role_assume(const struct controller *c, struct iam_call *call)
+void role_assume(const struct controller *c, struct iam_call *call, struct iam_web_token *web)
 {
     Weir__RoleSession session = WEIR__ROLE_SESSION__INIT;
     char secret[TEMPORARY_SECRET_BYTES];
     struct bytes token = {0};
-    iam_assume_role(call, &session);
+    if (web != NULL) {
+        iam_assume_role_by_token(call, web, &session);
+    } else {
+        iam_assume_role(call, &session);
+    }
     if (call->http != 0) {
         return;
     }
     enum status status = make_token(c, call->arena, &session, secret, &token);
     if (status == STATUS_OK) {
         write_session(call, &session, secret, token);
+        if (web != NULL) {
+            answer_text(&call->answer, "SubjectFromWebIdentityToken", session.subject);
+            answer_text(&call->answer, "Audience", web->audience);
+            answer_text(&call->answer, "Provider",
+                        (const char *)arena_format(call->arena, "arn:aws:iam::%s:oidc-provider/%s",
+                                                   call->by.account, session.provider)
+                            .data);
+        }
         status = call->answer.failed ? STATUS_NO_MEMORY : STATUS_OK;
     }
     secret_wipe(secret, sizeof(secret));
@@ -317,20 +329,25 @@ void role_assume(const struct controller *c, struct iam_call *call)
     }
 }
 
+void role_answer(struct aws_request *r, const char *operation, struct iam_call *call)
+{
+    if (call->http != 0) {
+        aws_refuse(r, call->http, call->code, call->text);
+    } else {
+        sts_answer(r, operation, buf_bytes(&call->answer.xml));
+    }
+    if (call->answer.xml.data != NULL) {
+        secret_wipe(call->answer.xml.data, call->answer.xml.size);
+    }
+    answer_release(&call->answer);
+}
+
 void assume_role(struct aws_request *r)
 {
     struct iam_call call = {.arena = &r->arena,
                             .rights = rights_now(r->c),
                             .by = aws_rights_request(r),
                             .form = &r->form};
-    role_assume(r->c, &call);
-    if (call.http != 0) {
-        aws_refuse(r, call.http, call.code, call.text);
-    } else {
-        sts_answer(r, "AssumeRole", buf_bytes(&call.answer.xml));
-    }
-    if (call.answer.xml.data != NULL) {
-        secret_wipe(call.answer.xml.data, call.answer.xml.size);
-    }
-    answer_release(&call.answer);
+    role_assume(r->c, &call, NULL);
+    role_answer(r, "AssumeRole", &call);
 }

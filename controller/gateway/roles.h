@@ -22,7 +22,11 @@ enum sigv4_key role_signing_key(const struct controller *c, const char *access_k
                                 struct bytes token, uint8_t out[SIGNING_KEY_BYTES],
                                 char principal[SIGV4_PRINCIPAL_BYTES]);
 
-/* The operation AssumeRole: into call->answer, unless it sets call->http. And as STS serves it. */
+/* AssumeRole, or with a verified token AssumeRoleWithWebIdentity: into call->answer, unless it sets
+ * call->http. */
 struct iam_call;
-void role_assume(const struct controller *c, struct iam_call *call);
+struct iam_web_token;
+void role_assume(const struct controller *c, struct iam_call *call, struct iam_web_token *web);
+/* Sends what has come of it as STS does, and releases call->answer. */
+void role_answer(struct aws_request *r, const char *operation, struct iam_call *call);
 void assume_role(struct aws_request *r);

@@ -173,7 +173,8 @@ void sts_requested(struct aws_request *r)
     } else if (bytes_equal(r->operation, bytes_of_string("AssumeRole"))) {
         assume_role(r);
     } else {
-        aws_refuse(r, 400, "InvalidAction",
-                   "STS answers AssumeRole, GetCallerIdentity and GetSessionToken here.");
+        aws_refuse(
+            r, 400, "InvalidAction",
+            "STS answers AssumeRole, AssumeRoleWithWebIdentity, GetCallerIdentity and GetSessionToken here.");
     }
 }

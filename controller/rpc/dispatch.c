@@ -82,10 +82,25 @@ static bool is_about_queues_or_topics(enum rpc_method method)
     return (method >= RPC_QUEUE_CONTROL && method <= RPC_TOPIC_REPORT) || method == RPC_GIVE_UP;
 }
 
+/* A guest has no metadata, so it is told an address. */
+static void redirect_guest(struct controller *c, struct session_call *call)
+{
+    const struct watch_controller *active = watch_controller(c->watch, c->engine->leader);
+    char address[HOST_BYTES + 16] = "";
+    if (active != NULL) {
+        bool is_v6 = strchr(active->host, ':') != NULL;
+        (void)snprintf(address, sizeof(address), "%s%s%s:%u", is_v6 ? "[" : "", active->host,
+                       is_v6 ? "]" : "", active->port);
+    }
+    session_reply_error(call, STATUS_NOT_ACTIVE, address, "%s is not the active controller",
+                        c->engine->name);
+}
+
 static void answer(struct controller *c, const struct call_entry *entry, struct session_call *call)
 {
     if (entry->who == ACTIVE && !c->active) {
-        reach_redirect(c, call);
+        (call->session != NULL && session_is_guest(call->session) ? redirect_guest
+                                                                  : reach_redirect)(c, call);
         return;
     }
     if (is_about_queues_or_topics(call->method) && controller_awaits_escrow(c)) {
@@ -120,7 +135,9 @@ void dispatch_call(struct session *session, struct session_call *call)
         session_reply_error(call, STATUS_CLOSING, NULL, "the controller is closing");
         return;
     }
-    reach_note_call(c, session);
+    if (!session_is_guest(session)) {
+        reach_note_call(c, session);
+    }
     bool is_of_process = call->method >= RPC_LOG_LEVEL && call->method <= RPC_AUDIT_LOG;
     if ((is_of_process && !judge_call(c, call, NULL)) || process_called(&c->node->process, call)) {
         return;

@@ -213,6 +213,8 @@ static bool may_console_send(enum rpc_method method, const void *in)
         return ((const Weir__QueueControl *)in)->action == WEIR__QUEUE_CONTROL__ACTION__LEDGERS;
     case RPC_TOPIC_CONTROL:
         return ((const Weir__TopicControl *)in)->action == WEIR__TOPIC_CONTROL__ACTION__STATUS;
+    case RPC_WEB_IDENTITY:
+        return true; /* the token decides */
     default:
         return access_method(method).check == ACCESS_FILTERED ||
                access_method(method).rule == ACCESS_weir_DescribeCluster;

@@ -20,11 +20,12 @@
     FLOW_SQL_UNSAVED ", and is lost if its input expires: start it, and stop it again once it runs"
 
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
-#define FLOW_ROLE_ESCROW  "escrow"  /* `name`: a broker */
-#define FLOW_ROLE_RESHARD "reshard" /* a stream */
-#define FLOW_ROLE_RESTORE "restore" /* a stream that came back without its archive */
-#define FLOW_ROLE_RESTART "restart" /* a worker that could not start again */
-#define FLOW_ROLE_RESEAL  "reseal"  /* none, or a controller with another cluster key */
+#define FLOW_ROLE_ESCROW   "escrow"   /* `name`: a broker */
+#define FLOW_ROLE_RESHARD  "reshard"  /* a stream */
+#define FLOW_ROLE_RESTORE  "restore"  /* a stream that came back without its archive */
+#define FLOW_ROLE_RESTART  "restart"  /* a worker that could not start again */
+#define FLOW_ROLE_PROVIDER "provider" /* an identity provider whose keys cannot be fetched */
+#define FLOW_ROLE_RESEAL   "reseal"   /* none, or a controller with another cluster key */
 /* `name` is such a resource, and the key for its new data cannot be used. */
 #define FLOW_ROLE_STREAM "stream"
 #define FLOW_ROLE_QUEUE  "queue"

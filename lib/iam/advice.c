@@ -43,6 +43,39 @@ static bool names_only_accounts(const struct statement *statement)
     return statement->principal_count > 0;
 }
 
+/* "login.example.com:sub" */
+static bool is_claim(const struct condition *condition, const char *claim)
+{
+    size_t size = strlen(claim);
+    return condition->key == IAM_OTHER && condition->tag.size > size &&
+           strncasecmp((const char *)condition->tag.data + condition->tag.size - size, claim,
+                       size) == 0;
+}
+
+static bool is_of_token(const struct statement *statement, const struct condition *condition)
+{
+    static const char *const claims[] = {":sub", ":aud", ":oaud", ":amr", ":email", ":groups"};
+    size_t count = statement->providers != NULL ? sizeof(claims) / sizeof(claims[0]) : 1;
+    for (size_t i = 0; i < count; i++) {
+        if (is_claim(condition, claims[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool admits_any_subject(const struct statement *statement)
+{
+    for (uint32_t i = 0; i < statement->condition_count; i++) {
+        const struct condition *one = &statement->conditions[i];
+        if (is_claim(one, ":sub") || is_claim(one, ":groups") || is_claim(one, ":email")) {
+            return false;
+        }
+    }
+    return !statement->denies && statement->providers != NULL &&
+           statement_has_action(statement, "sts:AssumeRoleWithWebIdentity");
+}
+
 /* A topic that sends into a queue has aws:SourceOwner. */
 static bool is_never_present(const struct condition *condition)
 {
@@ -58,6 +91,12 @@ static void look_at(const struct advising *a, const struct statement *statement)
         say(a, "it denies all users and roles, because an account in ", "NotPrincipal",
             " exempts only its root; if that is not meant, list them too");
     }
+    if (admits_any_subject(statement)) {
+        say(a,
+            "it admits everybody who has a token of the provider; if that is not meant, add a "
+            "condition on its ",
+            "sub", " or groups");
+    }
     if (statement->denies && holds_without(statement, IAM_SOURCE_IP)) {
         say(a, "it also denies requests through a VPC endpoint, which have no ", "aws:SourceIp",
             "; if that is not meant, add \"Null\": {\"aws:SourceIp\": \"false\"}");
@@ -68,7 +107,7 @@ static void look_at(const struct advising *a, const struct statement *statement)
         if (condition->key == IAM_USER_AGENT || condition->key == IAM_REFERER) {
             say(a, "", name, " is set by the client, so it does not restrict access");
         }
-        if (is_never_present(condition)) {
+        if (is_never_present(condition) && !is_of_token(statement, condition)) {
             char key[80];
             (void)snprintf(key, sizeof(key), "%s%.*s", condition->key == IAM_OTHER ? "" : name,
                            PRINT_BYTES(condition->tag));
@@ -77,7 +116,8 @@ static void look_at(const struct advising *a, const struct statement *statement)
         }
         if (!statement->denies && condition->set == OF_ALL &&
             holds_without(statement, condition->key)) {
-            say(a, "ForAllValues is also true of a request without ", name,
+            say(a, "ForAllValues is also true of a request without ",
+                condition->key == IAM_OTHER ? "that claim" : name,
                 "; if that is not meant, add a \"Null\" that is \"false\"");
         }
     }

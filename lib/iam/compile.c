@@ -226,7 +226,7 @@ static bool is_principal(struct bytes text)
            (!has_pattern && text.size > 8 && memcmp(text.data, "arn:aws:", 8) == 0);
 }
 
-/* Those under "AWS". Federated and canonical users are nobody here. */
+/* Those under "AWS". Canonical users are nobody here. */
 NODISCARD static enum status take_principals(struct compiling *c, const struct node *node,
                                              struct statement *out)
 {
@@ -269,6 +269,7 @@ NODISCARD static enum status compile_principal(struct compiling *c, const struct
         return INVALID(c, "NotPrincipal with Allow would let in everybody else");
     }
     out->has_principal = true;
+    out->is_of_trust = c->kind == &kinds[IAM_TRUST];
     if (node->kind == NODE_STRING && node->text.size == 1 && node->text.data[0] == '*') {
         return take_principals(c, node, out);
     }
@@ -287,6 +288,7 @@ NODISCARD static enum status compile_principal(struct compiling *c, const struct
         }
     }
     out->services = node_get(node, "Service");
+    out->providers = node_get(node, "Federated");
     const struct node *ours = node_get(node, "AWS");
     return ours == NULL ? STATUS_OK : take_principals(c, ours, out);
 }
@@ -502,6 +504,16 @@ struct bytes iam_statement_id(const struct iam_policy *policy, uint32_t statemen
 struct bytes iam_unknown_action(const struct iam_policy *policy)
 {
     return policy->unknown_action;
+}
+
+const char *iam_flaw(const struct iam_policy *policy)
+{
+    for (uint32_t i = 0; i < policy->count; i++) {
+        if (policy->statements[i].flaw != NULL) {
+            return policy->statements[i].flaw;
+        }
+    }
+    return NULL;
 }
 
 /* False: it is a pattern, or longer than any action's name. */

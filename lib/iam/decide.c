@@ -104,16 +104,20 @@ static enum naming naming_of(const struct statement *statement, const struct iam
     return best;
 }
 
-static enum naming naming_of_service(const struct statement *statement, struct bytes service)
+/* A service or a provider. A role that trusts "*" means the account, not all who have a token. */
+static enum naming naming_of_outsider(const struct statement *statement,
+                                      const struct iam_caller *caller)
 {
-    const struct node *all = statement->services;
-    bool is_named = false;
-    for (uint32_t i = 0; i < statement->principal_count; i++) {
+    bool is_service = caller->kind == IAM_SERVICE;
+    const struct node *all = is_service ? statement->services : statement->providers;
+    bool is_named = false,
+         is_among_all = is_service || statement->denies || !statement->is_of_trust;
+    for (uint32_t i = 0; is_among_all && i < statement->principal_count; i++) {
         is_named = is_named || bytes_equal(statement->principals[i], bytes_of_string("*"));
     }
     for (const struct node *one = all == NULL ? NULL : node_items(all); one != NULL;
          one = all->kind == NODE_LIST ? one->next : NULL) {
-        is_named = is_named || bytes_equal(one->text, service);
+        is_named = is_named || bytes_equal(one->text, caller->name);
     }
     return is_named ? NAMED_CALLER : NAMED_NOT;
 }
@@ -162,8 +166,9 @@ static enum naming applies(struct judge *judge, const struct statement *statemen
     }
     if (statement->has_principal) {
         const struct iam_caller *caller = judge->question->caller;
-        how = caller->kind == IAM_SERVICE ? naming_of_service(statement, caller->name)
-                                          : naming_of(statement, caller);
+        how = caller->kind == IAM_SERVICE || caller->kind == IAM_FEDERATED
+                  ? naming_of_outsider(statement, caller)
+                  : naming_of(statement, caller);
         if (statement->names_others) {
             how = is_exempt(statement, caller, how) ? NAMED_NOT : NAMED_CALLER;
         }

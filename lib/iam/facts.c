@@ -85,7 +85,8 @@ static struct bytes caller_type(const struct iam_caller *caller)
 /* What the caller says itself: nothing of it changes from one request to the next. */
 static bool caller_value(const struct iam_caller *caller, enum iam_key key, struct bytes *out)
 {
-    if (caller->kind == IAM_SERVICE && key != IAM_RESOURCE_ACCOUNT) {
+    if ((caller->kind == IAM_SERVICE || caller->kind == IAM_FEDERATED) &&
+        key != IAM_RESOURCE_ACCOUNT) {
         return false;
     }
     switch ((unsigned)key) {

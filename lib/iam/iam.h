@@ -46,6 +46,9 @@ size_t iam_characters(struct bytes text);
 /* The first action that the policy names and no operation has, for a warning; empty: none. */
 struct bytes iam_unknown_action(const struct iam_policy *policy);
 
+/* Why a statement that was accepted cannot be judged, of the first such one; NULL: there is none. */
+const char *iam_flaw(const struct iam_policy *policy);
+
 /* Tells what a policy says and its author hardly means: a sentence each, and the statement. */
 enum { IAM_ADVICE_BYTES = 240 };
 void iam_advise(const struct iam_policy *policy,
@@ -110,7 +113,7 @@ enum iam_key {
 };
 
 /* "aws:sourceip", in any case; IAM_KEYS: unknown. *out_tag is what follows the slash.
- * IAM_OTHER: a key that no request here has, and *out_tag is the whole name. */
+ * IAM_OTHER: a provider's key, or one that no request here has; *out_tag is the whole name. */
 enum iam_key iam_key_find(struct bytes name, struct bytes *out_tag);
 const char *iam_key_name(enum iam_key key);
 
@@ -125,10 +128,11 @@ struct iam_fact {
 extern const char iam_unknown_value[];
 
 enum iam_caller_kind {
-    IAM_ROOT,    /* may do everything */
-    IAM_USER,    /* also who has a certificate and no name */
-    IAM_ASSUMED, /* has temporary credentials of a role */
-    IAM_SERVICE  /* its `name` is the service principal */
+    IAM_ROOT,     /* may do everything */
+    IAM_USER,     /* also who has a certificate and no name */
+    IAM_ASSUMED,  /* has temporary credentials of a role */
+    IAM_SERVICE,  /* its `name` is the service principal */
+    IAM_FEDERATED /* has a web identity token; its `name` is the provider's ARN */
 };
 
 struct iam_caller {

@@ -64,7 +64,8 @@ struct statement {
     bool has_principal, names_others; /* NotPrincipal */
     const struct bytes *principals;
     uint32_t principal_count;
-    const struct node *services; /* a name or a list of names; NULL: none */
+    const struct node *services, *providers; /* a name or a list of names; NULL: none */
+    bool is_of_trust;
     const struct condition *conditions;
     uint32_t condition_count;
 };

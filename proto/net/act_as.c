@@ -164,8 +164,7 @@ void act_as_schedule_check(struct session *session)
     }
 }
 
-/* Writes it as addresses of connections are written: IPv4 as such. False: it is no IP address. */
-static bool take_source(const char *text, char out[NET_SOURCE_BYTES])
+bool act_as_read_source(const char *text, char out[NET_SOURCE_BYTES])
 {
     struct in6_addr address;
     if (inet_pton(AF_INET, text, &address) == 1) {
@@ -201,10 +200,8 @@ NODISCARD static enum status take_user(struct session *session, const Weir__ActA
     if (in->token.len > 0) {
         memcpy(user->token, in->token.data, in->token.len);
     }
-    if (in->source[0] != '\0' && !(is_console && take_source(in->source, user->source))) {
-        return error_set(
-            error, STATUS_DENIED,
-            "a source address must be an IP address, and needs a certificate of the role console");
+    if (in->source[0] != '\0' && !(is_console && act_as_read_source(in->source, user->source))) {
+        return error_set(error, STATUS_DENIED, ACT_AS_SOURCE_TEXT);
     }
     return STATUS_OK;
 }

@@ -60,6 +60,11 @@ static inline const char *session_caller_name(const struct session_call *call)
     return call->user != NULL ? call->user->principal : call->caller.name;
 }
 
+/* Writes it as addresses of connections are written: IPv4 as such. False: it is no IP address. */
+bool act_as_read_source(const char *text, char out[NET_SOURCE_BYTES]);
+#define ACT_AS_SOURCE_TEXT \
+    "a source address must be an IP address, and needs a certificate of the role console"
+
 struct session_key_scope {
     char region[SESSION_REGION_BYTES], date[SIGNING_DATE_BYTES];
     uint64_t version; /* changes whenever a key does */

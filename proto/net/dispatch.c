@@ -350,6 +350,9 @@ static void dispatch(struct session *session, const struct frame *frame)
     if (session->state == SESSION_OPEN && frame->h.method == RPC_HELLO &&
         frame->h.kind == FRAME_CALL) {
         session_refuse(session, STATUS_CORRUPT, "%s says HELLO twice", session->conn.address);
+    } else if (session->options.is_guest && !is_dialer &&
+               (frame->h.kind != FRAME_CALL || frame->h.method != RPC_WEB_IDENTITY)) {
+        session_refuse(session, STATUS_DENIED, "%s has no credentials", session->conn.address);
     } else if (session->state == SESSION_OPEN) {
         dispatch_open(session, frame);
     } else if (is_dialer && frame->h.kind == FRAME_REPLY && frame->h.call == session->hello.id) {
@@ -381,6 +384,9 @@ static enum status take_frame(struct session *session, struct frame *out)
     size_t bytes = frame_bytes(&frame.h);
     if (session->state == SESSION_HELLO &&
         bytes > HELLO_FRAME_MAX + (session->acting.is_expected ? (size_t)ACT_AS_TOKEN_MAX : 0)) {
+        return STATUS_TOO_LARGE;
+    }
+    if (session->options.is_guest && bytes > SESSION_GUEST_FRAME_MAX) {
         return STATUS_TOO_LARGE;
     }
     if (in.size < bytes) {

@@ -100,6 +100,11 @@ uint32_t session_disk_gen(const struct session *session)
     return session->options.disk_gen;
 }
 
+bool session_is_guest(const struct session *session)
+{
+    return session->options.is_guest;
+}
+
 const char *session_software(const struct session *session)
 {
     return session->software;
@@ -178,7 +183,9 @@ void session_opened(struct session *session)
         return;
     }
     session->state = SESSION_OPEN;
-    net_timer_stop(session->options.loop, &session->deadline);
+    if (!session->options.is_guest) { /* a guest's ends by the deadline of its opening */
+        net_timer_stop(session->options.loop, &session->deadline);
+    }
     act_as_schedule_check(session);
     if (session_peer(session)->role == RPC_ROLE_BROKER &&
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
@@ -226,7 +233,10 @@ static void on_hello_reply(struct session_request *request, const struct session
     keep_hello(session, hello);
     if (status != STATUS_OK) {
         refuse_other(session, &why);
-    } else if (net_tls_has_credentials(session->options.tls)) {
+    } else if (session->options.is_guest && hello->region[0] != '\0') {
+        session_refuse(session, STATUS_UNSUPPORTED, "%s runs a release that takes no tokens",
+                       session->conn.address);
+    } else if (!session->options.is_guest && net_tls_has_credentials(session->options.tls)) {
         act_as_send(session, hello->region, hello->date);
     } else {
         session_opened(session);
@@ -239,7 +249,8 @@ static void say_hello(struct session *session)
     struct hello_fields fields;
     Weir__Hello hello;
     fill_hello(session, &fields, &hello);
-    hello.acts_as = net_tls_has_credentials(session->options.tls);
+    hello.is_guest = session->options.is_guest;
+    hello.acts_as = !hello.is_guest && net_tls_has_credentials(session->options.tls);
     hello.disk_gen = session->options.disk_gen;
     enum status status =
         session_put_call(session, RPC_HELLO, (struct session_payload){.body = &hello.base}, 0,
@@ -288,7 +299,12 @@ static enum status verify_hello(struct session *session, struct bytes body, stru
     status = check_hello(session, hello, why);
     keep_hello(session, hello);
     bool needs_key = hello->acts_as || !has_certificate;
+    session->options.is_guest = hello->is_guest && !hello->acts_as && !has_certificate &&
+                                net_tls_identity(session->options.tls)->role == RPC_ROLE_CONTROLLER;
     weir__hello__free_unpacked(hello, NULL);
+    if (session->options.is_guest) {
+        return status; /* it is not admitted, so it gives way to those who are */
+    }
     if (status == STATUS_OK && needs_key) {
         return act_as_expect(session, why);
     }

@@ -194,7 +194,13 @@ struct session_options {
     void *data;
     /* Of a dialler, for its HELLO: the broker's group that it wants. 0: any. */
     uint32_t disk_gen;
+    /* The dialler has no certificate, and does not use its access key. It may only call WEB_IDENTITY, at
+     * a controller, and the session is soon closed. */
+    bool is_guest;
 };
+
+enum { SESSION_GUEST_FRAME_MAX = 48 * 1024 };
+bool session_is_guest(const struct session *session);
 
 /* Why a connection could not be opened, where its status does not tell. */
 enum net_failure { NET_FAILURE_OTHER, NET_FAILURE_REFUSED, NET_FAILURE_PEER_EXPIRED };

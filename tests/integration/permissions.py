@@ -227,7 +227,7 @@ def sessions_keep_what_a_deny_depends_on(world):
     for session in (third, (made["AccessKeyId"], made["SecretAccessKey"], made["SessionToken"])):
         denied(world.client("kinesis", session).list_streams)
     error = refused(world.client("sts").assume_role_with_web_identity, RoleArn=role, RoleSessionName="pod", WebIdentityToken="token")
-    expect(error["Code"] == "InvalidAction" and "identity providers" in error["Message"], str(error))
+    expect(error["Code"] == "InvalidIdentityToken" and "JSON Web Token" in error["Message"], str(error))
     error = refused(world.client("sts", key).get_session_token, SerialNumber="arn:aws:iam::000000000000:mfa/sam", TokenCode="123456")
     expect("MFA" in error["Message"], str(error))
 

@@ -1,4 +1,4 @@
-/* sts:AssumeRole: who may, and what the session is. */
+/* AssumeRole and AssumeRoleWithWebIdentity: who may, and what the session is. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -143,9 +143,9 @@ static bool read_session(struct iam_call *call, Weir__RoleSession *out)
 
 /* Whether the caller may, and the role lets them. What is there and what is not look alike. */
 static bool may(struct iam_call *call, enum access_rule rule, const Weir__RightsRow *role,
-                const Weir__RoleSession *session)
+                const Weir__RoleSession *session, const struct iam_web_token *token)
 {
-    struct iam_fact facts[5];
+    struct iam_fact facts[5 + IAM_WEB_TOKEN_FACTS];
     struct bytes transitive[SESSION_TAGS_MAX], seconds = form_get(call->form, "DurationSeconds");
     for (size_t i = 0; i < session->n_transitive; i++) {
         transitive[i] = bytes_of_string(session->transitive[i]);
@@ -169,11 +169,20 @@ static bool may(struct iam_call *call, enum access_rule rule, const Weir__Rights
         IAM_TRANSITIVE_TAG_KEYS, {0}, transitive, (uint32_t)session->n_transitive};
     facts[4] = (struct iam_fact){IAM_DURATION_SECONDS, {0}, &seconds, 1};
     call->by.fact_count = 5;
+    for (size_t i = 0; token != NULL && i < IAM_WEB_TOKEN_FACTS; i++) {
+        facts[call->by.fact_count++] = token->facts[i];
+    }
     bool is_allowed = call_is_allowed(call, rule);
     call->by.facts = NULL;
     call->by.fact_count = 0;
     if (role != NULL && role->trust[0] != '\0' && is_allowed) {
         return true;
+    }
+    if (token != NULL) {
+        return refuse(
+            call, 403, "AccessDenied",
+            "Not authorized to perform %s: the role does not exist, or does not trust the subject '%s' with the audience '%s'.",
+            call->by.action, call->by.caller.subject, token->audience);
     }
     char arn[RIGHTS_ARN_BYTES];
     rights_caller_arn(&call->by.caller, call->by.account, arn);
@@ -205,14 +214,14 @@ static bool read_seconds(struct iam_call *call, const Weir__RightsRow *role, uin
     return true;
 }
 
-static void assume(struct iam_call *call, Weir__RoleSession *out)
+static void assume(struct iam_call *call, const struct iam_web_token *token, Weir__RoleSession *out)
 {
-    static const char known[] = "RoleArn! RoleSessionName! PolicyArns Policy DurationSeconds Tags "
-                                "TransitiveTagKeys ExternalId SourceIdentity";
+    enum access_rule rule =
+        token != NULL ? ACCESS_sts_AssumeRoleWithWebIdentity : ACCESS_sts_AssumeRole;
     const char *arn = parameter(call, "RoleArn");
     const char *name = role_name(call, arn);
     uint64_t seconds;
-    if (!iam_check_parameters(call, known) || !read_session(call, out)) {
+    if (!read_session(call, out)) {
         return;
     }
     const Weir__RightsRow *role =
@@ -220,9 +229,9 @@ static void assume(struct iam_call *call, Weir__RoleSession *out)
     if (role != NULL && strcmp(arn, row_arn(call, role)) != 0) {
         role = NULL; /* of another path */
     }
-    if (!may(call, ACCESS_sts_AssumeRole, role, out) || role == NULL ||
-        (out->n_tags > 0 && !may(call, ACCESS_sts_TagSession, role, out)) ||
-        (out->source[0] != '\0' && !may(call, ACCESS_sts_SetSourceIdentity, role, out)) ||
+    if (!may(call, rule, role, out, token) || role == NULL ||
+        (out->n_tags > 0 && !may(call, ACCESS_sts_TagSession, role, out, token)) ||
+        (out->source[0] != '\0' && !may(call, ACCESS_sts_SetSourceIdentity, role, out, token)) ||
         !read_seconds(call, role, &seconds)) {
         return;
     }
@@ -232,11 +241,36 @@ static void assume(struct iam_call *call, Weir__RoleSession *out)
     out->expires_ms = call->by.now_ms + seconds * 1000;
 }
 
-void iam_assume_role(struct iam_call *call, Weir__RoleSession *out)
+static void note_lack_of_memory(struct iam_call *call)
 {
-    call->http = 0;
-    assume(call, out);
     if (call->arena->failed) {
         (void)refuse(call, 500, "InternalFailure", "The controller is out of memory.");
     }
+}
+
+void iam_assume_role(struct iam_call *call, Weir__RoleSession *out)
+{
+    static const char known[] = "RoleArn! RoleSessionName! PolicyArns Policy DurationSeconds Tags "
+                                "TransitiveTagKeys ExternalId SourceIdentity";
+    call->http = 0;
+    if (iam_check_parameters(call, known)) {
+        assume(call, NULL, out);
+    }
+    note_lack_of_memory(call);
+}
+
+void iam_assume_role_by_token(struct iam_call *call, struct iam_web_token *token,
+                              Weir__RoleSession *out)
+{
+    const struct form *sent = call->form;
+    struct form with_tags;
+    call->http = 0;
+    if (web_token_accept(call, token) && web_token_form(call, token, &with_tags)) {
+        call->form = &with_tags;
+        assume(call, token, out);
+        call->form = sent;
+        out->provider = token->provider->name;
+        out->subject = (char *)(uintptr_t)call->by.caller.subject;
+    }
+    note_lack_of_memory(call);
 }

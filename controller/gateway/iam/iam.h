@@ -6,6 +6,7 @@
 #include "controller/gateway/iam/answer.h"
 #include "lib/aws/protocol.h"
 #include "lib/iam/rights/rights.h"
+#include "lib/oidc/jwt.h"
 #include "proto/schema/queue_rows.pb-c.h"
 
 struct iam_access_key {
@@ -66,6 +67,22 @@ struct iam_call {
 /* STS's AssumeRole: whether the caller may, and what the session is then; its keys are the caller's
  * to make. */
 void iam_assume_role(struct iam_call *call, Weir__RoleSession *out);
+
+enum { IAM_WEB_TOKEN_FACTS = 6 };
+
+struct iam_web_token {
+    struct jwt jwt;
+    const Weir__RightsRow *provider; /* that it claims to be from */
+    const char *audience;
+    struct iam_fact facts[IAM_WEB_TOKEN_FACTS];
+};
+
+/* AssumeRoleWithWebIdentity has two steps. The first reads the token and finds its provider; false:
+ * `call` has the refusal. The second is as iam_assume_role(), once the caller has verified the token's
+ * signature by that provider's keys. */
+bool iam_read_web_token(struct iam_call *call, struct iam_web_token *out);
+void iam_assume_role_by_token(struct iam_call *call, struct iam_web_token *token,
+                              Weir__RoleSession *out);
 
 /* Whether the parameters of another operation of STS are valid and among `known`, a list with spaces
  * between. If not, `call` has the refusal. */

@@ -4,12 +4,13 @@
 #include "controller/gateway/iam/iam.h"
 #include "lib/access/access.h"
 
-#define USER    WEIR__RIGHTS_ROW__KIND__USER
-#define GROUP   WEIR__RIGHTS_ROW__KIND__GROUP
-#define ROLE    WEIR__RIGHTS_ROW__KIND__ROLE
-#define POLICY  WEIR__RIGHTS_ROW__KIND__POLICY
-#define DOOR    WEIR__RIGHTS_ROW__KIND__DOOR
-#define PROFILE WEIR__RIGHTS_ROW__KIND__PROFILE
+#define USER     WEIR__RIGHTS_ROW__KIND__USER
+#define GROUP    WEIR__RIGHTS_ROW__KIND__GROUP
+#define ROLE     WEIR__RIGHTS_ROW__KIND__ROLE
+#define POLICY   WEIR__RIGHTS_ROW__KIND__POLICY
+#define DOOR     WEIR__RIGHTS_ROW__KIND__DOOR
+#define PROFILE  WEIR__RIGHTS_ROW__KIND__PROFILE
+#define PROVIDER WEIR__RIGHTS_ROW__KIND__PROVIDER
 
 /* What AWS calls a kind of row, and its limits. */
 struct kind_facts {
@@ -52,6 +53,8 @@ bool refuse_missing(struct iam_call *call, Weir__RightsRow__Kind of, const char 
 
 /* The one that the request names. NULL: refused. */
 const Weir__RightsRow *named_row(struct iam_call *call, Weir__RightsRow__Kind of);
+/* By the request's URL or ARN; "": that is malformed, or of another account. */
+const char *provider_name(struct iam_call *call);
 /* A copy that will be committed. NULL: out of memory, which is answered. */
 Weir__RightsRow *change_row(struct iam_call *call, const Weir__RightsRow *old);
 /* From the request's name, path, description and tags. NULL: refused. */
@@ -92,6 +95,15 @@ bool policy_is_there(struct iam_call *call, const char *arn);
 const char *builtin_arn(struct iam_call *call, const struct rights_builtin *builtin);
 /* How many users, groups and roles have it attached, or as their permissions boundary. */
 size_t count_uses(struct iam_call *call, const char *arn, bool as_boundary);
+
+/* ---- web identity tokens ---- */
+
+/* Checks the claims of a token whose signature is verified, and makes its subject the caller. False:
+ * refused. */
+bool web_token_accept(struct iam_call *call, struct iam_web_token *token);
+/* The request's form, with the token's session tags and source identity as AssumeRole takes them.
+ * False: refused. */
+bool web_token_form(struct iam_call *call, const struct iam_web_token *token, struct form *out);
 
 /* ---- lists in pages ---- */
 

@@ -30,7 +30,9 @@ static const struct operation *find(struct bytes name)
 
 static const char *name_of(struct iam_call *call, const struct operation *operation)
 {
-    const char *name = parameter(call, kind_facts[operation->of].parameter);
+    const char *name = operation->of == PROVIDER
+                           ? provider_name(call)
+                           : parameter(call, kind_facts[operation->of].parameter);
     bool is_own = name[0] == '\0' && operation->of == USER && call->by.caller.kind == RIGHTS_USER;
     return is_own ? call->by.caller.name : name;
 }

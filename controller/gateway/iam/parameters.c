@@ -75,6 +75,11 @@ bool read_document(struct iam_call *call, const char *name, enum iam_kind kind, 
     struct error error;
     *out = parameter(call, name);
     enum status status = iam_compile(bytes_of_string(*out), kind, &policy, &error);
+    /* Release 1.1 accepted any condition on a web identity. Without providers that does no harm. */
+    if (status == STATUS_OK && kind == IAM_TRUST && iam_flaw(policy) != NULL &&
+        rights_count(call->rights, PROVIDER) > 0) {
+        status = error_set(&error, STATUS_INVALID, "%s", iam_flaw(policy));
+    }
     iam_policy_free(policy);
     return status == STATUS_OK || refuse(call, 400, "MalformedPolicyDocument", "%s", error.text);
 }

@@ -17,6 +17,8 @@ const struct kind_facts kind_facts[] = {
     [DOOR] = {"Endpoint", "vpc-endpoint", "EndpointId", "", "", 64, 300, 0},
     [PROFILE] = {"InstanceProfile", "instance-profile", "InstanceProfileName", "InstanceProfileId",
                  "AIPA", 128, 1000, 0},
+    [PROVIDER] = {"OpenIDConnectProvider", "oidc-provider", "OpenIDConnectProviderArn", "", "", 247,
+                  100, 0},
 };
 
 /* ---- one row ---- */
@@ -38,8 +40,9 @@ const char *row_arn(struct iam_call *call, const Weir__RightsRow *row)
 
 const Weir__RightsRow *named_row(struct iam_call *call, Weir__RightsRow__Kind of)
 {
-    const char *name = of == POLICY ? rights_policy_name(parameter(call, "PolicyArn"))
-                                    : parameter(call, kind_facts[of].parameter);
+    const char *name = of == POLICY     ? rights_policy_name(parameter(call, "PolicyArn"))
+                       : of == PROVIDER ? provider_name(call)
+                                        : parameter(call, kind_facts[of].parameter);
     if (of == USER && name[0] == '\0' && call->by.caller.kind == RIGHTS_USER) {
         name = call->by.caller.name; /* oneself */
     }
@@ -54,6 +57,9 @@ const Weir__RightsRow *named_row(struct iam_call *call, Weir__RightsRow__Kind of
     const Weir__RightsRow *row = name == NULL ? NULL : rights_find(call->rights, of, name);
     if (row == NULL && of == POLICY) {
         (void)refuse(call, 400, "InvalidInput", "Policies of arn:aws:iam::aws cannot be changed.");
+    } else if (row == NULL && of == PROVIDER) {
+        (void)refuse(call, 404, "NoSuchEntity", "OpenIDConnect Provider not found for arn %.400s",
+                     parameter(call, kind_facts[of].parameter));
     } else if (row == NULL) {
         (void)refuse_missing(call, of, name);
     }

@@ -58,7 +58,9 @@ static bool check_choice(struct iam_call *call, struct bytes name, struct bytes 
 
 static bool check_arn(struct iam_call *call, struct bytes name, struct bytes value)
 {
-    if (value.size == 0 || !is_among(name, "PolicyArn PermissionsBoundary RoleArn CallerArn")) {
+    if (value.size == 0 ||
+        !is_among(name,
+                  "PolicyArn PermissionsBoundary RoleArn CallerArn OpenIDConnectProviderArn")) {
         return true;
     }
     if (value.size < ARN_MIN || value.size > ARN_MAX || memcmp(value.data, "arn:", 4) != 0) {

@@ -134,6 +134,9 @@ static void record_settings(const struct change *c)
         {strcmp(a->description, b->description) != 0, "its description", "was changed"},
         {a->session_seconds != b->session_seconds, "its maximum session duration", "was changed"},
         {a->revoked_ms != b->revoked_ms, "its sessions", "were revoked"},
+        {a->provider != NULL && a->updated_ms != b->updated_ms, "its settings", "were changed"},
+        {a->provider != NULL && strcmp(a->provider->keys, b->provider->keys) != 0, "its keys",
+         "have changed"},
         {a->certificates != b->certificates, "certificates of this name",
          a->certificates ? "now have its permissions" : "no longer have its permissions"},
     };
@@ -147,16 +150,20 @@ static void record_settings(const struct change *c)
 void rights_record_events(struct db *db, const Weir__RightsRow *row)
 {
     static const char *const kinds[] = {
-        [WEIR__RIGHTS_ROW__KIND__NONE] = "",         [WEIR__RIGHTS_ROW__KIND__USER] = "user",
-        [WEIR__RIGHTS_ROW__KIND__GROUP] = "group",   [WEIR__RIGHTS_ROW__KIND__ROLE] = "role",
-        [WEIR__RIGHTS_ROW__KIND__POLICY] = "policy", [WEIR__RIGHTS_ROW__KIND__DOOR] = "endpoint",
+        [WEIR__RIGHTS_ROW__KIND__NONE] = "",
+        [WEIR__RIGHTS_ROW__KIND__USER] = "user",
+        [WEIR__RIGHTS_ROW__KIND__GROUP] = "group",
+        [WEIR__RIGHTS_ROW__KIND__ROLE] = "role",
+        [WEIR__RIGHTS_ROW__KIND__POLICY] = "policy",
+        [WEIR__RIGHTS_ROW__KIND__DOOR] = "endpoint",
+        [WEIR__RIGHTS_ROW__KIND__PROVIDER] = "identity provider",
     };
     static const Weir__RightsRow blank = WEIR__RIGHTS_ROW__INIT;
     if (row->kind == WEIR__RIGHTS_ROW__KIND__SETTING) {
         db_event(db, DB_TOPIC_RIGHTS, "", "%.128s was turned %s", row->name,
                  row->gone ? "off" : "on");
     }
-    if ((size_t)row->kind >= sizeof(kinds) / sizeof(kinds[0])) {
+    if ((size_t)row->kind >= sizeof(kinds) / sizeof(kinds[0]) || kinds[row->kind] == NULL) {
         return;
     }
     Weir__RightsRow *old = db_rights_get(db, row->kind, row->name);

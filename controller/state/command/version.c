@@ -96,6 +96,7 @@ static const struct since {
     {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
     {&weir__cmd_create_stream__descriptor, 161 /* allow_dead_broker */, 6},
     {&weir__flow_increment__descriptor, 750 /* flaws */, 7},
+    {&weir__rights_row__descriptor, 1040 /* provider */, 7},
     {&weir__cmd_move_begin__descriptor, 710 /* by_bytes */, 7},
 };
 
@@ -170,14 +171,15 @@ static uint32_t version_of(const ProtobufCMessage *message, const ProtobufCField
     return one == NULL ? version : greater(version, command_version(one));
 }
 
-/* An older controller would store an instance profile or a setting, and then fail to load its rights. */
+/* An older controller would store a row of a newer kind, and then fail to load its rights. */
 static uint32_t version_of_kind(const ProtobufCMessage *message)
 {
     if (message->descriptor != &weir__rights_row__descriptor) {
         return OLDEST_COMMAND;
     }
     Weir__RightsRow__Kind kind = ((const Weir__RightsRow *)message)->kind;
-    return kind == WEIR__RIGHTS_ROW__KIND__SETTING   ? (uint32_t)COMMAND_VERSION_6
+    return kind == WEIR__RIGHTS_ROW__KIND__PROVIDER  ? (uint32_t)COMMAND_VERSION_7
+           : kind == WEIR__RIGHTS_ROW__KIND__SETTING ? (uint32_t)COMMAND_VERSION_6
            : kind == WEIR__RIGHTS_ROW__KIND__PROFILE ? (uint32_t)COMMAND_VERSION_5
                                                      : OLDEST_COMMAND;
 }

@@ -75,6 +75,16 @@ void watch_controllers_set(struct watch *watch, const struct watch_controller *c
     watch->controller_count = count;
 }
 
+const struct watch_controller *watch_controller(const struct watch *watch, uint32_t id)
+{
+    for (size_t i = 0; i < watch->controller_count; i++) {
+        if (watch->controller[i].id == id) {
+            return &watch->controller[i];
+        }
+    }
+    return NULL;
+}
+
 void watch_active_set(struct watch *watch, uint32_t controller)
 {
     watch->active = controller;

@@ -37,6 +37,8 @@ struct watch_controller {
 /* The controllers' addresses, from the configuration. At most WATCH_CONTROLLERS_MAX. */
 void watch_controllers_set(struct watch *watch, const struct watch_controller *controllers,
                            size_t count);
+/* NULL: there is none. */
+const struct watch_controller *watch_controller(const struct watch *watch, uint32_t id);
 void watch_active_set(struct watch *watch, uint32_t controller);
 
 /* Reads everything again: after opening, and after a restore. What changed before is forgotten.

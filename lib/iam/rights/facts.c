@@ -153,6 +153,19 @@ static void add_resource(struct facts *facts, const struct rights_request *reque
     }
 }
 
+static void add_web_identity(struct facts *facts, const struct rights_request *request)
+{
+    const struct rights_caller *caller = &request->caller;
+    if (caller->provider != NULL && caller->provider[0] != '\0') {
+        (void)snprintf(facts->provider, sizeof(facts->provider), PROVIDER_ARN_FORMAT,
+                       request->account, caller->provider);
+        (void)snprintf(facts->subject_key, sizeof(facts->subject_key), "%s:sub", caller->provider);
+        add(facts, IAM_FEDERATED_PROVIDER, bytes_of_string(facts->provider));
+        add_one(facts, IAM_OTHER, bytes_of_string(facts->subject_key),
+                bytes_of_string(caller->subject));
+    }
+}
+
 void facts_make(struct facts *facts, const struct rights_request *request,
                 const Weir__RightsRow *row, const Weir__RightsRow *key)
 {
@@ -194,6 +207,7 @@ void facts_make(struct facts *facts, const struct rights_request *request,
         add_tags(facts, IAM_PRINCIPAL_TAG, caller->tags, caller->tag_count);
         add_tags(facts, IAM_PRINCIPAL_TAG, row->tags, row->n_tags);
     }
+    add_web_identity(facts, request);
     add_resource(facts, request, key);
     add_key_names(facts, request->via_key, key);
     add_tags(facts, IAM_REQUEST_TAG, request->request_tags, request->request_tag_count);

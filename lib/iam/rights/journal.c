@@ -130,7 +130,8 @@ static void tell_identity(struct json *json, const struct rights_request *reques
     static const char *const types[] = {[RIGHTS_ROOT] = "Root",
                                         [RIGHTS_USER] = "IAMUser",
                                         [RIGHTS_CERTIFICATE] = "Certificate",
-                                        [RIGHTS_SESSION] = "AssumedRole"};
+                                        [RIGHTS_SESSION] = "AssumedRole",
+                                        [RIGHTS_WEB_IDENTITY] = "WebIdentityUser"};
     const struct rights_caller *caller = &request->caller;
     char arn[RIGHTS_ARN_BYTES];
     rights_caller_arn(caller, request->account, arn);
@@ -140,6 +141,10 @@ static void tell_identity(struct json *json, const struct rights_request *reques
     json_string(json, "accountId", request->account);
     if (caller->kind == RIGHTS_USER) {
         json_string(json, "userName", caller->name);
+    }
+    if (caller->provider != NULL && caller->provider[0] != '\0') {
+        json_string(json, "identityProvider", caller->provider);
+        json_string(json, "subject", caller->subject);
     }
     if (caller->source_identity != NULL && caller->source_identity[0] != '\0') {
         json_string(json, "sourceIdentity", caller->source_identity);

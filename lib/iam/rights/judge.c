@@ -147,6 +147,7 @@ static struct holder *holder_of(const struct rights *rights, const struct rights
         return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__GROUP, RIGHTS_CERTIFICATES);
     case RIGHTS_SESSION:
         return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__ROLE, caller->name);
+    case RIGHTS_WEB_IDENTITY:
     case RIGHTS_ROOT:
         break;
     }
@@ -156,6 +157,10 @@ static struct holder *holder_of(const struct rights *rights, const struct rights
 void rights_caller_arn(const struct rights_caller *caller, const char *account,
                        char out[RIGHTS_ARN_BYTES])
 {
+    if (caller->kind == RIGHTS_WEB_IDENTITY) {
+        (void)snprintf(out, RIGHTS_ARN_BYTES, PROVIDER_ARN_FORMAT, account, caller->provider);
+        return;
+    }
     const char *kind = caller->kind == RIGHTS_ROOT          ? "root"
                        : caller->kind == RIGHTS_USER        ? "user/"
                        : caller->kind == RIGHTS_CERTIFICATE ? "certificate/"
@@ -309,6 +314,11 @@ static void name_caller(struct asking *a)
         a->caller.arn = a->holder == NULL ? a->caller.arn : arn_with_path(a, "user");
     } else if (caller->kind == RIGHTS_SESSION) {
         a->caller.role = a->holder == NULL ? (struct bytes){0} : arn_with_path(a, "role");
+    } else if (caller->kind == RIGHTS_WEB_IDENTITY) {
+        (void)snprintf(a->with_path, sizeof(a->with_path), PROVIDER_ARN_FORMAT, a->request->account,
+                       caller->provider);
+        a->caller.kind = IAM_FEDERATED;
+        a->caller.name = bytes_of_string(a->with_path);
     }
 }
 
@@ -382,6 +392,10 @@ static struct iam_decision decide(struct rights *rights, const struct rights_req
     struct asking a = {.rights = rights, .request = request};
     const struct rights_caller *caller = &request->caller;
     const struct iam_policy *full;
+    if (caller->kind == RIGHTS_WEB_IDENTITY) {
+        return request->trust == NULL || rights->version == RIGHTS_UNKNOWN ? denied(IAM_MISSING)
+                                                                           : judge(&a);
+    }
     if (rights->version == 0) {
         full = rights->builtin[rights_builtin_named("WeirFullAccess") - rights_builtins];
         a.policies.of[IAM_OF_IDENTITY] = (struct iam_list){&full, 1};

@@ -11,6 +11,8 @@ enum {
     REMEMBERED_ACTION_BYTES = 56
 };
 
+#define PROVIDER_ARN_FORMAT "arn:aws:iam::%s:oidc-provider/%s"
+
 /* A row, and what follows from it. */
 struct holder {
     Weir__RightsRow *row;
@@ -43,7 +45,7 @@ struct remembered {
     char name[REMEMBERED_NAME_BYTES], resource[REMEMBERED_BYTES];
 };
 
-enum { KINDS = 9 }; /* of rows; the first is none */
+enum { KINDS = 10 }; /* of rows; the first is none */
 
 struct rights {
     struct holders of[KINDS];
@@ -90,6 +92,7 @@ struct facts {
     size_t count;
     struct bytes single[FACTS_MAX], keys[FACTS_MAX], aliases[RIGHTS_KEY_ALIASES_MAX + 1];
     char now[32], epoch[24], issued[32], id[96], service[64], called_via[32];
+    char provider[320], subject_key[264];
     bool are_too_many;
 };
 void facts_make(struct facts *facts, const struct rights_request *request,

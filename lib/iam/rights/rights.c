@@ -231,9 +231,15 @@ const char *rights_policy_name(const char *arn)
 
 /* ---- their size ---- */
 
+bool rights_row_is_for_brokers(const Weir__RightsRow *row)
+{
+    return row->kind != WEIR__RIGHTS_ROW__KIND__PROFILE &&
+           row->kind != WEIR__RIGHTS_ROW__KIND__PROVIDER;
+}
+
 size_t rights_row_bytes(const Weir__RightsRow *row)
 {
-    if (row == NULL || row->gone || row->kind == WEIR__RIGHTS_ROW__KIND__PROFILE) {
+    if (row == NULL || row->gone || !rights_row_is_for_brokers(row)) {
         return 0;
     }
     Weir__RightsRow sent = *row;

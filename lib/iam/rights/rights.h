@@ -67,7 +67,8 @@ struct rights_caller {
         RIGHTS_ROOT, /* the certificate of an administrator */
         RIGHTS_USER, /* an access key, or a certificate that is a user's own */
         RIGHTS_CERTIFICATE,
-        RIGHTS_SESSION, /* temporary credentials of a role */
+        RIGHTS_SESSION,      /* temporary credentials of a role */
+        RIGHTS_WEB_IDENTITY, /* the subject of a provider's token; it can only assume roles */
     } kind;
     const char *name;      /* of the user, certificate or role */
     const char *session;   /* its name */
@@ -80,6 +81,8 @@ struct rights_caller {
     const char *source_identity; /* who is behind the session; NULL or empty: it is not said */
     char *const *transitive;     /* keys of `tags` that pass to the next session of a role chain */
     size_t transitive_count;
+    /* Of a web identity, and of the session that it was given; NULL or empty: neither. */
+    const char *provider, *subject;
 };
 
 /* Who has signed a request: as the check of the signature calls them, and by what session token;

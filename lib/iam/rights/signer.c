@@ -41,6 +41,8 @@ bool rights_signer(const char *principal, struct bytes token, struct arena *aren
             .source_identity = session->source,
             .transitive = session->transitive,
             .transitive_count = session->n_transitive,
+            .provider = session->provider,
+            .subject = session->subject,
         };
     }
     return session != NULL;

@@ -17,3 +17,5 @@ size_t rights_row_bytes(const Weir__RightsRow *row);
 
 /* Whether `added` bytes may replace `removed` ones. What does not grow always may. Constant time. */
 bool rights_have_room(const struct rights *rights, size_t added, size_t removed);
+/* Only such rows are sent, and count. */
+bool rights_row_is_for_brokers(const Weir__RightsRow *row);
