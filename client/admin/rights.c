@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "proto/schema/rights.pb-c.h"
 
@@ -65,4 +66,23 @@ enum weir_status weir_rights(struct weir_client *client, const char *form, uint3
                              struct weir_rights_answer **out, struct weir_error *error)
 {
     return ask(client, form, ADMIN_WAIT(timeout_ms, out, error));
+}
+
+enum weir_status weir_assume_role_with_web_identity(struct weir_client *client,
+                                                    const struct weir_web_identity_request *request,
+                                                    uint32_t timeout_ms,
+                                                    struct weir_rights_answer **out,
+                                                    struct weir_error *error)
+{
+    AUTO(buf_release) struct buf form = {0};
+    Weir__WebIdentity body = WEIR__WEB_IDENTITY__INIT;
+    if (token_file_write_form(request->role_arn, request->session_name, request->token,
+                              request->duration_s, &form) != STATUS_OK) {
+        return handle_error(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    body.form = (ProtobufCBinaryData){.data = form.data, .len = form.size};
+    body.source = admin_text(request->source_address);
+    const struct admin_question question = {
+        .method = RPC_WEB_IDENTITY, .body = &body.base, .take = take, .drop = drop};
+    return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, out, error));
 }

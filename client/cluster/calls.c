@@ -279,12 +279,13 @@ static void step(struct cluster_call *call)
 {
     struct cluster *cluster = call->cluster;
     enum status refused;
-    if (call->tries >= cluster->peer_count && all_refuse(cluster, &refused)) {
+    bool is_awaited = token_file_is_awaited(cluster);
+    if (!is_awaited && call->tries >= cluster->peer_count && all_refuse(cluster, &refused)) {
         struct cluster_reply reply = {.status = refused, .text = cluster_trouble(cluster)};
         finish(call, &reply);
         return;
     }
-    if (call->tries >= cluster->peer_count && cluster_rejection(cluster) != NULL) {
+    if ((is_awaited || call->tries >= cluster->peer_count) && cluster_rejection(cluster) != NULL) {
         finish(call, &(struct cluster_reply){.status = STATUS_DENIED,
                                              .text = cluster_rejection(cluster)});
         return;

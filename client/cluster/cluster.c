@@ -36,12 +36,14 @@ struct cluster *cluster_open(const struct cluster_options *options)
     controllers_open(cluster, options->bootstrap, options->bootstrap_count);
     cluster->metadata = route_new(NULL);
     if (cluster->peer_count == 0 || cluster->metadata == NULL ||
+        (options->token_file != NULL && !token_file_open(cluster, options->token_file)) ||
         !fallback_open(cluster, options->brokers, options->broker_count) ||
         net_reload_start(&cluster->reload, cluster->loop, CERTIFICATE_CHECK_MS) != STATUS_OK) {
         cluster_free(cluster);
         return NULL;
     }
     net_reload_add(&cluster->reload, cluster->tls);
+    token_file_start(cluster);
     watch_open(cluster);
     return cluster;
 }
@@ -52,6 +54,7 @@ void cluster_close(struct cluster *cluster)
     tell(&cluster->tell);
     net_turn_cancel(&cluster->tell);
     net_reload_stop(&cluster->reload);
+    token_file_close(cluster);
     watch_close(cluster);
     fallback_close(cluster);
     calls_close(cluster);
@@ -70,6 +73,7 @@ void cluster_free(struct cluster *cluster)
     while (!list_empty(&cluster->brokers)) {
         free(CONTAINER_OF(list_pop(&cluster->brokers), struct broker_link, node));
     }
+    token_file_free(cluster);
     free(cluster->fallback);
     route_free(cluster->metadata);
     free(cluster);
@@ -105,6 +109,7 @@ void cluster_note_error(struct cluster *cluster, const struct error *error)
     if (error->status == STATUS_DENIED && net_tls_has_credentials(cluster->tls)) {
         cluster->rejection = *error;
         cluster->rejected_renewals = net_tls_renewals(cluster->tls);
+        token_file_note_rejection(cluster);
         cluster_changed(cluster);
     }
 }
@@ -115,7 +120,9 @@ const char *cluster_rejection(const struct cluster *cluster)
     bool is_rejected = cluster->rejection.status != STATUS_OK &&
                        cluster->watch.failures >= cluster->peer_count &&
                        cluster->rejected_renewals == net_tls_renewals(cluster->tls);
-    return is_rejected ? cluster->rejection.text : NULL;
+    return token_file_is_awaited(cluster) ? token_file_refusal(cluster)
+           : is_rejected                  ? cluster->rejection.text
+                                          : NULL;
 }
 
 bool cluster_has_controller(const struct cluster *cluster)

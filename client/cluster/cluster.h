@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "base/status.h"
 #include "client/cluster/bootstrap.h"
+#include "client/cluster/token_file.h"
 #include "proto/net/net.h"
 #include "proto/route/route.h"
 #include "proto/schema/origin.h"
@@ -25,7 +26,8 @@ struct cluster_options {
     size_t bootstrap_count;
     const struct endpoint *brokers; /* asked for the first metadata if no controller gives them */
     size_t broker_count;
-    uint64_t seed; /* for jitter, and for whom to ask first */
+    uint64_t seed;                               /* for jitter, and for whom to ask first */
+    const struct token_file_options *token_file; /* gives `tls` its credentials; or NULL */
 };
 
 /* Begins to watch the metadata. NULL when out of memory. */

@@ -174,12 +174,9 @@ static const struct session_handlers handlers = {.opened = opened,
                                                  .called = called,
                                                  .closed = closed};
 
-bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter)
+static void dial(struct controller_peer *peer)
 {
-    if (peer->open) {
-        return true;
-    }
-    if (peer->session == NULL && !peer->cluster->closing) {
+    if (peer->session == NULL && !peer->cluster->closing && !token_file_is_awaited(peer->cluster)) {
         struct session_options options = {.loop = peer->cluster->loop,
                                           .tls = peer->cluster->tls,
                                           .handlers = &handlers,
@@ -188,6 +185,31 @@ bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter)
                                      RPC_ROLE_CONTROLLER, 0);
         /* NULL: out of memory; the waiter's own timer lets it try again. */
     }
+}
+
+bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter)
+{
+    if (peer->open) {
+        return true;
+    }
+    dial(peer);
     list_push(&peer->waiters, &waiter->node);
     return false;
+}
+
+void controllers_on_credentials(struct cluster *cluster)
+{
+    bool is_refused = token_file_refusal(cluster) != NULL;
+    for (size_t i = 0; i < cluster->peer_count; i++) {
+        struct controller_peer *peer = cluster->peers[i];
+        peer->refused = STATUS_OK; /* it was about other credentials */
+        if (is_refused) {
+            wake_waiters(peer, false);
+        } else if (!list_empty(&peer->waiters)) {
+            dial(peer);
+        }
+    }
+    if (is_refused) {
+        cluster_changed(cluster);
+    }
 }

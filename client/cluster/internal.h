@@ -70,7 +70,8 @@ struct cluster {
     struct error rejection;     /* of our access key, since the last metadata */
     uint32_t rejected_renewals; /* net_tls_renewals() at that time */
     struct list calls;
-    struct fallback *fallback; /* or NULL */
+    struct fallback *fallback;     /* or NULL */
+    struct token_file *token_file; /* or NULL */
 
     struct route *metadata;
     struct metadata_watch watch;
@@ -101,6 +102,8 @@ void controllers_close(struct cluster *cluster);
 void controllers_learn(struct cluster *cluster); /* from new metadata */
 /* Whether its session is open; if not, it is dialled, and `waiter` told. */
 bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter);
+/* Those who wait for the web identity's credentials go on, if it has them or was refused. */
+void controllers_on_credentials(struct cluster *cluster);
 size_t controller_of_id(const struct cluster *cluster, uint32_t id); /* peer_count: none */
 size_t controller_next(struct cluster *cluster, size_t peer);
 

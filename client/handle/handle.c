@@ -6,8 +6,10 @@
 
 #include <weir/identity.h>
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/text_file.h"
 #include "base/thread.h"
 #include "proto/net/act_as.h"
 
@@ -159,6 +161,14 @@ static struct weir_credentials credentials_from_env(bool has_certificate)
                                      variable("AWS_SESSION_TOKEN"), NULL, variable("WEIR_BROKERS")};
 }
 
+/* False: the environment has none. */
+static bool token_file_from_env(struct token_file_options *out)
+{
+    *out = (struct token_file_options){variable("AWS_WEB_IDENTITY_TOKEN_FILE"),
+                                       variable("AWS_ROLE_ARN"), variable("AWS_ROLE_SESSION_NAME")};
+    return out->path != NULL;
+}
+
 enum weir_status weir_options_from_env(struct weir_options *out, struct weir_error *error)
 {
     struct weir_options options = {0};
@@ -168,8 +178,10 @@ enum weir_status weir_options_from_env(struct weir_options *out, struct weir_err
                      {"WEIR_CA", &options.ca_file},
                      {"WEIR_CERT", &options.cert_file},
                      {"WEIR_KEY", &options.key_file}};
-    bool has_key_only = variable("WEIR_CERT") == NULL && variable("WEIR_KEY") == NULL &&
-                        credentials_from_env(false).access_key_id != NULL;
+    struct token_file_options web;
+    bool has_key_only =
+        variable("WEIR_CERT") == NULL && variable("WEIR_KEY") == NULL &&
+        (credentials_from_env(false).access_key_id != NULL || token_file_from_env(&web));
     for (size_t i = 0; i < (has_key_only ? 2 : 4); i++) {
         *variables[i].value = variable(variables[i].name);
         if (*variables[i].value == NULL) {
@@ -233,6 +245,7 @@ NODISCARD static enum status open_tls(const struct weir_options *options,
 NODISCARD static enum weir_status start(struct weir_client *client,
                                         const struct weir_options *options,
                                         const struct weir_credentials *credentials,
+                                        const struct token_file_options *web,
                                         struct weir_error *error)
 {
     struct endpoint endpoints[BOOTSTRAP_MAX], brokers[BOOTSTRAP_MAX];
@@ -259,7 +272,8 @@ NODISCARD static enum weir_status start(struct weir_client *client,
                                           .bootstrap_count = count,
                                           .brokers = brokers,
                                           .broker_count = broker_count,
-                                          .seed = seed};
+                                          .seed = seed,
+                                          .token_file = web};
         client->cluster = cluster_open(&cluster);
     }
     if (client->cluster == NULL) {
@@ -274,6 +288,7 @@ NODISCARD static enum weir_status start(struct weir_client *client,
 
 NODISCARD static enum weir_status open_client(const struct weir_options *options,
                                               const struct weir_credentials *credentials,
+                                              const struct token_file_options *web,
                                               struct weir_client **out, struct weir_error *error)
 {
     bool has_certificate = options->cert_file != NULL;
@@ -292,7 +307,7 @@ NODISCARD static enum weir_status open_client(const struct weir_options *options
     client->forks = host_forks();
     enum weir_status status = host_prepare(error);
     if (status == WEIR_OK) {
-        status = start(client, options, credentials, error);
+        status = start(client, options, credentials, web, error);
     }
     if (status != WEIR_OK) {
         release(client);
@@ -302,13 +317,35 @@ NODISCARD static enum weir_status open_client(const struct weir_options *options
     return WEIR_OK;
 }
 
+NODISCARD static enum weir_status open_by_token(const struct weir_options *options,
+                                                const struct token_file_options *web,
+                                                struct weir_client **out, struct weir_error *error)
+{
+    static const struct weir_credentials none_yet = {.access_key_id = "", .secret_access_key = ""};
+    struct error why;
+    AUTO(text_file_free) char *token = text_file_read(web->path, &why);
+    if (token == NULL) {
+        return handle_error(error, STATUS_INVALID, "AWS_WEB_IDENTITY_TOKEN_FILE: %s", why.text);
+    }
+    if (web->role_arn == NULL) {
+        return handle_error(error, STATUS_INVALID,
+                            "AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not");
+    }
+    return open_client(options, &none_yet, web, out, error);
+}
+
 enum weir_status weir_client_open(const struct weir_options *options, struct weir_client **out,
                                   struct weir_error *error)
 {
     const struct weir_credentials credentials = credentials_from_env(options->cert_file != NULL);
+    struct token_file_options web;
+    if (credentials.access_key_id == NULL && options->cert_file == NULL &&
+        token_file_from_env(&web)) {
+        return open_by_token(options, &web, out, error);
+    }
     return credentials.access_key_id != NULL
                ? weir_client_open_as(options, &credentials, out, error)
-               : open_client(options, &credentials, out, error);
+               : open_client(options, &credentials, NULL, out, error);
 }
 
 enum weir_status weir_client_open_as(const struct weir_options *options,
@@ -319,7 +356,7 @@ enum weir_status weir_client_open_as(const struct weir_options *options,
         return handle_error(error, STATUS_INVALID,
                             "an access key needs both its id and its secret");
     }
-    return open_client(options, credentials, out, error);
+    return open_client(options, credentials, NULL, out, error);
 }
 
 enum weir_status weir_client_set_credentials(struct weir_client *client,

@@ -91,6 +91,17 @@ CASE(an_iam_request_takes_effect_if_its_response_is_not_wanted)
     weir_rights_answer_free(response);
 }
 
+CASE(a_text_that_is_no_token_gets_no_role)
+{
+    const struct weir_web_identity_request request = {
+        .role_arn = "arn:aws:iam::000000000000:role/any", .session_name = "ann", .token = "a&b=c"};
+    struct weir_rights_answer *response = NULL;
+    OK(weir_assume_role_with_web_identity(client, &request, 0, &response, &why));
+    assert_int_equal(response->http, 400);
+    assert_non_null(strstr(response->json, "InvalidIdentityToken"));
+    weir_rights_answer_free(response);
+}
+
 CASE(a_key_of_the_ring_is_rotated)
 {
     const struct weir_ring_request create = {.action = WEIR_RING_CREATE, .alias = "alias/rotated"};

@@ -468,7 +468,8 @@ enum weir_status program_connect(const struct program *program, struct weir_clie
     }
     bool has_key_only =
         missing == 2 && options.cert_file == NULL && options.key_file == NULL &&
-        (getenv("WEIR_ACCESS_KEY_ID") != NULL || getenv("AWS_ACCESS_KEY_ID") != NULL);
+        (getenv("WEIR_ACCESS_KEY_ID") != NULL || getenv("AWS_ACCESS_KEY_ID") != NULL ||
+         getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != NULL);
     if (missing > 0 && !has_key_only && (missing < SETTINGS || !program_find_dev(&options))) {
         (void)snprintf(error->text, sizeof(error->text),
                        "%s is not given, and %s is not set in the environment (for a local "

@@ -44,6 +44,8 @@ static const struct kind entities[] = {
     {"ListInstanceProfiles", "InstanceProfiles", "InstanceProfileName", "DeleteInstanceProfile",
      "InstanceProfileName", NULL},
     {"ListPolicies&Scope=Local", "Policies", "Arn", "DeletePolicy", "PolicyArn", policy_parts},
+    {"ListOpenIDConnectProviders", "OpenIDConnectProviderList", "Arn",
+     "DeleteOpenIDConnectProvider", "OpenIDConnectProviderArn", NULL},
     {"ListEndpointPolicies", "EndpointPolicies", "EndpointId", "PutEndpointPolicy", "EndpointId",
      NULL},
     {0}};

@@ -60,7 +60,7 @@ struct weir_options {
 
 /* Fills `out` from WEIR_BOOTSTRAP, WEIR_CA, WEIR_CERT and WEIR_KEY. The strings belong to the
  * environment. INVALID: one of them is not set; the text says which. The last two may both be
- * missing if the environment has an access key. */
+ * missing if the environment has an access key or a web identity token. */
 WEIR_NODISCARD enum weir_status weir_options_from_env(struct weir_options *out,
                                                       struct weir_error *error);
 
@@ -70,6 +70,9 @@ WEIR_NODISCARD enum weir_status weir_options_from_env(struct weir_options *out,
  * If WEIR_ACCESS_KEY_ID is set in the environment, this is weir_client_open_as() with it,
  * WEIR_SECRET_ACCESS_KEY, WEIR_SESSION_TOKEN, WEIR_SOURCE_ADDRESS and WEIR_BROKERS. Without that and
  * without a certificate, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN are used.
+ * Without those too, the handle assumes the role AWS_ROLE_ARN with the token in
+ * AWS_WEB_IDENTITY_TOKEN_FILE, as AWS_ROLE_SESSION_NAME if that is set. It reads the file again to
+ * renew its credentials. While it has none because the token is refused, calls are DENIED.
  *
  * INVALID    a malformed bootstrap list; a file that cannot be read; a key that does not fit
  * IO         the process has too many open files

@@ -32,6 +32,20 @@ WEIR_NODISCARD enum weir_status weir_rights_async(struct weir_client *client, co
                                                   uint32_t timeout_ms, weir_rights_fn *got,
                                                   void *context);
 
+struct weir_web_identity_request {
+    const char *role_arn, *session_name;
+    const char *token; /* of an OpenID Connect provider */
+    const char *
+        source_address; /* of whoever has brought the token; only for the role `console`, or NULL */
+    uint32_t duration_s; /* 0: an hour */
+};
+
+/* STS's AssumeRoleWithWebIdentity, answered as by weir_rights(). Only the token decides, not the
+ * handle's own permissions, and the handle keeps its credentials. */
+WEIR_NODISCARD enum weir_status weir_assume_role_with_web_identity(
+    struct weir_client *client, const struct weir_web_identity_request *request,
+    uint32_t timeout_ms, struct weir_rights_answer **out, struct weir_error *error);
+
 #ifdef __cplusplus
 }
 #endif
