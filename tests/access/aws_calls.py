@@ -20,7 +20,7 @@ USUAL_VALUES = {
     **dict.fromkeys(["Data", "Message", "MessageBody", "Label", "Description", "ConsumerName", "PolicyName", "RoleSessionName", "Namespace",
                      "MetricName"], "text"),
     "QueueUrl": "{@.url}", "ReceiptHandle": "{receipt}", "VisibilityTimeout": 0, "SubscriptionArn": "{subscription}", "Token": "{token}",
-    "InstanceProfileName": "{@}",
+    "InstanceProfileName": "{@}", "OpenIDConnectProviderArn": "{@.arn}",
     "Tags": TAGS, "TagKeys": ["name"], "ShardId": SHARD, "ShardIteratorType": "LATEST", "ShardLevelMetrics": ["ALL"], "EncryptionType": "KMS",
     "Key": ITEM, "Item": ITEM, "CurrentApplicationVersionId": 1, "InputId": "1.1", "StartTime": 0, "EndTime": 60, "Period": 60,
     "CurrentDeliveryStreamVersionId": "1", "DestinationId": "destinationId-000000000001", "AliasName": "alias/{alias}", "TargetKeyId": "{@.arn}",
@@ -273,6 +273,11 @@ def iam():
         yield aws(f"iam_{operation}", "profile", since="2ec14c71")
     role = {"RoleName": "{role}", "since": "2ec14c71"}
     yield from undone(aws("iam_AddRoleToInstanceProfile", "profile", **role), "iam_RemoveRoleFromInstanceProfile", **role)
+    yield aws("iam_CreateOpenIDConnectProvider", "new_provider", Url="{new_provider.url}", Tags=TAGS, is_released=False)
+    yield aws("iam_ListOpenIDConnectProviders", is_released=False)
+    for operation, members in {"Get%": {}, "Delete%": {}, "Tag%": {}, "Untag%": {}, "List%Tags": {}, "AddClientIDTo%": {"ClientID": "new"},
+                               "RemoveClientIDFrom%": {"ClientID": "weir"}, "Update%Thumbprint": {"ThumbprintList": ["0" * 40]}}.items():
+        yield aws("iam_" + operation.replace("%", "OpenIDConnectProvider"), "provider", **members, is_released=False)
     yield aws("iam_GetLoginProfile", then="NoSuchEntity")
     yield aws("iam_DeleteLoginProfile", then="NoSuchEntity")
     yield aws("sts_AssumeRole", context={"sts:RoleSessionName": "text"})
@@ -314,7 +319,7 @@ def kms():
 def all_calls():
     rows = [call for service in (kinesis, sqs, sns, firehose, mappings, analytics, dynamodb, cloudwatch, iam, kms) for call in service()]
     yield from rows
-    for rule in sorted(RULES.keys() - {call.what for call in rows}):
+    for rule in sorted(RULES.keys() - {call.what for call in rows} - {"sts_AssumeRoleWithWebIdentity"}):  # it has no caller
         service, operation = rule.split("_")
         if service != "weir" and operation in service_model(service).operation_names:
             yield from (aws(rule, name) for name in usual_resources(rule))

@@ -1,11 +1,12 @@
 import pytest
 
 from harness import Subscriber
+from harness.oidc import Provider
 
 from .site import Site
 
 
 @pytest.fixture(scope="module")
-def site(cluster):
-    with Subscriber() as server:
-        yield Site(cluster, server)
+def site(cluster, tmp_path_factory):
+    with Subscriber() as server, Provider(tmp_path_factory.mktemp("oidc")) as provider:
+        yield Site(cluster, server, provider)

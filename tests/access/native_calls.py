@@ -268,6 +268,10 @@ def identities():
     yield change("iam_DeleteUser user", "weirctl iam delete {user}", "DELETE /identities/{user}", lookups="iam:List* iam:Get*")
     yield change("iam_UpdateUser user", "weirctl iam certificates {user} on")
     yield change("iam_UpdateRole role", "weirctl iam revoke-sessions {role}")
+    yield change("iam_UpdateOpenIDConnectProviderKeys provider", "weirctl iam provider update {provider.url} --keys {key_set}", is_released=False)
+    yield change("iam_CreateOpenIDConnectProvider new_provider; iam_UpdateOpenIDConnectProviderKeys new_provider",
+                 "weirctl iam provider create {new_provider.url} --audience weir --keys {key_set}", is_released=False)
+    yield change("iam_DeleteOpenIDConnectProvider provider", "weirctl iam provider delete {provider.url}", is_released=False)
     yield change("iam_PutEndpointPolicy endpoint", "weirctl endpoint policy {endpoint} {endpoint_policy}")
     yield look("iam_ListEndpointPolicies", "weirctl endpoint list", lookups=DESCRIBE)
     yield look("iam_GetAccountAuthorizationDetails", "weirctl iam export", "weirctl iam list", "GET /identities")

@@ -514,6 +514,23 @@ class Scene(contextlib.ExitStack):
         self.admin.iam.create_instance_profile(InstanceProfileName=item.name, Tags=tag_list(item))
         return item
 
+    key_set = value(lambda self: self.site.provider.key_file())
+
+    @resource("IAM")
+    def new_provider(self):
+        item = self.identity(f"oidc-provider/{self.site.provider.name}")
+        item.url = f"{self.site.provider.url}/{item}"
+        self.remove_later(f"weirctl iam provider delete {item.url}")
+        return item
+
+    @resource("IAM")
+    def provider(self):
+        """Its keys are given, so that no fetch changes its state."""
+        item = self.new_provider
+        self.run(f"weirctl iam provider create {item.url} --audience weir --keys {self.key_set}")
+        self.admin.iam.tag_open_id_connect_provider(OpenIDConnectProviderArn=item.arn, Tags=tag_list(item))
+        return item
+
     @resource("IAM")
     def endpoint(self):
         name = unique("vpce-")

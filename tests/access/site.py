@@ -34,7 +34,8 @@ def document(statements):
 class Site:
     """`server` is the address of every subscriber and target. `shared` has the resources of calls that change nothing."""
 
-    def __init__(self, cluster, server):
+    def __init__(self, cluster, server, provider):
+        self.provider = provider
         self.cluster, self.server, self.admin, self.keys = cluster, server, Administrator(cluster), {}
         self.user = self.admin.user(name="user")
         cluster.run("weirctl", "iam", "certificates", "user", "on")

@@ -14,11 +14,12 @@ UNREACHED_NEEDS = {
     "* SOURCE STREAM_QUEUE": "no client creates a delivery from a queue over a stream",
     "kinesisanalytics_*InputProcessingConfiguration * STREAM": "these operations are always rejected",
     "kinesisanalytics_*ReferenceDataSource * STREAM": "the API cannot add a reference table",
+    "sts_AssumeRoleWithWebIdentity *": "no user's policy counts, which test_effects.py shows",
     "weir_DecryptMessage OWN [ST]*": "tests/system/test_keys.py has the former keys of streams and topics",
 }
 ROUTES_OF_EVERY_USER = {"POST /session", "GET /session", "DELETE /session", "POST /links", "POST /may", "POST /sql/check", "GET /live",
                         "DELETE /live/:live/watches/:watch"}
-METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY"}
+METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY", "WEB_IDENTITY"}
 # The methods without one fixed rule, and the start of a call that sends each.
 SENDERS = {
     "EVENTS": "weirctl events", "LAG_HISTORY": "GET /history of=app",

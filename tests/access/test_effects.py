@@ -3,10 +3,12 @@
 It takes the requests of calls.py, which test_complete.py keeps complete, and ignores their rules."""
 import contextlib
 import itertools
+import json
 
 import pytest
 
-from harness import wait_for
+from harness import attempt, wait_for
+from harness.oidc import AUDIENCE, Key
 from harness.warehouse import Warehouse
 
 from .calls import CALLS
@@ -205,6 +207,24 @@ def test_effects(site, people, call, control):
     everybody.run()
     assert everybody.has_succeeded, f"it fails for everybody: {everybody.last_text}"
     assert control is None or control in everybody.effects
+
+
+def test_only_administrators_can_make_a_role_accept_their_tokens(site, people, tmp_path):
+    """Everybody tries to give a provider keys of their own or another audience, and then to assume a role that trusts it."""
+    ours = site.provider
+    role = site.admin.iam.create_role(RoleName="trusting", AssumeRolePolicyDocument=ours.trust())["Role"]["Arn"]
+    theirs, winners = Key(tmp_path), set()
+    keys = json.dumps({"keys": [theirs.public]})
+    for user in people:
+        site.cluster.run("weirctl", "iam", "provider", "delete", ours.url, check=False)
+        user.run("weirctl", "iam", "provider", "create", ours.url, "--audience", AUDIENCE, "--keys", "-", stdin=keys, check=False)
+        attempt(lambda: ours.register(site.cluster, "--keys", ours.key_file()), "already exists")
+        for options in ("--keys", "-"), ("--add-audience", "theirs"):
+            user.run("weirctl", "iam", "provider", "update", ours.url, *options, stdin=keys, check=False)
+        for token in theirs.sign(ours.claims()), ours.token(aud="theirs"):
+            if attempt(user.sts.assume_role_with_web_identity, "InvalidIdentityToken", RoleArn=role, RoleSessionName="job", WebIdentityToken=token):
+                winners.add(user.name)
+    assert winners == {"AdministratorAccess", "nobody"}  # which has IAMFullAccess
 
 
 @pytest.mark.main

@@ -193,6 +193,9 @@ OTHERS = {
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
+    ("docs/operating/single-sign-on.md", "weirctl iam provider create"): "needs a provider: tests/system/test_web_identity.py",
+    ("docs/operating/single-sign-on.md", "issuer="): "needs Kubernetes",
+    ("docs/operating/single-sign-on.md", "spec:"): "needs Kubernetes",
     ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
 

@@ -1,6 +1,7 @@
 """The client, the producer and the reader."""
 import array
 import concurrent.futures
+import contextlib
 import datetime
 import gc
 import itertools
@@ -15,6 +16,7 @@ import weir
 from numbered import by_key, frozen_brokers, numbers, put, stored
 
 from harness import patient, policy, wait_for
+from harness.oidc import Provider
 
 
 @pytest.mark.main
@@ -292,6 +294,29 @@ def test_a_producer_follows_its_stream_when_that_is_created_again(client, stream
         producer.flush()
     producer.close()
     assert sorted(stored(client, stream)) == [4, 5, 6, 7] and (producer.stats().acknowledged, producer.stats().failed) == (5, 1)
+
+
+def test_a_token_file_stands_for_a_key(cluster, stream, admin, monkeypatch, tmp_path):
+    with Provider(tmp_path) as provider:
+        provider.register(cluster, "--keys", provider.key_file())
+    role = admin.iam.create_role(RoleName="pod", AssumeRolePolicyDocument=provider.trust({"StringEquals": {"sub": "ann"}}))["Role"]["Arn"]
+    cluster.run("weirctl", "iam", "allow", "role/pod", "put", stream)
+    for name in "WEIR_CERT", "WEIR_KEY", "AWS_ACCESS_KEY_ID":
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("AWS_ROLE_ARN", role)
+    monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(token := tmp_path / "token"))
+    token.write_text(provider.token(sub="bob"))
+    with weir.Client() as client:
+        with pytest.raises(weir.DeniedError, match="does not trust"):
+            client.describe_stream(stream)
+        token.write_text(provider.token())
+
+        def is_admitted():
+            with contextlib.suppress(weir.DeniedError):
+                return client.describe_stream(stream)
+        wait_for("the new token counts", 40, is_admitted)
+        with client.producer(stream) as producer:
+            assert producer.put(b"x").result().shard == 0
 
 
 def test_credentials_are_renewed(stream, admin, monkeypatch, caplog):
