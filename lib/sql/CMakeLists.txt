@@ -23,8 +23,8 @@ weir_library(sql_operator
             operator/delay.c operator/peers.c operator/frontier.c operator/overlap.c operator/temporal.c operator/upsert.c
             operator/table.c operator/table_rows.c operator/inherit.c operator/top_table.c operator/top_window.c
             operator/expiry.c operator/lineage.c operator/lookup.c
-            operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/outlet.c operator/aggregation.c
-            operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/limit.c
+            operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/split.c operator/outlet.c operator/aggregation.c
+            operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/watermark_split.c operator/limit.c
     LINK sql_value sql_record sql_store delivery_name PkgConfig::PCRE2 m)
 
 weir_library(sql_record

@@ -5,7 +5,6 @@ import os
 import random
 import re
 import subprocess
-import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,7 +12,7 @@ import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
-from harness.sql import describe, health, lines, lose_snapshots, rows_of, stamp, sums_of
+from harness.sql import describe, lines, lose_snapshots, rows_of, stamp, sums_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -200,7 +199,7 @@ def test_short_windows_of_several_tasks_are_drained(own_cluster):
     c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "1+2", stdin=sql)
     wait_for("two compute tasks", 60, lambda: len(feed()["tasks"]) == 3 and rows_of(c, "o"))
     assert "drains" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("'9'", "'7'")).stderr
-    wait_for("the delay", 60, lambda: "compute tasks stays at 1" in feed()["trouble"])
+    wait_for("the drain", 60, lambda: feed() and "draining the old" in c.log("analyst-1"))
     wait_for("two compute tasks", 60, lambda: len(feed()["tasks"]) == 3)
     wait_for("the last window", 60, lambda: sums_of(c, "o") >= Counter(keys * 2))
     assert sums_of(c, "o") == Counter(keys * 2)
@@ -222,18 +221,13 @@ def drain_to_other_time(cluster, sql):
     return sql, feed
 
 
-def test_scaling_waits_in_good_health_for_the_watermark_to_pass_the_drained_rows(own_cluster):
+def test_scaling_before_the_watermark_has_passed_the_drained_rows(own_cluster):
     c, seconds = own_cluster, itertools.count(90)
     table = EVENTS.replace("'5'", "'59'")
     _, feed = drain_to_other_time(c, f"{table} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(2).replace('MINUTE', 'SECOND')};")
     c.run("weirctl", "sql", "scale", "a", "1+2")
-    wait_for("the delay", 60, lambda: "compute tasks stays at 1" in describe(c)["trouble"])
-    for second in itertools.islice(seconds, 20):  # for longer than a flow may fail without a finding
-        feed([second])
-        time.sleep(1)
-    assert "compute tasks stays at 1" in describe(c)["trouble"]
-    assert "compute tasks" not in health(c)
-    wait_for("two compute tasks", 60, lambda: feed(itertools.islice(seconds, 10)) or len(describe(c)["tasks"]) == 3)
+    wait_for("two compute tasks", 60, lambda: len(describe(c)["tasks"]) == 3)
+    feed(itertools.islice(seconds, 20))
     end = next(seconds)
     feed([end + 900])
     wait_for("the last window", 60, lambda: sums_of(c, "o").keys() >= set(range(end)))

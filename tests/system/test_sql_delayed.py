@@ -98,43 +98,16 @@ def test_an_update_that_only_removes_a_query_continues(own_cluster, monkeypatch)
     assert (app.sums(), app.trouble()) == ([1, 3], "")
 
 
-@pytest.mark.parametrize(("before", "after"), [("1", "1+2"), ("1+2", "1+3"), ("1+2", "1")])
-def test_compute_tasks_stay_until_the_window_has_closed(own_cluster, monkeypatch, before, after):
-    app, seconds = stopped(own_cluster, WINDOWED, before), itertools.count(100, 100)
-    control(app, "scale", after)
-    start_late(app, monkeypatch)
-    wait_for("the notice", 30, lambda: "with expired records have closed" in app.trouble())
-    app.put(row(11, v=2))
-    wait_for("the other tasks", 60, lambda: app.put(row(next(seconds), k=9)) or has_tasks(app, after))
-    assert app.sums() == [3]
-
-
-def test_a_task_that_waits_to_be_divided_stops_with_a_snapshot(own_cluster, monkeypatch):
-    app = stopped(own_cluster, WINDOWED)
-    control(app, "scale", "1+2")
-    start_late(app, monkeypatch)
-    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
-    app.put(row(11, v=2))
-    app.put(row(12, v=4))
-    restart_later(own_cluster, monkeypatch, "+180m")
-    app.put(*END)
-    assert app.sums() == [7]
-
-
-@pytest.mark.parametrize("insists", [False, True], ids=["update", "scale"])
-def test_only_its_own_consent_lets_scaling_lose_records(own_cluster, monkeypatch, insists):
+def test_scaling_behind_an_update_that_is_taken_back_keeps_the_window(own_cluster, monkeypatch):
     app = stopped(own_cluster, WINDOWED, "1+2")
     control(app, "scale", "1+3")
     control(app, "update", "-", sql=WINDOWED.replace("BY k,", "BY k, w,"))
     start_late(app, monkeypatch)
     await_loss(app)
     control(app, "update", "-", "--accept-loss", sql=WINDOWED)
-    wait_for("the notice", 30, lambda: "stays at" in app.trouble())
-    if insists:
-        control(app, "scale", "1+3", "--accept-loss")
-        wait_for("the other tasks", 60, lambda: has_tasks(app, "1+3"))
+    wait_for("the other tasks", 60, lambda: has_tasks(app, "1+3"))
     app.put(row(11, v=2), *END)
-    assert app.sums() == [2 if insists else 3]
+    assert app.sums() == [3]
 
 
 @pytest.mark.parametrize("added", ["", output("p", TOTALS % "w"), output("p", "SELECT k, v FROM f")], ids=["alone", "new totals", "new copy"])
@@ -157,7 +130,7 @@ def expect_kept(app, sql):
 
 
 @CHANGES
-def test_consent_to_scaling_does_not_cover_an_update(own_cluster, monkeypatch, sql, change, tasks):
+def test_scaling_gives_no_consent_to_an_update(own_cluster, monkeypatch, sql, change, tasks):
     app = stopped(own_cluster, sql, tasks)
     control(app, "update", "-", sql=sql.replace(*change))
     expire_input(own_cluster, monkeypatch)
@@ -167,25 +140,12 @@ def test_consent_to_scaling_does_not_cover_an_update(own_cluster, monkeypatch, s
     expect_kept(app, sql)
 
 
-def test_a_loss_by_scaling_does_not_count_as_that_of_an_update(own_cluster, monkeypatch):
-    app, sql = stopped(own_cluster, WINDOWED), WINDOWED.replace("(v)", "(ABS(v))")
-    control(app, "update", "-", sql=sql)
-    expire_input(own_cluster, monkeypatch)
-    control(app, "scale", "1+2", "--accept-loss")
-    control(app, "update", "-", sql=sql)
-    control(app, "start")
-    await_loss(app)
-
-
 @pytest.mark.parametrize("tasks", ["1+2", "1"], ids=["restart", "scale"])
-def test_compute_tasks_stay_when_the_retention_becomes_too_short(own_cluster, monkeypatch, tasks):
-    sql = WINDOWED.replace("'1' MINUTE", "'1' HOUR")
-    app = stopped(own_cluster, sql, "1+2")
+def test_compute_tasks_are_joined_when_the_retention_becomes_too_short(own_cluster, monkeypatch, tasks):
+    app = stopped(own_cluster, WINDOWED.replace("'1' MINUTE", "'1' HOUR"), "1+2")
     control(app, "scale", tasks)
     start_late(app, monkeypatch)
-    wait_for("the notice", 30, lambda: "raise the retention" in app.trouble())
-    refusal = own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=sql + output("p", "SELECT k, v FROM f"), check=False)
-    assert "--accept-loss" in refusal.stderr
+    wait_for("one compute task", 60, lambda: has_tasks(app, tasks.replace("2", "1")))
     app.put(row(11, v=2), row(9000, k=9))
     assert app.sums() == [3]
 

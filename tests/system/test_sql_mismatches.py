@@ -343,11 +343,9 @@ def test_a_later_rebuild_continues_at_the_event_time_of_the_update(own_cluster, 
         c.local("start", "analyst-1")
     else:
         c.run("weirctl", "sql", "scale", "a", "1+2")
-        expect_throughout(5, lambda: len(describe(c)["tasks"]) < 3, "other tasks have taken the keys")
+        wait_for("the division", 60, lambda: len(describe(c)["tasks"]) == 3)
     app.put(*END)
     assert app.sums() == [4]
-    seconds = itertools.count(1000, 100)
-    wait_for("the division", 60, lambda: loss == "snapshot" or app.put(row(next(seconds), k=9)) or len(describe(c)["tasks"]) == 3)
 
 
 def test_windows_stay_whole_in_an_update_that_follows_a_longer_delay(own_cluster):

@@ -158,7 +158,6 @@ def test_update_names_a_shard_that_does_not_respond(own_cluster, monkeypatch):
     expire_and_extend(own_cluster, monkeypatch)
     for number in 1, 2, 3:
         own_cluster.local("kill", f"broker-{number}")
-    for command in ("update", "a", "-"), ("scale", "a", "1+2"):
-        result = own_cluster.run("weirctl", "sql", *command, stdin=WINDOWED.replace("(v)", "(ABS(v))"), check=False)
-        assert result.returncode != 0 and "shard 0 of f does not respond" in result.stderr
+    result = own_cluster.run("weirctl", "sql", "update", "a", "-", stdin=WINDOWED.replace("(v)", "(ABS(v))"), check=False)
+    assert result.returncode != 0 and "shard 0 of f does not respond" in result.stderr
     own_cluster.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=WINDOWED)

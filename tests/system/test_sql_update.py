@@ -115,7 +115,7 @@ def test_state_outlives_its_input(own_cluster, tmp_path, monkeypatch):
     assert refusal.returncode != 0
     assert "--accept-loss" in refusal.stderr
     assert apps.sql("describe", "total")["version"] == 2
-    assert "--accept-loss" in own_cluster.run("weirctl", "sql", "scale", "window", "1+3", check=False).stderr
+    apps.sql("scale", "window", "1+3")
 
     own_cluster.create("more", 1)
     more = f"; CREATE STREAM p WITH ('stream' = 'more') AS {changed}"
@@ -226,26 +226,23 @@ def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monk
     ask("joined", 1, 2, 7)
     apps.expect("halted", 7)
     apps.sql("stop", "halted")
-    apps.sql("scale", "halted", "1")  # it is too late for that when it starts again
+    apps.sql("scale", "halted", "1")
     apps.sql("scale", "joined", "1+3")
     ask("joined", 1, 3, 7, 7)
     apps.let_the_input_expire(monkeypatch)
 
-    for tasks in ("1+2", "1", "auto"):
-        assert "the stream e may no longer have" in run("weirctl", "sql", "scale", "joined", tasks, check=False).stderr
     apps.sql("start", "halted")
-    apps.sql("scale", "joined", "2+3")
+    apps.sql("scale", "joined", "2+4")
     apps.sql("update", "joined", file("joined", "v + 1"))
-    ask("joined", 2, 3, 7, 7, 8)
+    ask("joined", 2, 4, 7, 7, 8)
     for command in ("kill", "start"):
         own_cluster.local(command, "analyst-1")
-    ask("halted", 1, 2, 7, 7, 7, 7)
-    wait_for("the finding", 60, lambda: "scale it back to READ+2" in run("weirctl", "health", "--json", check=False).stdout)
-    apps.sql("scale", "halted", "1+2")
-    wait_for("its end", 60, lambda: "scale it back" not in run("weirctl", "health", "--json", check=False).stdout)
+    apps.expect("halted", 7, 7, 7)
+    apps.sql("scale", "halted", "1+3")
+    ask("halted", 1, 3, 7, 7, 7, 7)
     for key in KEYS:
         run("weir", "put", "e", "--key", key, stdin="null\n")
-    ask("joined", 2, 3, 7, 7, 8, 8, None)
+    ask("joined", 2, 4, 7, 7, 8, 8, None)
     apps.put(9, 1)
     apps.sql("create", "fresh", file("fresh"), "--tasks", "1+2")
     ask("fresh", 1, 2, 9)

@@ -57,9 +57,6 @@ void definition_write(const struct definition_body *body, struct json *out)
     if (body->lossy_update > 0) {
         json_number(out, "lossy_update", body->lossy_update);
     }
-    if (body->lossy_scaling > 0) {
-        json_number(out, "lossy_scaling", body->lossy_scaling);
-    }
     if (body->api.size > 0) {
         json_text(out, "api", body->api);
     }
@@ -188,7 +185,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
     int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
-    int64_t lossy_update = 0, lossy_scaling = 0;
+    int64_t lossy_update = 0;
     const struct member members[] = {
         {.name = "sql", .text = &out->sql},
         {.name = "api", .text = &out->api},
@@ -201,7 +198,6 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         {.name = "repeats_version", .number = &repeats_version},
         {.name = "lossless_ms", .number = &out->lossless_ms},
         {.name = "lossy_update", .number = &lossy_update},
-        {.name = "lossy_scaling", .number = &lossy_scaling},
         {.name = "reread_ms", .number = &out->handover.reread_ms},
         {.name = "state_from_ms", .number = &out->handover.state_from_ms},
         {.name = "mixed_ms", .number = &out->handover.mixed_ms},
@@ -226,7 +222,6 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->loss_version = (uint32_t)loss_version;
     out->repeats_version = (uint32_t)repeats_version;
     out->lossy_update = (uint32_t)lossy_update;
-    out->lossy_scaling = (uint32_t)lossy_scaling;
     out->by_shard = by_shard != 0;
     out->since_ms = since_ms;
     out->begin = (uint32_t)begin;
@@ -240,7 +235,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
 
 bool trouble_of_1_0_is_advice(const char *trouble)
 {
-    return strncmp(trouble, TROUBLE_NOT_SCALED, strlen(TROUBLE_NOT_SCALED)) == 0;
+    static const char prefix[] = "scaling is refused: ";
+    return strncmp(trouble, prefix, sizeof(prefix) - 1) == 0;
 }
 
 bool report_is_blocked(const struct definition_report *report)
@@ -264,7 +260,6 @@ void definition_report_write(const struct definition_report *report, struct json
     json_number(out, "is_advice", report->is_advice);
     json_number(out, "is_undrained", report->is_undrained);
     json_number(out, "spared", report->spared);
-    json_number(out, "is_notice", report->is_notice);
     json_number(out, "lacks_correction", report->lacks_correction);
     json_number(out, "millicores_wanted", report->millicores_wanted);
     json_array_begin(out, "tasks");
@@ -317,7 +312,7 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
 {
     int64_t records = 0, errors = 0, put = 0, version = 0, wanted = 0, gaps = 0;
     int64_t revision = 0, spared = 0;
-    int64_t is_advice = -1, is_notice = 0, is_undrained = 0, lacks_correction = 0;
+    int64_t is_advice = -1, is_undrained = 0, lacks_correction = 0;
     struct bytes trouble = {0};
     const struct member members[] = {{.name = "records", .number = &records},
                                      {.name = "errors", .number = &errors},
@@ -330,7 +325,6 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
                                      {.name = "is_advice", .number = &is_advice},
                                      {.name = "is_undrained", .number = &is_undrained},
                                      {.name = "spared", .number = &spared},
-                                     {.name = "is_notice", .number = &is_notice},
                                      {.name = "lacks_correction", .number = &lacks_correction},
                                      {.name = "trouble", .text = &trouble},
                                      {.name = "millicores_wanted", .number = &wanted},
@@ -348,7 +342,6 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
     out->is_advice = is_advice < 0 ? trouble_of_1_0_is_advice(out->trouble) : is_advice != 0;
     out->is_undrained = is_undrained != 0;
     out->spared = (uint32_t)spared;
-    out->is_notice = is_notice != 0;
     out->lacks_correction = lacks_correction != 0;
     return status;
 }

@@ -75,7 +75,6 @@ struct definition_body {
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
     uint32_t lossy_update;    /* the last version whose update was found to lose state */
-    uint32_t lossy_scaling;   /* the one version in which keys may move although that loses state */
     struct handover handover;
     struct parallelism parallelism;
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
@@ -115,8 +114,7 @@ struct task_report {
     uint64_t spilled_bytes; /* of its state, on disk */
 };
 
-/* Release 1.0 has no `is_advice`, and knows such a trouble by this prefix. */
-#define TROUBLE_NOT_SCALED "scaling is refused: "
+/* Release 1.0 has no `is_advice`, and knows such a trouble by its prefix. */
 bool trouble_of_1_0_is_advice(const char *trouble);
 
 struct definition_report {
@@ -125,7 +123,6 @@ struct definition_report {
     uint32_t version;                       /* of the definition that runs; 0: it is not said */
     char trouble[DEFINITION_TROUBLE_BYTES]; /* why it does not run; "" */
     bool is_advice;                         /* it runs in spite of `trouble` */
-    bool is_notice;                         /* and that needs no action, so `health` ignores it */
     bool lacks_correction;                  /* as in its plan */
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */

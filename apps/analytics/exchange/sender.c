@@ -128,7 +128,7 @@ static uint32_t writer_of(const struct sender *sender, const struct plan_stream 
             return ALL_WRITERS;
         }
     }
-    return (uint32_t)((hash >> 32) * sender->options.writers >> 32);
+    return partition_task(hash, sender->options.writers);
 }
 
 static void add_text(struct encoder *out, struct bytes text)

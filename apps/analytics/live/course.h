@@ -16,6 +16,7 @@
 #include "apps/analytics/live/merge.h"
 #include "apps/analytics/live/shifts.h"
 #include "apps/analytics/live/trail.h"
+#include "lib/sql/plan/partition.h"
 #include "lib/sql/task/task.h"
 
 /* For a rebuild that may close other windows than the state that it replaces. These outputs get its rows even
@@ -146,6 +147,9 @@ bool course_save(struct course *course, bool (*write)(void *context, struct byte
 NODISCARD enum status course_restore(struct course *course, int64_t time_ms,
                                      bool (*read)(void *context, void *out, size_t size),
                                      void *context);
+/* Before any shard is added: as plan_split(), for a course that was restored at this one's position. */
+void course_split(struct course *course, const struct course *from, const uint64_t *keys,
+                  struct task_place from_place, struct task_place place);
 /* At a position, as task_migrate(). `old_marks`: the extra state of the old task's snapshot. */
 bool course_migrate(struct course *course, const struct task_migration *migration,
                     struct bytes old_marks, bool (*write)(void *context, struct bytes bytes),

@@ -132,6 +132,18 @@ bool course_migrate(struct course *course, const struct task_migration *migratio
     return is_saved;
 }
 
+/* The marks only rise, since a single writer returns to the producer identity that it had before. */
+void course_split(struct course *course, const struct course *from, const uint64_t *keys,
+                  struct task_place from_place, struct task_place place)
+{
+    plan_split(course->options.plan, from->options.plan, keys, from_place, place);
+    for (size_t i = 0; i < course->options.plan->stream_count; i++) {
+        if (mark_is_after(from->last_marks[i], course->last_marks[i])) {
+            course->last_marks[i] = from->last_marks[i];
+        }
+    }
+}
+
 enum status course_restore(struct course *course, int64_t time_ms,
                            bool (*read)(void *context, void *out, size_t size), void *context)
 {

@@ -207,6 +207,10 @@ static bool shared_could_differ(const struct update_facts *f)
 static enum update_phase after_consent(struct update *u, const struct update_facts *f)
 {
     const struct checkpoint *checkpoint = &f->status->checkpoint;
+    if (f->is_same_text && f->is_writer && app_has_fallback(f->app) &&
+        checkpoint->snapshot_ms == 0) {
+        return PHASE_SPLIT;
+    }
     if (f->is_same_text) {
         return checkpoint_next_replay(checkpoint) ? PHASE_REPLAY : PHASE_RUN;
     }

@@ -30,6 +30,7 @@ enum update_phase {
     PHASE_CHECKED_REBUILD, /* PHASE_CHECK and PHASE_REBUILD in one pass, since no row is due */
     PHASE_REBUILD,         /* of the state that is not kept */
     PHASE_REPLAY,          /* of a drain whose snapshot is lost */
+    PHASE_SPLIT,           /* of the snapshots of former writers; it reads no input */
     PHASE_RUN,
 };
 
@@ -105,7 +106,7 @@ struct update_facts {
     bool has_later_marks; /* or at any update */
     bool rebuilds_shared; /* PHASE_CONSENT has found consent for that */
     bool needs_dry_run;   /* PHASE_PREPARE has found so */
-    bool is_stopping;
+    bool is_writer, is_stopping;
 };
 
 /* Moves on from update.phase, whose work has ended, and returns the next. */

@@ -29,7 +29,7 @@ bool definition_find_keys(const struct definition_body *body, struct plan *plan,
     for (size_t i = 0; i < plan->operator_count && reach_ms <= REACH_MAX_MS; i++) {
         reach_ms += operator_reach(plan->operators[i], body->since_ms);
     }
-    /* When keys move, their windows are rebuilt from the inputs. */
+    /* An update that changes the keys rebuilds their windows from the inputs. */
     bool can_rebuild = reach_ms <= REACH_MAX_MS && 2 * reach_ms <= (int64_t)hours * MS_HOUR;
     bool is_found = can_rebuild && allows_keys(body, plan) && plan_find_partition(plan, out_keys);
     *out_reach_ms = is_found ? reach_ms : 0;

@@ -8,15 +8,10 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
                                  struct plan_diff *diff, struct forecast *out,
                                  struct weir_error *error);
 
-/* The newest rules that all workers run. This release's, if the caller can see no worker. */
-enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
-                                    struct weir_error *error);
-
 /* What an input still has of the records that a version has read. */
 struct retained {
     int64_t created_ms; /* of its stream; 0: that is gone */
     int64_t from_ms;    /* no later record has expired; 0: none has */
-    bool may_be_whole;  /* only the lack of a response keeps from_ms above 0 */
 };
 
 struct retention {

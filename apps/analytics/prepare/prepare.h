@@ -83,21 +83,16 @@ enum weir_status forecast_loss(const struct preparation *p, const struct plan_di
                                const struct definition_report *at, const bool *drained,
                                bool *out_loses, struct weir_error *error);
 
-/* For giving p->old, whose plan is p->plan, other tasks. *out_loses: open windows may lose expired
- * records. INVALID: a table would, so the workers would refuse. */
-enum weir_status forecast_scale(const struct preparation *p, struct parallelism wanted,
-                                bool *out_loses, struct weir_error *error);
-
 struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan);
 
 /* As plan_find_partition(), if the body allows it. `hours`: the shortest retention of its inputs.
- * *out_reach_ms: the input that is read again when keys move; TIME_NEVER: all. Pure. */
+ * *out_reach_ms: the input that a rebuild reads again; TIME_NEVER: all. Pure. */
 bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
                           uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms);
 
-/* Whether the inputs of p->plan still have every record that p->old has read.
- * INVALID: one may not, or workers of an earlier release run; the error says which. */
-enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error);
+/* The newest rules that all workers run. This release's, if the caller can see no worker. */
+enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
+                                    struct weir_error *error);
 
 struct input_times {
     int64_t created_ms; /* of the oldest stream */
@@ -105,7 +100,7 @@ struct input_times {
         retained_ms; /* all have every record since then. 0: none is missing; TIME_NEVER: a stream is */
 };
 
-/* Of those inputs. UNAVAILABLE: as for forecast_loss(). */
+/* Of the inputs of p->plan, which p->old has read. UNAVAILABLE: as for forecast_loss(). */
 enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
                                       struct weir_error *error);
 

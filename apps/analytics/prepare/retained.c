@@ -119,7 +119,6 @@ static struct retained find_retained(const struct preparation *p, const struct p
     }
     const int64_t first_ms = first_arrival(p, stream, &own);
     if (first_ms > earliest_ms) { /* the retention may have been shorter */
-        r.may_be_whole = r.from_ms == 0 && !is_cut;
         r.from_ms = first_ms < latest_ms ? first_ms : latest_ms;
         *doubt = own.status != WEIR_OK ? own : *doubt;
     }
@@ -152,55 +151,20 @@ enum weir_status retention_check_known(const struct retention *retention, struct
 }
 
 /* For a rebuild that begins now. A stream that is younger than the application may have replaced another. */
-static enum weir_status fetch_for_rebuild(const struct preparation *p, struct retention *out,
-                                          struct weir_error *error)
-{
-    struct preparation later = *p;
-    later.now_ms += CLOCK_MARGIN_MS;
-    enum weir_status status = retention_fetch(&later, p->plan, out, error);
-    for (struct retained *r = out->inputs; r < out->inputs + p->plan->input_count; r++) {
-        if (r->from_ms == 0 && r->created_ms > p->old->since_ms) {
-            r->from_ms = r->created_ms;
-        }
-    }
-    return status;
-}
-
 enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
                                       struct weir_error *error)
 {
+    struct preparation later = *p;
     struct retention retention;
-    enum weir_status status = fetch_for_rebuild(p, &retention, error);
+    later.now_ms += CLOCK_MARGIN_MS;
+    enum weir_status status = retention_fetch(&later, p->plan, &retention, error);
     *out = (struct input_times){.created_ms = TIME_NEVER};
     for (size_t i = 0; i < p->plan->input_count; i++) {
         const struct retained *r = &retention.inputs[i];
-        out->retained_ms = r->from_ms > out->retained_ms ? r->from_ms : out->retained_ms;
+        const int64_t from_ms =
+            r->from_ms == 0 && r->created_ms > p->old->since_ms ? r->created_ms : r->from_ms;
+        out->retained_ms = from_ms > out->retained_ms ? from_ms : out->retained_ms;
         out->created_ms = r->created_ms < out->created_ms ? r->created_ms : out->created_ms;
-    }
-    return status == WEIR_OK ? retention_check_known(&retention, error) : status;
-}
-
-enum weir_status definition_check_retained(const struct preparation *p, struct weir_error *error)
-{
-    uint32_t rules = 0;
-    enum weir_status status = fetch_worker_rules(p, &rules, error);
-    if (status != WEIR_OK) {
-        return status;
-    }
-    if (rules < SQL_RULES_USUAL) { /* they would delete the snapshots of a fallback */
-        *error = (struct weir_error){.status = WEIR_INVALID,
-                                     .text = "some workers are of an earlier release"};
-        return WEIR_INVALID;
-    }
-    struct retention retention;
-    status = fetch_for_rebuild(p, &retention, error);
-    for (size_t i = 0; status == WEIR_OK && i < p->plan->input_count; i++) {
-        if (retention.inputs[i].from_ms != 0 && !retention.inputs[i].may_be_whole) {
-            status = error->status = WEIR_INVALID;
-            (void)snprintf(error->text, sizeof(error->text),
-                           "the stream %.*s may no longer have all the records that were read",
-                           NAME_ARGUMENTS(p->plan->inputs[i].source));
-        }
     }
     return status == WEIR_OK ? retention_check_known(&retention, error) : status;
 }

@@ -6,9 +6,10 @@ enum {
     MOVES_MAX = 16,       /* under way at a time */
     SETTLE_MS = 60000,    /* that an update waits for the old version */
     STUCK_MS = 8000, /* for a stuck one, which may run without an output that the update removes */
-    MIGRATE_MS = 600000,   /* and for a rebuild after a drain to advance */
-    SAFE_LAG_MS = 2400000, /* with that wait, it is still below the shortest retention */
-    PREPARED_MS = 120000,  /* for which the check of a layout for expired records holds */
+    MIGRATE_MS = 600000,    /* and for a rebuild after a drain to advance */
+    SAFE_LAG_MS = 2400000,  /* with that wait, it is still below the shortest retention */
+    PREPARED_MS = 120000,   /* for which the check of a layout for expired records holds */
+    SPLIT_PAUSE_MS = 20000, /* so that an application advances even if each split fails */
 };
 
 struct round {
@@ -141,8 +142,9 @@ static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t v
     if (waits_to_settle(r, app, version, is_stuck) && !has_gap) {
         return;
     }
-    if (version != app->layout.version && app_has_fallback(app)) {
-        resize(r, app, &app->fallback.layout); /* an update takes over their state */
+    if ((version != app->layout.version || has_gap) && app_has_fallback(app)) {
+        resize(r, app, &app->fallback.layout); /* for an update, or for other snapshots */
+        app->split_due_ms = has_gap ? r->schedule->clock_ms + SPLIT_PAUSE_MS : 0;
     } else if (version != app->layout.version &&
                (!has_gap || is_stuck || app->layout.writers == 1)) {
         update(r, app, version, is_stuck);

@@ -131,18 +131,19 @@ static bool inherits_checkpoints(const struct scheduled_app *app)
 }
 
 /* No worker up to bc0af23f reports such a reach, so their entries keep their effect. */
+bool app_is_splitting(const struct scheduled_app *app)
+{
+    return moves_keys(app) && app->profile.reach_ms == INT64_MAX &&
+           app->next.version == app->layout.version && app->limit_ms != 0 &&
+           !app_has_fallback(app) && app->layout.writers <= COMPUTE_TASKS_MAX;
+}
+
 static void keep_fallback(struct scheduled_app *app)
 {
-    if (app->profile.reach_ms != INT64_MAX || app->next.version != app->layout.version ||
-        app->limit_ms == 0 || app_has_fallback(app) || app->layout.writers > COMPUTE_TASKS_MAX) {
-        return;
-    }
     app->fallback =
         (struct fallback){.layout = app->layout, .epoch = app->epoch, .epoch_ms = app->epoch_ms};
     for (uint32_t i = 0; i < app->layout.writers; i++) {
         app->fallback.checkpoints[i] = app->tasks[i].status.checkpoint;
-        app->fallback.checkpoints[i].drains =
-            (struct past_drains){0}; /* their windows have closed */
     }
 }
 
@@ -231,6 +232,9 @@ static bool switch_layout(struct scheduled_app *app)
                              : inherits_checkpoints(app)
                                  ? app->tasks[i % app->layout.writers].status.checkpoint
                                  : last;
+        if (falls_back) { /* a saved fallback lacks them */
+            status->checkpoint.drains = last.drains;
+        }
         if (app->next.version != app->layout.version) {
             status->checkpoint.mismatched = 0;
             status->checkpoint.is_checked = status->checkpoint.is_postponed = false;
@@ -251,7 +255,9 @@ static bool switch_layout(struct scheduled_app *app)
         app->epoch_ms = app->fallback.epoch_ms;
         app->fallback = (struct fallback){0};
     } else if (moves_keys(app)) {
-        keep_fallback(app);
+        if (app_is_splitting(app)) {
+            keep_fallback(app);
+        }
         app->epoch = app->next.number;
         app->epoch_ms = last.time_ms;
         if (!is_at_limit(app)) { /* the ends of one writer would hide rows of another */

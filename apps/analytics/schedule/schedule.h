@@ -37,7 +37,7 @@ struct profile {
     uint32_t text_sum; /* checksum of its SQL and tables; never 0 */
     struct parallelism parallelism;
     uint32_t open_shards;
-    int64_t reach_ms;                      /* input that is reread when keys move; INT64_MAX: all */
+    int64_t reach_ms; /* as definition_find_keys(); INT64_MAX: keys move with a fallback */
     uint32_t shards[SCHEDULE_STREAMS_MAX]; /* of each input, closed ones included */
     uint64_t keys[SCHEDULE_STREAMS_MAX];   /* of each input, as in plan/partition.h */
 };
@@ -166,7 +166,7 @@ struct task_status {
     int64_t start_ms;  /* a writer needs the exchange from this time on; 0: unknown */
     uint64_t records, errors, put, spilled_bytes;
     uint32_t millicores;
-    bool has_gap;          /* the exchange lacks rows that it needs */
+    bool has_gap;          /* the exchange lacks rows that it needs, or the fallback a snapshot */
     bool is_stuck;         /* its trouble will not pass by itself */
     bool is_advice;        /* as in definition_report */
     bool lacks_correction; /* likewise */
@@ -205,14 +205,25 @@ struct load_trend {
     uint32_t writers, readers; /* before an update, to return to; 0: none */
 };
 
-/* The writers from which the keys of a table have moved, until all new ones have rebuilt it and stored
- * a snapshot. Those ask for no later limit meanwhile, so these can resume as if nothing had happened. */
+/* The writers from which keys have moved, until all new ones have split their snapshots and stored their
+ * own. Those ask for no later limit meanwhile, so these can resume as if nothing had happened. */
 struct fallback {
     struct layout layout; /* number 0: none */
     uint32_t epoch;
     int64_t epoch_ms;
     struct checkpoint checkpoints[COMPUTE_TASKS_MAX];
 };
+
+/* Whether all its writers have a snapshot of this position and text. After a crash, one may not. */
+static inline bool fallback_is_current(const struct fallback *fallback, const struct checkpoint *at)
+{
+    bool is_current = true;
+    for (uint32_t i = 0; i < fallback->layout.writers; i++) {
+        is_current &= fallback->checkpoints[i].snapshot_ms == at->time_ms &&
+                      fallback->checkpoints[i].text_sum == at->text_sum;
+    }
+    return is_current;
+}
 
 struct scheduled_app {
     uint64_t id; /* of the definition */
@@ -237,14 +248,15 @@ struct scheduled_app {
     int64_t prepared_ms; /* when the last layout was; 0: unknown. No entry's effect depends on it */
     struct load_trend trend;
     int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
-    bool awaits_migration; /* that deadline is for the rebuild after a drain */
+    int64_t split_due_ms;  /* likewise: when to try again after a split has failed */
+    bool awaits_migration; /* an update waits for the rebuild after a drain */
     int64_t rebuilt_ms;    /* how far that rebuild was when the deadline was set */
     bool has_reread;       /* it has started over once, as after a check for repeated errors */
     uint32_t
         lossy_layout; /* the coordinator's: the number of one that it does not prepare for now */
 };
 
-/* Whether the next layout waits because its writers could not rebuild the open windows. */
+/* Whether an update waits because its one task could not rebuild the open windows. */
 static inline bool app_keeps_keys(const struct scheduled_app *app)
 {
     return app->next.number != 0 && app->next.number == app->lossy_layout && !app->is_prepared;
@@ -253,6 +265,12 @@ static inline bool app_keeps_keys(const struct scheduled_app *app)
 static inline bool app_has_fallback(const struct scheduled_app *app)
 {
     return app->fallback.layout.number != 0;
+}
+
+/* False: other writers of this version would not get the snapshots of the present ones. */
+static inline bool app_may_move_keys(const struct scheduled_app *app)
+{
+    return app->limit_ms == 0 || app->profile.reach_ms == INT64_MAX || app_has_fallback(app);
 }
 
 struct scheduled_worker {
@@ -289,6 +307,9 @@ uint64_t schedule_coordinator(const struct schedule *schedule); /* 0: there is n
 struct checkpoint app_checkpoint(const struct scheduled_app *app);
 /* False while the layout is about to change, and for readers that do not know where to start. */
 bool app_task_can_run(const struct scheduled_app *app, uint32_t task);
+
+/* Whether the writers' checkpoints at the limit will become the fallback. It needs no `tasks`. */
+bool app_is_splitting(const struct scheduled_app *app);
 
 /* Whether the tasks of a stopped application run on. Writers for groups of keys stop together at the
  * limit if they can, or else an update that moves keys would have to resume the old version. Writers

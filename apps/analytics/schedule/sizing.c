@@ -8,8 +8,6 @@ enum {
     LAG_MS = 10000, /* a task that is further behind lags */
     IDLE_PERIODS = 10,
     CATCH_UP_PERIODS = 10, /* tasks that will catch up within so many are not split */
-    IDLE_REACHES = 4,
-    REBUILD_SLACK_MS = 30 * MS_MINUTE, /* half of the shortest retention */
 };
 
 struct size {
@@ -23,12 +21,6 @@ struct stage_load {
     bool is_overloaded;
     bool is_unknown; /* a task does not run, or still rebuilds its state */
 };
-
-static bool prevents_scaling(const struct task_status *status)
-{
-    bool is_refusal = strncmp(status->trouble, TROUBLE_NOT_SCALED, strlen(TROUBLE_NOT_SCALED)) == 0;
-    return status->trouble[0] != '\0' && (!status->is_advice || is_refusal);
-}
 
 /* `available_ms`: up to which the stage has input. A task that lags although it is nearly idle
  * waits for something else, and would gain nothing from being split. */
@@ -47,7 +39,7 @@ static struct stage_load stage_load(const struct scheduled_task *tasks, uint32_t
         load.time_ms = time_ms < load.time_ms ? time_ms : load.time_ms;
         load.is_overloaded |= lags || used >= scaling->split_millicores;
         load.is_unknown |= tasks[i].worker == 0 || status->time_ms <= 0 ||
-                           status->time_ms < status->checkpoint.time_ms || prevents_scaling(status);
+                           status->time_ms < status->checkpoint.time_ms || task_is_blocked(status);
     }
     return load;
 }
@@ -77,7 +69,7 @@ static uint32_t clamp(uint32_t count, uint64_t most)
 }
 
 /* The nearest size that the application can have. Workers of 557dabd know only the producer
- * identity of a single writer; but they run no plan whose keys cannot move. */
+ * identity of a single writer. */
 static struct size possible_size(const struct schedule *schedule, const struct profile *profile,
                                  struct size size)
 {
@@ -88,8 +80,7 @@ static struct size possible_size(const struct schedule *schedule, const struct p
         uint64_t most = min_u64(profile->open_shards, APPLICATION_TASKS_MAX);
         return (struct size){clamp(size.writers + size.readers, most), 0};
     }
-    bool is_by_key = profile->division == DIVISION_BY_KEY &&
-                     (schedule->yielded == 0 || profile->reach_ms == INT64_MAX);
+    bool is_by_key = profile->division == DIVISION_BY_KEY && schedule->yielded == 0;
     return (struct size){clamp(size.writers, is_by_key ? COMPUTE_TASKS_MAX : 1),
                          clamp(size.readers, min_u64(profile->open_shards, READ_TASKS_MAX))};
 }
@@ -165,18 +156,7 @@ static struct size automatic_size(const struct schedule *schedule, struct schedu
     if (direction > 0 && lasted_ms >= scaling->after_ms) {
         return larger_size(schedule, app, &load);
     }
-    bool joins = direction < 0 && lasted_ms >= IDLE_PERIODS * scaling->after_ms &&
-                 lasted_ms / IDLE_REACHES >= app->profile.reach_ms;
-    return joins ? smaller : size;
-}
-
-/* A window in event time stays open while its source is quiet. By then its records may have expired,
- * and only the present writers' snapshots have them. */
-static bool can_rebuild(const struct scheduled_app *app)
-{
-    const struct checkpoint last = app_checkpoint(app);
-    return app->profile.division != DIVISION_BY_KEY ||
-           last.time_ms - last.from_ms - REBUILD_SLACK_MS <= app->profile.reach_ms;
+    return direction < 0 && lasted_ms >= IDLE_PERIODS * scaling->after_ms ? smaller : size;
 }
 
 /* Whether the checkpoint is still that of the version before an update. */
@@ -185,16 +165,6 @@ static bool is_migrating(const struct scheduled_app *app)
     uint32_t text_sum = app_checkpoint(app).text_sum;
     return text_sum != 0 &&
            (text_sum != app->profile.text_sum || app->tasks[0].status.ahead_version != 0);
-}
-
-/* Other writers would refill the windows that an update has drained, or is about to. */
-static bool waits_for_drained_windows(const struct scheduled_app *app)
-{
-    const struct profile *profile = &app->profile;
-    bool has_its_keys = app->layout.writers == 1 ||
-                        memcmp(app->layout.keys, profile->keys, sizeof(profile->keys)) == 0;
-    return profile->division == DIVISION_BY_KEY && !app_has_fallback(app) && has_its_keys &&
-           (is_migrating(app) || app_checkpoint(app).from_ms == FROM_MS_DRAINED);
 }
 
 struct layout sizing_layout(const struct schedule *schedule, struct scheduled_app *app,
@@ -207,22 +177,21 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
         app->trend = (struct load_trend){0};
         size = possible_size(schedule, profile, fixed_size(profile));
     } else if (layout_tasks(&app->layout) > 1 || size.writers + size.readers == 1) {
-        size = automatic_size(schedule, app, scaling);
-        size.writers = can_rebuild(app) ? size.writers : app->layout.writers;
-        size = possible_size(schedule, profile, size);
+        size = possible_size(schedule, profile, automatic_size(schedule, app, scaling));
     }
-    if (size.writers != app->layout.writers && waits_for_drained_windows(app)) {
-        size = possible_size(schedule, profile,
-                             (struct size){app->layout.writers, app->layout.readers});
-    }
-    /* Only a layout with readers is prepared, and so checked for expired records. */
-    if (size.readers == 0 && layout_is_by_key(&app->layout) && profile->reach_ms != INT64_MAX) {
+    /* A new exchange shows that streams can be created, as the next writer's snapshot needs. */
+    if (size.readers == 0 && layout_is_by_key(&app->layout)) {
         size.readers =
             profile->division == DIVISION_READING || profile->division == DIVISION_BY_KEY;
     }
+    /* Writers store the snapshots to split when they reach the limit, so they must be on their way. */
+    bool moves_keys = size.writers != app->layout.writers && profile->division != DIVISION_BY_SHARD;
+    bool can_split = app_may_move_keys(app) && schedule->clock_ms >= app->split_due_ms &&
+                     (app->limit_ms == 0 || app_checkpoint(app).time_ms < app->limit_ms);
     /* The old version may have to recover or drain, and cannot read the rows of new readers. */
-    if (layout_tasks(&app->layout) == 1 && is_migrating(app)) {
-        size = (struct size){.writers = 1};
+    if ((moves_keys && !can_split) ||
+        (is_migrating(app) && (moves_keys || layout_tasks(&app->layout) == 1))) {
+        size = (struct size){app->layout.writers, app->layout.readers};
     }
     struct layout layout = {
         .version = app->layout.version, .writers = size.writers, .readers = size.readers};
@@ -232,39 +201,6 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
 }
 
 /* ---- reports ---- */
-
-static bool is_scaling_delayed(const struct schedule *schedule, const struct scheduled_app *app,
-                               const struct app_load *load)
-{
-    const struct profile *profile = &app->profile;
-    if (!waits_for_drained_windows(app) || app_checkpoint(app).from_ms != FROM_MS_DRAINED) {
-        return false;
-    }
-    return profile->parallelism.tasks == 0
-               ? load->writers.is_overloaded
-               : possible_size(schedule, profile, fixed_size(profile)).writers !=
-                     app->layout.writers;
-}
-
-static void report_kept_keys(const struct scheduled_app *app, struct definition_report *out)
-{
-    if (app->next.version != app->layout.version) {
-        out->version = app->next.version;
-        out->is_advice = out->is_notice = false;
-        out->spared = 0;
-        (void)snprintf(out->trouble, sizeof(out->trouble),
-                       "it waits because " LOSS_CAUSE ": " LOSS_WAYS_OUT);
-    } else if (out->trouble[0] == '\0') {
-        out->is_advice = out->is_notice = true;
-        (void)snprintf(
-            out->trouble, sizeof(out->trouble),
-            "the number of compute tasks stays at %u until the windows with expired records have closed%s",
-            app->layout.writers,
-            app->profile.division == DIVISION_BY_KEY
-                ? ""
-                : "; raise the retention of its inputs to twice their length");
-    }
-}
 
 bool app_report(const struct schedule *schedule, const struct scheduled_app *app,
                 const struct scaling *scaling, struct definition_report *out)
@@ -306,15 +242,12 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
             memcpy(out->trouble, status->trouble, sizeof(out->trouble));
         }
     }
-    if (out->trouble[0] == '\0' && is_scaling_delayed(schedule, app, &load)) {
-        out->is_advice = out->is_notice = true;
-        (void)snprintf(
-            out->trouble, sizeof(out->trouble),
-            "the number of compute tasks stays at %u until the windows that an update %s have closed",
-            app->layout.writers, out->is_undrained ? "took over" : "drained");
-    }
     if (app_keeps_keys(app)) {
-        report_kept_keys(app, out);
+        out->version = app->next.version;
+        out->is_advice = false;
+        out->spared = 0;
+        (void)snprintf(out->trouble, sizeof(out->trouble),
+                       "it waits because " LOSS_CAUSE ": " LOSS_WAYS_OUT);
     }
     return has_worker;
 }

@@ -2,6 +2,7 @@
  * runs drain the outputs for which they hold different rows (docs/decisions/0170). */
 #include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/kept.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
@@ -15,17 +16,15 @@ static bool shared_state_could_differ(const struct run *run)
 bool check_find_expiry(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
-    struct weir_error error = {0};
+    struct input_times inputs;
     diff->lacks_input = true;
     if (!shared_state_could_differ(run)) {
         return true; /* it makes no difference */
     }
-    enum weir_status status = run_check_retained(run, &error);
-    if (status != WEIR_OK && status != WEIR_INVALID) {
-        run->error = error;
+    if (!run_find_input_times(run, &inputs)) {
         return false;
     }
-    diff->lacks_input = status == WEIR_INVALID;
+    diff->lacks_input = inputs.retained_ms != 0;
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* `update` and `scale` check that no state is lost, but records can expire before the change takes effect. So
+/* `update` checks that no state is lost, but records can expire before the change takes effect. So
  * the workers check again (docs/decisions/0154). */
 #include <stdio.h>
 
@@ -230,7 +230,7 @@ bool loss_report_rebuild(struct run *run)
     const struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct scheduled_app *app = &runner->view.app;
     bool has_new_keys = app->epoch_ms != 0 && app->epoch_ms == checkpoint->time_ms &&
-                        !app_has_fallback(app) && !phase_runs_old(run_phase(run)) &&
+                        !phase_runs_old(run_phase(run)) &&
                         run->text.body.loss_version != run->version;
     bool loses = false;
     if (checkpoint->text_sum == run->text.sum && (has_new_keys || lacks_snapshot(checkpoint)) &&

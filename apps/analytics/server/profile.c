@@ -44,7 +44,8 @@ enum weir_status profile_find(const struct app_text *text, struct weir_client *c
     enum weir_status status = count_shards(text, client, RUN_CALL_MS, out, &hours, error);
     if (text->is_by_shard) {
         out->division = plan->has_state ? DIVISION_NONE : DIVISION_BY_SHARD;
-    } else if (definition_find_keys(&text->body, plan, hours, out->keys, &out->reach_ms)) {
+    } else if (definition_find_keys(&text->body, plan, hours, out->keys, &out->reach_ms) &&
+               (!plan_joins_table(plan) || out->parallelism.compute > 1)) {
         out->division = DIVISION_BY_KEY;
     }
     return status;
@@ -61,16 +62,6 @@ void profile_refresh(const struct app_text *text, struct weir_client *client,
     }
 }
 
-static void set_writers(struct profile *profile, uint32_t writers)
-{
-    struct parallelism *p = &profile->parallelism;
-    profile->division = writers > 1 ? DIVISION_BY_KEY : DIVISION_READING;
-    if (writers > 1) {
-        uint32_t readers = p->tasks > p->compute ? p->tasks - p->compute : 1;
-        *p = (struct parallelism){readers + writers, writers};
-    }
-}
-
 static struct preparation preparation_now(const struct run *run)
 {
     const struct runner *runner = run->runner;
@@ -83,49 +74,41 @@ static struct preparation preparation_now(const struct run *run)
                                    (uint64_t)worker_time_ms(runner->task->server->process))};
 }
 
-enum weir_status run_check_retained(const struct run *run, struct weir_error *error)
-{
-    const struct preparation p = preparation_now(run);
-    return definition_check_retained(&p, error);
-}
-
 bool run_find_input_times(struct run *run, struct input_times *out)
 {
     const struct preparation p = preparation_now(run);
     return forecast_input_times(&p, out, &run->doubt) == WEIR_OK || run_fail_in_doubt(run);
 }
 
-enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error)
+/* Those of release 1.1 and earlier, whose newest rules are 4, rebuild the state of keys that move. */
+static bool workers_can_split(const struct run *run)
 {
-    const struct task_view *view = &run->runner->view;
-    const struct layout *layout =
-        app_has_fallback(&view->app) ? &view->app.fallback.layout : &view->app.layout;
-    if (run->text.is_by_shard || !plan_joins_table(run->text.plan)) {
-        return WEIR_OK;
-    }
-    bool is_divisible = profile->division == DIVISION_BY_KEY || layout_is_by_key(layout);
-    bool has_read = profile->begin == view->app.profile.begin && view->app.limit_ms != 0;
-    uint32_t wanted = is_divisible ? (uint32_t)max_u64(profile->parallelism.compute, 1) : 1;
-    struct weir_error why = {0};
-    enum weir_status status =
-        has_read && wanted != layout->writers ? run_check_retained(run, &why) : WEIR_OK;
-    if (status == WEIR_INVALID) {
-        (void)snprintf(run->refusal, sizeof(run->refusal),
-                       TROUBLE_NOT_SCALED
-                       "%.150s; it runs on with its tasks, so scale it back to READ+%u",
-                       why.text, layout->writers);
-        wanted = layout->writers;
-    } else if (status != WEIR_OK) {
-        *error = why;
-        return error->status = status;
-    }
+    const struct preparation p = preparation_now(run);
+    uint32_t rules = 0;
+    return fetch_worker_rules(&p, &rules, &(struct weir_error){0}) == WEIR_OK &&
+           rules >= SQL_RULES_5;
+}
+
+struct profile profile_pin(const struct run *run, bool may_scale)
+{
+    const struct scheduled_app *app = &run->runner->view.app;
+    const struct layout *layout = &app->layout;
+    struct profile profile = run->profile;
     if (layout_is_by_key(layout)) {
-        memcpy(profile->keys, layout->keys, sizeof(profile->keys));
+        memcpy(profile.keys, layout->keys, sizeof(profile.keys));
+    } else if (profile.division != DIVISION_BY_KEY) {
+        return profile;
     }
-    /* A change that is prepared happens even after a refusal, and only this reach gets it a fallback. */
-    bool may_move = wanted > 1 || run->refusal[0] != '\0' || layout_is_by_key(layout) ||
-                    layout_is_by_key(&view->app.layout) || layout_is_by_key(&view->app.next);
-    profile->reach_ms = may_move ? TIME_NEVER : 0;
-    set_writers(profile, wanted);
-    return WEIR_OK;
+    if (plan_joins_table(run->text.plan)) { /* their coordinator would move it without any check */
+        profile.reach_ms = TIME_NEVER;
+        if (app->limit_ms != 0 && profile.parallelism.compute != layout->writers &&
+            !workers_can_split(run)) {
+            profile.division = DIVISION_BY_KEY;
+            profile.parallelism = (struct parallelism){layout_tasks(layout), layout->writers};
+        }
+    } else if ((app->profile.reach_ms == TIME_NEVER && app->profile.text_sum == profile.text_sum) ||
+               (may_scale && workers_can_split(run))) {
+        profile.reach_ms = TIME_NEVER;
+    }
+    return profile;
 }

@@ -8,7 +8,8 @@ bool rewrite_lacks_history(const struct run *run)
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     return checkpoint->from_ms == FROM_MS_DRAINED &&
            (checkpoint->snapshot_ms == 0 || checkpoint_next_replay(checkpoint)) &&
-           !phase_replays(run_phase(run)) && run->text.plan->has_state;
+           !phase_replays(run_phase(run)) && run_phase(run) != PHASE_SPLIT &&
+           run->text.plan->has_state;
 }
 
 void rewrite_without_history(struct run *run)

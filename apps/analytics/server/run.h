@@ -137,7 +137,8 @@ struct run {
     struct live_tally tally;
     const char *last_error; /* the name of one that the controllers have not been told */
     struct app_text text;
-    uint32_t version; /* of `text` */
+    uint32_t version;       /* of `text` */
+    struct profile profile; /* of the first task */
     struct migration migration;
     struct left_out left_out;
     uint32_t rewritten;          /* as rewrite.outputs */
@@ -145,8 +146,8 @@ struct run {
     bool has_quiet_outputs;      /* by repeats_allowed() */
     enum update_outcome outcome; /* set by a step that ends the run without an error */
     bool is_stalled;             /* see report_stall() */
-    char refusal[DEFINITION_TROUBLE_BYTES]; /* of the tasks that were asked for; "": none */
     struct course *course;
+    struct course *former; /* only within run_split() */
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */
     struct weir_error doubt; /* why a question about the records of a stream has got no answer */
@@ -196,12 +197,9 @@ bool tenancy_reserve_tables(struct run *run);                            /* fals
 void tenancy_tend(struct run *run);
 void tenancy_end(struct run *run);
 
-/* If the text joins a table that changes, fixes the profile's number of writers: at the one that was
- * asked for if the inputs can rebuild the state, and else at that of those who have it, with
- * run.refusal. A failure changes nothing. */
-enum weir_status profile_pin(struct run *run, struct profile *profile, struct weir_error *error);
-/* As definition_check_retained(), now. */
-enum weir_status run_check_retained(const struct run *run, struct weir_error *error);
+/* What to report of run.profile. It keeps the keys of the present writers, and lets keys move once all
+ * workers can split snapshots. Only if `may_scale` does it ask the controllers for that. */
+struct profile profile_pin(const struct run *run, bool may_scale);
 /* As forecast_input_times(), now. False: run.error. */
 struct input_times;
 NODISCARD bool run_find_input_times(struct run *run, struct input_times *out);
@@ -214,7 +212,9 @@ NODISCARD bool run_check_deferred(struct run *run);
 /* Restores the checkpoint's snapshot, if it has one. False: run.error; a snapshot that is lost has
  * been dropped from the checkpoint. */
 bool run_restore(struct run *run);
-/* The same for any task, which `restore` fills. */
+/* PHASE_SPLIT: stores a snapshot with this writer's part of those of the fallback. The run must end. */
+void run_split(struct run *run);
+/* As run_restore() for any task, which `restore` fills. */
 typedef enum status restore_fn(struct run *run, struct snapshot_reader *reader);
 bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *restore);
 /* Sets checkpoint.snapshot to what `save` writes. */

@@ -3,6 +3,7 @@
 
 #include "apps/analytics/server/run.h"
 #include "base/backoff.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/trace.h"
@@ -35,11 +36,13 @@ struct snapshot_owner run_owner(const struct run *run)
                                    .timeout_ms = RUN_CALL_MS};
 }
 
-static enum weir_status read_snapshot(struct run *run, const struct task *task, restore_fn *restore,
+/* `writer`: as snapshot_owner.task, of the one that has stored the checkpoint. */
+static enum weir_status read_snapshot(struct run *run, const struct checkpoint *checkpoint,
+                                      uint32_t writer, const struct task *task, restore_fn *restore,
                                       struct weir_error *error)
 {
-    const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    const struct snapshot_owner owner = run_owner(run);
+    struct snapshot_owner owner = run_owner(run);
+    owner.task = writer;
     const struct snapshot_ref ref = snapshot_ref_decode(checkpoint->snapshot);
     struct snapshot_reader *reader = NULL;
     trace(TRACE_INFO, "sql",
@@ -64,7 +67,8 @@ bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *res
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     struct weir_error why = {0};
-    enum weir_status status = read_snapshot(run, task, restore, &why);
+    enum weir_status status =
+        read_snapshot(run, checkpoint, run_owner(run).task, task, restore, &why);
     if (status != WEIR_OK) {
         bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, is_lost);
@@ -147,6 +151,63 @@ bool run_restore(struct run *run)
     return staggers_watch(run);
 }
 
+static enum status restore_former(struct run *run, struct snapshot_reader *reader)
+{
+    return course_restore(run->former, run->course->options.resume_ms, snapshot_read, reader);
+}
+
+/* Adds its keys of the i-th former writer to the run's course. False: run.error. */
+static bool take_keys(struct run *run, uint32_t i)
+{
+    const struct runner *runner = run->runner;
+    const struct scheduled_app *app = &runner->view.app;
+    const struct fallback *former = &app->fallback;
+    AUTO(text_release) struct app_text text = {0};
+    struct course_options options = run->course->options;
+    struct course course;
+    if (text_fetch(&text, runner->client, runner->task->name, app->id, run->version, &run->error) !=
+        WEIR_OK) {
+        return false;
+    }
+    options.plan = text.plan;
+    run->former = &course;
+    run->error.status =
+        !course_init(&course, &options)
+            ? WEIR_NO_MEMORY
+            : read_snapshot(run, &former->checkpoints[i], former->epoch * COMPUTE_TASKS_MAX + i,
+                            course.task, restore_former, &run->error);
+    if (run->error.status == WEIR_OK) {
+        course_split(run->course, &course,
+                     layout_is_by_key(&app->layout) ? app->layout.keys : former->layout.keys,
+                     (struct task_place){i, former->layout.writers},
+                     (struct task_place){runner->task->index, app->layout.writers});
+    }
+    course_release(&course);
+    run->former = NULL;
+    return run->error.status == WEIR_OK;
+}
+
+/* After a failure the former writers resume, and deal with a lost snapshot as at any restart. */
+void run_split(struct run *run)
+{
+    struct task_status *status = &run->runner->news.status;
+    const struct fallback *former = &run->runner->view.app.fallback;
+    bool is_good = fallback_is_current(former, &status->checkpoint);
+    if (!is_good) {
+        run->error = (struct weir_error){
+            .status = WEIR_UNAVAILABLE,
+            .text = "a former task has stored no snapshot to split, so those tasks resume first"};
+    }
+    for (uint32_t i = 0; is_good && i < former->layout.writers; i++) {
+        is_good = take_keys(run, i) && migration_is_sound(run);
+    }
+    if (is_good && run_write_snapshot(run, run_save_course, &run->error)) {
+        status->checkpoint.snapshot_ms = status->checkpoint.time_ms;
+        status->checkpoint.has_new_keys = false;
+    }
+    status->has_gap = !is_good;
+}
+
 /* A task that stops may not run again before its input expires. And a new version takes over the
  * state at the time of the snapshot, which should be that of the update. */
 static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
@@ -157,26 +218,20 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
                                              run->course->bytes - run->backlog_bytes};
     const struct scheduled_app *app = &runner->view.app;
     const struct layout *now = &app->layout, *next = &app->next;
-    if (runner->view.has_lease && app_has_fallback(app)) {
-        return checkpoint->snapshot_ms == 0 && clock_steady_ms() >= run->snapshot_due_ms;
-    }
+    const bool settles = runner->view.is_settling || app_is_splitting(app);
     /* A writer without records settles too: a replay needs the drain of every writer. */
     bool is_empty = backlog.bytes == 0 && checkpoint->snapshot_ms == 0;
-    if (!runner->view.has_lease || (is_empty && !runner->view.is_settling)) {
+    if (!runner->view.has_lease || (is_empty && !settles)) {
         return false;
     }
     /* The checkpoint that passes deferred errors must no longer depend on their snapshot. And no
      * rebuild would find the marks that follow a rewrite. */
     if (runner->news.status.defers_errors ||
         (run->rewritten != 0 && checkpoint->snapshot_ms == 0) ||
-        (runner->view.is_settling && checkpoint->time_ms >= app->limit_ms)) {
+        (settles && checkpoint->time_ms >= app->limit_ms)) {
         return checkpoint->snapshot_ms < checkpoint->time_ms &&
                (run->failed_snapshots == 0 || run->course->is_halting ||
                 clock_steady_ms() >= run->snapshot_due_ms);
-    }
-    if (app->profile.reach_ms == TIME_NEVER && next->version == now->version &&
-        (run->course->is_halting || (app->is_prepared && checkpoint->time_ms >= app->limit_ms))) {
-        return backlog.bytes > 0; /* it may become the fallback */
     }
     if (run->course->is_halting) {
         bool is_taken_over =
@@ -268,6 +323,8 @@ bool run_snapshot(struct run *run, const struct checkpoint *former)
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct checkpoint reached = *checkpoint;
     const uint64_t began_ms = clock_steady_ms();
+    run->needs_snapshots |= app_is_splitting(&runner->view.app) &&
+                            runner->task->index < runner->view.app.layout.writers;
     for (unsigned attempt = 1;; attempt++) {
         const bool has_failed = !snapshot_if_due(run);
         checkpoint->has_backlog = run->needs_snapshots && run->course->bytes > run->backlog_bytes;

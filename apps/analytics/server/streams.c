@@ -30,8 +30,10 @@ static bool next_request(struct server *server, struct request *request)
     for (size_t i = 0; !is_found && i < schedule->app_count; i++) {
         const struct scheduled_app *app = &schedule->apps[i];
         const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
-        is_found =
-            wanted && app->id > request->app.id && app->next.number != 0 && !app->is_prepared;
+        is_found = wanted && app->id > request->app.id && app->next.number != 0 &&
+                   !app->is_prepared &&
+                   (app->next.version != app->layout.version ||
+                    app->next.writers == app->layout.writers || app_may_move_keys(app));
         if (is_found) {
             *request = (struct request){
                 *wanted,          app->next, app->layout, app_checkpoint(app), app->profile.begin,
@@ -90,13 +92,7 @@ static enum weir_status check_layout(struct server *server, const struct request
         bool needs_writers = request->checkpoint.from_ms == FROM_MS_DRAINED || loses;
         struct plan_diff diff = {.before = definition_diff_side(&old.body, old.plan),
                                  .after = definition_diff_side(&text->body, text->plan)};
-        bool keeps_writers =
-            needs_writers || profile.reach_ms == TIME_NEVER || /* profile_pin() decides */
-            memcmp(&profile.parallelism, &old.body.parallelism, sizeof(profile.parallelism)) == 0 ||
-            profile.parallelism.tasks == 0 ||
-            profile.parallelism.compute == request->layout.writers;
-        bool may_keep = keeps_writers && profile.division == DIVISION_BY_KEY &&
-                        profile.begin == old.body.begin &&
+        bool may_keep = profile.division == DIVISION_BY_KEY && profile.begin == old.body.begin &&
                         memcmp(profile.keys, request->layout.keys, sizeof(profile.keys)) == 0 &&
                         task_needs_snapshots(old.plan, server->snapshot_ms);
         status = !plan_diff(&diff, may_keep)                    ? WEIR_NO_MEMORY
@@ -108,31 +104,22 @@ static enum weir_status check_layout(struct server *server, const struct request
     return status;
 }
 
-/* Keys move either to one task, for new SQL, or later to another number of tasks. Each needs its own consent
- * to a loss. IN_USE: the present writers must stay for now. INVALID: as check_layout(). */
+/* Of an update. Its keys may move to one task, which gets no snapshot, so a loss needs consent.
+ * IN_USE: the present writers must stay for now. INVALID: as check_layout(). */
 static enum weir_status check_request(struct server *server, const struct request *request,
                                       const struct app_text *text, struct weir_error *error)
 {
-    const struct layout *layout = &request->layout;
-    const bool is_update = layout->version != request->present.version;
-    if (!is_update && layout->writers == request->present.writers) {
+    if (request->layout.version == request->present.version ||
+        (text->sum == request->checkpoint.text_sum && text->body.begin == request->begin)) {
         return WEIR_OK;
     }
-    /* profile_pin() protects tables from scaling. */
-    const bool may_lose =
-        is_update ? loss_is_accepted(&text->body, request->present.version, request->now_ms)
-                  : text->body.lossy_scaling == layout->version || plan_joins_table(text->plan);
+    const bool may_lose = loss_is_accepted(&text->body, request->present.version, request->now_ms);
     struct weir_error doubt = {0};
     bool loses = false;
-    const bool is_known =
-        (may_lose && !is_update) || check_expiry(server, request, text, &loses, &doubt) == WEIR_OK;
-    enum weir_status status = WEIR_OK;
-    if (is_update) {
-        const bool keeps_sql = text->sum == request->checkpoint.text_sum;
-        status = loses && keeps_sql ? WEIR_OK : check_layout(server, request, text, loses, error);
-        if (status != WEIR_INVALID && status != WEIR_DENIED) {
-            return status;
-        }
+    const bool is_known = check_expiry(server, request, text, &loses, &doubt) == WEIR_OK;
+    const enum weir_status status = check_layout(server, request, text, loses, error);
+    if (status != WEIR_INVALID && status != WEIR_DENIED) {
+        return status;
     }
     if (!may_lose && !is_known) {
         *error = doubt;

@@ -126,18 +126,21 @@ static void publish_counts(struct run *run)
     status->time_ms = run->counts.time_ms > 1 ? run->counts.time_ms : status->time_ms;
 }
 
+static bool may_scale(const struct run *run)
+{
+    const struct runner *runner = run->runner;
+    return layout_tasks(&runner->view.app.layout) > 1 || run->text.body.parallelism.tasks > 1 ||
+           runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
+}
+
 /* The number of shards matters to an application that is divided, or may soon be. */
 static void refresh_profile(struct run *run, uint64_t now_ms)
 {
     struct runner *runner = run->runner;
-    bool matters =
-        app_has_fallback(&runner->view.app) || layout_tasks(&runner->view.app.layout) > 1 ||
-        run->text.body.parallelism.tasks > 1 ||
-        runner->news.status.millicores * 4 >= runner->task->server->scaling.split_millicores;
-    if (runner->task->index == 0 && matters && !phase_runs_old(run_phase(run)) &&
+    if (runner->task->index == 0 && may_scale(run) && !phase_runs_old(run_phase(run)) &&
         now_ms - run->profiled_ms >= PROFILE_MS) {
-        profile_refresh(&run->text, runner->client, &runner->news.profile);
-        (void)profile_pin(run, &runner->news.profile, &(struct weir_error){0});
+        profile_refresh(&run->text, runner->client, &run->profile);
+        runner->news.profile = profile_pin(run, true);
         run->profiled_ms = clock_steady_ms();
     }
 }
@@ -181,10 +184,6 @@ static int64_t wanted_limit(const struct run *run)
     if (view->app.profile.division != DIVISION_BY_KEY && !layout_is_by_key(&view->app.layout)) {
         return next_ms + behind_ms + SCHEDULE_LEASE_MS;
     }
-    if (view->app.limit_ms == 0 && view->app.profile.reach_ms == TIME_NEVER &&
-        !layout_is_by_key(&view->app.layout)) {
-        return 0; /* once it has read a record, it may be too late to divide it */
-    }
     if (next_ms <= 1) { /* it does not know yet where its input begins */
         return 0;
     }
@@ -225,6 +224,10 @@ static bool on_start(void *context, struct course *course)
     if (failure) {
         run->error.status = WEIR_TOO_LARGE;
         (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
+        return false;
+    }
+    if (run_phase(run) == PHASE_SPLIT) {
+        run_split(run);
         return false;
     }
     if (!phase_is_dry(run_phase(run)) && !run_check_deferred(run)) {
@@ -306,8 +309,7 @@ static void report_stall(struct run *run)
     if (!is_stalled || !run->is_stalled) {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
-        warning = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
-        const char *advice = warning[0] != '\0' ? warning : run->refusal;
+        const char *advice = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
         if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
             advice = text;
         }
@@ -327,10 +329,6 @@ static bool on_position(void *context, int64_t time_ms)
     }
     if (run_phase(run) != PHASE_RUN) {
         return migration_continues(run, time_ms);
-    }
-    if (app_has_fallback(&runner->view.app) && checkpoint->snapshot_ms == 0 &&
-        run_check_retained(run, &(struct weir_error){0}) != WEIR_OK) {
-        return true; /* what it has rebuilt may lack rows: see profile_pin() */
     }
     tally_store(run, time_ms);
     runner->doubted_ms = 0;
@@ -366,12 +364,10 @@ static enum weir_status announce(struct run *run)
 {
     struct runner *runner = run->runner;
     const struct profile *known = &runner->view.app.profile;
-    struct profile profile;
-    if (profile_find(&run->text, runner->client, &profile, &run->error) != WEIR_OK ||
-        profile_pin(run, &profile, &run->error) != WEIR_OK) {
+    if (profile_find(&run->text, runner->client, &run->profile, &run->error) != WEIR_OK) {
         return run->error.status;
     }
-    runner->news.profile = profile;
+    const struct profile profile = runner->news.profile = profile_pin(run, may_scale(run));
     if (profile.begin != known->begin) {
         runner->news.status = (struct task_status){0};
     }

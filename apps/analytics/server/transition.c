@@ -364,6 +364,7 @@ bool transition_begin(struct run *run, struct position *position)
     }
     runner->accepts_repeats = run->text.body.repeats_version == run->version;
     facts.is_same_text = is_same_text(run);
+    facts.is_writer = runner->task->index < facts.app->layout.writers;
     if (!(facts.is_same_text ? plan_same_text(run) : plan_update(run))) {
         return false;
     }

@@ -329,35 +329,6 @@ static int change(struct program *program, const char *name, const struct json *
     return define(program, &options, NULL);
 }
 
-/* Notes an accepted loss in the body. */
-static int check_scale(struct program *program, const struct weir_definition *row,
-                       struct definition_body *body, struct parallelism wanted)
-{
-    const struct plan_given given = {
-        .is_lenient = true, .is_stored = true, .rules = definition_rules(body)};
-    struct preparation p = {.client = program->client,
-                            .timeout_ms = program->timeout_ms,
-                            .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
-                            .old = body,
-                            .name = row->name,
-                            .accepts_loss = program->accept_loss};
-    struct weir_error error = {0};
-    bool loses = false;
-    int exit_code = read_time(program, &p.now_ms);
-    if (exit_code == EXIT_CODE_OK && p.plan &&
-        forecast_scale(&p, wanted, &loses, &error) != WEIR_OK &&
-        (error.status == WEIR_INVALID || !program->accept_loss)) {
-        exit_code = program_error(program, &error);
-    }
-    plan_free(p.plan);
-    body->loss_version = loses ? row->version + 1 : body->loss_version;
-    return loses && !program->accept_loss
-               ? program_fail(
-                     program, WEIR_INVALID,
-                     "other compute tasks would rebuild the open windows, whose records may have expired: scale it while it runs and after they have closed, or confirm with --accept-loss")
-               : exit_code;
-}
-
 /* So that records which are put from now on are not read by the old text. False: in vain. */
 static bool wait_for_worker(struct program *program, const char *name)
 {
@@ -451,16 +422,10 @@ int run_sql_scale(struct program *program, const char *const *words)
     int exit_code = read_parallelism(program, words[1], &wanted);
     exit_code = exit_code == EXIT_CODE_OK ? sql_get_body(program, words[0], &old, &arena, &body)
                                           : exit_code;
-    exit_code = exit_code == EXIT_CODE_OK ? check_scale(program, old->definitions, &body, wanted)
-                                          : exit_code;
-    const uint32_t version = old ? old->definitions[0].version : 0;
-    const bool may_lose = program->accept_loss && wanted.tasks != 0;
-    if (exit_code == EXIT_CODE_OK && ((may_lose && body.lossy_scaling != version) ||
-                                      memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0)) {
-        body.lossy_scaling = may_lose ? version + 1 : 0;
+    if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {
         body.parallelism = wanted;
         definition_write(&body, &text);
-        exit_code = change(program, words[0], &text, version);
+        exit_code = change(program, words[0], &text, old->definitions[0].version);
     }
     weir_definitions_free(old);
     return finish(program, words[0], exit_code);

@@ -136,6 +136,12 @@ void group_delete(struct aggregation *g, struct map *map, struct bytes key)
     }
 }
 
+bool group_is_kept(struct aggregation *g, const struct aggregation *from, const struct split *split)
+{
+    return split_keeps_cells(split, g->op, 0, g->terms->list, g->terms->count, from->group.cells,
+                             from->group.nulls);
+}
+
 /* ---- rows ---- */
 
 /* A sum that has overflowed already takes every row, since it may come back. So does an exact one

@@ -88,6 +88,14 @@ void aggregation_flush(struct aggregation *g);
 /* Deletes its members. */
 void group_forget(struct aggregation *g, const struct group *group);
 
+/* ---- for operator_kind.split ---- */
+
+/* Whether the present group of `from` has a key of the task. */
+bool group_is_kept(struct aggregation *g, const struct aggregation *from,
+                   const struct split *split);
+/* Copies the members of a group, which gets another id. */
+void members_copy(struct aggregation *g, int64_t id, struct aggregation *from, int64_t from_id);
+
 /* ---- members ---- */
 
 /* Adds a value that is not NULL to the i-th aggregate, or with a `weight` of -1 retracts it. True:

@@ -260,6 +260,30 @@ void key_skip(struct reader *in, struct type type)
     }
 }
 
+bool key_decode(struct reader *in, struct type type, struct arena *texts, union cell *out)
+{
+    struct reader own = *in;
+    key_skip(in, type);
+    *out = (union cell){.exact = {0, 0}};
+    if (in->failed || own.rest.data[0] == KEY_NULL) {
+        return true;
+    }
+    if (!type_has_bytes(type)) {
+        const int64_t number = key_decode_integer(&own);
+        out->integer = type_is_double(type) && number < 0 ? -number | INT64_MIN : number;
+        out->exact.rest = type.kind == TYPE_NUMBER ? key_decode_integer(&own) : 0;
+        return false;
+    }
+    const size_t end = own.rest.size - in->rest.size - 1;
+    uint8_t *text = arena_take(texts, end);
+    size_t size = 0;
+    for (size_t i = 1; text && i < end; i++) {
+        text[size++] = own.rest.data[i] == 1 ? (uint8_t)(own.rest.data[++i] - 1) : own.rest.data[i];
+    }
+    out->text = bytes_of(text, size);
+    return false;
+}
+
 void key_reverse(struct encoder *out, size_t from)
 {
     for (size_t i = from; i < out->buf.size; i++) {

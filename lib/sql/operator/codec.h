@@ -52,6 +52,8 @@ void key_encode(struct encoder *out, struct type type, union cell cell, bool is_
 void key_encode_integer(struct encoder *out, int64_t number);
 int64_t key_decode_integer(struct reader *in);
 void key_skip(struct reader *in, struct type type); /* a value of key_encode() */
+/* Reads one, and returns whether it is NULL. Text lies in `texts`. */
+bool key_decode(struct reader *in, struct type type, struct arena *texts, union cell *out);
 /* Sorts after all values but NULL. */
 void key_encode_end(struct encoder *out);
 /* Reverses the order of what was encoded from byte `from` on. */

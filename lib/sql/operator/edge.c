@@ -54,6 +54,20 @@ void edge_persist(struct edge *edge, struct archive *archive)
     }
 }
 
+bool edge_merge(struct edge *edge, const struct edge *from)
+{
+    const bool is_same = !edge->is_open || !from->is_open || edge->end == from->end;
+    if (from->is_open && (!edge->is_open || from->opened < edge->opened)) {
+        edge->is_open = true;
+        edge->end = from->end;
+        edge->before = from->before;
+        edge->opened = from->opened;
+        edge->earlier = from->earlier;
+    }
+    edge->last = from->last > edge->last ? from->last : edge->last;
+    return is_same;
+}
+
 bool edge_is_crossed(const struct edge *edge, const struct column *const *terms, int64_t time,
                      size_t row)
 {

@@ -235,6 +235,39 @@ static void restore_group(struct tumble *t, struct reader in)
     count_memory(t);
 }
 
+static void tumble_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct tumble *t = CONTAINER_OF(op, struct tumble, op);
+    struct tumble *other = CONTAINER_OF(from, struct tumble, op);
+    struct aggregation *g = &t->aggregation;
+    struct encoder room = {0};
+    if (!edge_merge(&t->edge, &other->edge)) {
+        flow_fail(op->flow, "the tasks have different windows of line %u open", op->line);
+    }
+    members_settle(&other->aggregation, &other->deferred, &other->keyed);
+    for (size_t i = 0; i < other->keyed.count && !op->flow->failed; i++) {
+        struct group group = group_at(other, i);
+        if (split_keeps_cells(split, op, 0, g->terms->list, g->terms->count, group.cells,
+                              group.nulls)) {
+            group.id = g->next_id++;
+            members_copy(g, group.id, &other->aggregation, (int64_t)i);
+            group_encode(g, &group, encoder_reset(&room));
+            if (room.failed) {
+                flow_fail(op->flow, "out of memory");
+                break;
+            }
+            restore_group(t, reader_of(encoded(&room)));
+        }
+    }
+    buf_release(&room.buf);
+    if (other->overflow.log.tree.count > 0) {
+        const int64_t next_id = g->next_id;
+        overflow_split(&t->overflow, &other->overflow, split);
+        t->is_full |= t->overflow.log.tree.count > 0;
+        g->next_id = t->is_full ? g->next_id : next_id; /* an entry's index is its id */
+    }
+}
+
 static void tumble_prepare(struct op *op)
 {
     struct tumble *t = CONTAINER_OF(op, struct tumble, op);
@@ -297,6 +330,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .first_end = tumble_first_end,
                                               .since = tumble_since,
                                               .partition = tumble_partition,
+                                              .split = tumble_split,
                                               .prepare = tumble_prepare,
                                               .persist = tumble_persist,
                                               .describe = tumble_describe,

@@ -183,6 +183,44 @@ static bool hop_partition(const struct op *op, const bool *const in[2], bool *ou
     return aggregation_partition(&((const struct hop *)op)->aggregation, in[0], out);
 }
 
+static void split_groups(struct hop *hop, struct map *map, struct hop *other, struct map *from,
+                         const struct split *split)
+{
+    struct aggregation *g = &hop->aggregation;
+    struct group *group = &other->aggregation.group;
+    for (bool has_more = map_first(from); has_more; has_more = map_next(from)) {
+        group_decode(&other->aggregation, &from->found);
+        if (group_is_kept(g, &other->aggregation, split)) {
+            if (group->mark != SHARES_MEMBERS) {
+                members_copy(g, g->next_id + group->id, &other->aggregation, group->id);
+            }
+            group->id += g->next_id;
+            raw_encode(map_key(map), from->tree.key);
+            group_encode(g, group, map_value(map));
+            map_put(map);
+        }
+    }
+}
+
+/* Each task is in the pane of its last row. Only the latest of those can get more. */
+static void hop_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct hop *hop = CONTAINER_OF(op, struct hop, op), *other = CONTAINER_OF(from, struct hop, op);
+    const bool is_later = other->first_end > hop->first_end || other->last_end > hop->last_end;
+    if (map_first(&other->pane) && (is_later || !map_first(&hop->pane))) {
+        close_pane(hop);
+        hop->first_end = other->first_end;
+        hop->last_end = other->last_end;
+    } else if (other->first_end != hop->first_end || other->last_end != hop->last_end) {
+        close_pane(other);
+    }
+    split_groups(hop, &hop->pane, other, &other->pane, split);
+    split_groups(hop, &hop->windows, other, &other->windows, split);
+    overlap_split(&hop->overlap, &other->overlap, split);
+    hop->aggregation.next_id += other->aggregation.next_id;
+    hop->next_end = time_earlier(hop->next_end, other->next_end);
+}
+
 static void hop_persist(struct op *op, struct archive *archive)
 {
     struct hop *hop = CONTAINER_OF(op, struct hop, op);
@@ -234,6 +272,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
                                               .reach = hop_reach,
                                               .first_end = hop_first_end,
                                               .partition = hop_partition,
+                                              .split = hop_split,
                                               .persist = hop_persist,
                                               .describe = hop_describe,
                                               .release = hop_release};

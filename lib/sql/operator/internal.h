@@ -6,6 +6,7 @@
 #include "lib/sql/operator/expiry.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/map.h"
+#include "lib/sql/operator/split.h"
 #include "lib/sql/operator/spool.h"
 
 enum { PROJECT_COLUMNS_MAX = 1024 };
@@ -223,6 +224,8 @@ static inline void edge_enter(struct edge *edge, const struct column *const *ter
     edge->last = time;
 }
 void edge_persist(struct edge *edge, struct archive *archive);
+/* For operator_kind.split. False: they have different windows open. */
+bool edge_merge(struct edge *edge, const struct edge *from);
 bool terms_are_timed(const struct terms *terms);
 
 /* ---- keys ---- */

@@ -466,6 +466,19 @@ static void join_describe(struct op *op, struct lineage *l)
     }
 }
 
+/* Starts a copy of the row for the end of the side's spool. The caller adds its columns. */
+static struct encoder *begin_copy(struct join *join, unsigned side, const struct stored_row *stored)
+{
+    raw_encode(map_key(&join->newest), stored->key);
+    int64_t distance = stored->distance != 0 ? link_row(join, side, (int64_t[2]){0}) : 0;
+    struct encoder *value = map_value(&join->newest);
+    raw_encode(value, bytes_of(&(uint8_t){(uint8_t)stored->state}, 1));
+    integer_encode(value, distance);
+    integer_encode(value, stored->time);
+    bytes_encode(value, stored->key);
+    return value;
+}
+
 /* Each row moves to the end of its spool. */
 static void join_recode(struct op *op, const struct recoding *sides)
 {
@@ -474,17 +487,41 @@ static void join_recode(struct op *op, const struct recoding *sides)
         struct spool *rows = &join->histories[side].rows;
         for (int64_t end = rows->end; rows->first < end && spool_read(rows, rows->first);) {
             const struct stored_row stored = found_row(&join->histories[side]);
-            raw_encode(map_key(&join->newest), stored.key);
-            int64_t distance = stored.distance != 0 ? link_row(join, side, (int64_t[2]){0}) : 0;
-            struct encoder *value = map_value(&join->newest);
-            raw_encode(value, bytes_of(&(uint8_t){(uint8_t)stored.state}, 1));
-            integer_encode(value, distance);
-            integer_encode(value, stored.time);
-            bytes_encode(value, stored.key);
-            row_recode(value, stored.row, &sides[side]);
+            row_recode(begin_copy(join, side, &stored), stored.row, &sides[side]);
             spool_drop_found(rows);
-            spool_append(rows, value);
+            spool_append(rows, &join->newest.value);
         }
+    }
+}
+
+/* Likewise, with those of the other task between them by time. */
+static void join_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct join *join = CONTAINER_OF(op, struct join, op);
+    for (unsigned side = 0; side < 2; side++) {
+        const struct join_side *s = &join->sides[side];
+        struct history *own = &join->histories[side];
+        struct history *other = &CONTAINER_OF(from, struct join, op)->histories[side];
+        for (const int64_t end = own->rows.end; !op->flow->failed;) {
+            const bool has_own = own->rows.first < end && spool_read(&own->rows, own->rows.first);
+            const bool is_other = spool_read(&other->rows, other->rows.first) &&
+                                  (!has_own || found_row(other).time < found_row(own).time);
+            if (!has_own && !is_other) {
+                break;
+            }
+            const struct stored_row stored = found_row(is_other ? other : own);
+            struct reader key = reader_of(stored.key);
+            if (!is_other ||
+                (stored.distance != 0
+                     ? split_keeps_key(split, op, side, s->keys, join->key_count, &key)
+                     : split_keeps_row(split, op, side, s->types, s->width, stored.row))) {
+                raw_encode(begin_copy(join, side, &stored), stored.row);
+                spool_append(&own->rows, &join->newest.value);
+            }
+            spool_drop_found(is_other ? &other->rows : &own->rows);
+        }
+        own->end = spool_read(&own->rows, own->rows.first) ? found_row(own).time + s->extent_ms
+                                                           : TIME_NEVER;
     }
 }
 
@@ -510,6 +547,7 @@ struct op *join_new(struct arena *arena, const struct join_side sides[2], size_t
                                               .reach = join_reach,
                                               .since = join_since,
                                               .partition = join_partition,
+                                              .split = join_split,
                                               .persist = join_persist,
                                               .describe = join_describe,
                                               .recode = join_recode,

@@ -121,6 +121,11 @@ void map_put(struct map *map)
     put(map, encoded(&map->key), encoded(&map->value));
 }
 
+void map_copy_found(struct map *map, const struct map *from)
+{
+    put(map, from->tree.key, from->tree.value);
+}
+
 void map_delete(struct map *map)
 {
     hash_table_delete(&map->table, encoded(&map->key));

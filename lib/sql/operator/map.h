@@ -63,6 +63,9 @@ void map_delete_range(struct map *map);
  * it has doubled. */
 void map_abandon_before(struct map *map, int64_t number);
 
+/* Puts the entry that was found in `from`. */
+void map_copy_found(struct map *map, const struct map *from);
+
 /* The integer with which the first key starts; TIME_NEVER: the map is empty. That entry is found. */
 int64_t map_first_time(struct map *map);
 

@@ -107,6 +107,20 @@ void members_settle(struct aggregation *g, struct deferred *deferred, const stru
     deferred->is_full = false;
 }
 
+void members_copy(struct aggregation *g, int64_t id, struct aggregation *from, int64_t from_id)
+{
+    struct map *map = &from->members;
+    key_encode_integer(map_key(map), from_id);
+    for (bool has_more = g->has_members && map_scan(map); has_more; has_more = map_next(map)) {
+        struct reader key = reader_of(map->tree.key);
+        (void)key_decode_integer(&key);
+        key_encode_integer(map_key(&g->members), id);
+        raw_encode(&g->members.key, key.rest);
+        raw_encode(map_value(&g->members), map->tree.value);
+        map_put(&g->members);
+    }
+}
+
 bool members_have(struct aggregation *g, const struct group *group, size_t i, union cell value)
 {
     (void)begin_key(&g->members, group, i, false);

@@ -19,6 +19,7 @@ struct op;
 struct pager;
 struct recoding;
 struct scratch;
+struct split;
 struct spool;
 struct table_entry;
 struct table_options;
@@ -157,6 +158,9 @@ struct operator_kind {
      * this value (COLUMN_KEY: that contain it); it marks those of its output in `out`, which is zeroed.
      * NULL: it may not. */
     bool (*partition)(const struct op *op, const bool *const in[2], bool *out);
+    /* With `partition` and state: adds what split.h keeps of that of `from`, which is this operator in another
+     * task. Afterwards `from` is unusable, and this one can only get more such state, or be saved. */
+    void (*split)(struct op *op, struct op *from, const struct split *split);
     void (*prepare)(struct op *op); /* completes its maps for a snapshot; NULL: they always are */
     /* Saves or restores its state outside of maps and spools. NULL only with takes_any_order. */
     void (*persist)(struct op *op, struct archive *archive);

@@ -64,6 +64,37 @@ void overflow_add_group(struct overflow *o, const struct group *group)
     map_put(&o->log);
 }
 
+/* The numbers of the entries move behind those that the aggregation has used. */
+void overflow_split(struct overflow *o, struct overflow *from, const struct split *split)
+{
+    struct aggregation *g = o->aggregation, *other = from->aggregation;
+    for (bool has_more = map_first(&from->log); has_more; has_more = map_next(&from->log)) {
+        struct reader key = reader_of(from->log.tree.key), *in = &from->log.found;
+        const bool is_group = integer_decode(in) != 0;
+        if (is_group) {
+            group_decode(other, in);
+        }
+        for (size_t i = 0; !is_group && i < g->terms->count; i++) {
+            other->group.nulls[i] =
+                cell_decode(in, g->terms->list[i]->type, &other->group.cells[i]);
+        }
+        if (!group_is_kept(g, other, split)) {
+            continue;
+        }
+        if (is_group) {
+            members_copy(g, g->next_id + other->group.id, other, other->group.id);
+            other->group.id += g->next_id;
+            overflow_add_group(o, &other->group);
+        } else {
+            key_encode_integer(map_key(&o->log), key_decode_integer(&key));
+            key_encode_integer(&o->log.key, g->next_id + key_decode_integer(&key));
+            raw_encode(map_value(&o->log), from->log.tree.value);
+            map_put(&o->log);
+        }
+    }
+    g->next_id += other->next_id;
+}
+
 static void aggregate_row(struct overflow *o, struct reader *in)
 {
     struct aggregation *g = o->aggregation;

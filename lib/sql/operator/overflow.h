@@ -20,5 +20,7 @@ bool overflow_init(struct overflow *overflow, struct aggregation *aggregation, s
 void overflow_add_row(struct overflow *overflow, size_t row);
 /* A group that has no row here yet. */
 void overflow_add_group(struct overflow *overflow, const struct group *group);
+/* For operator_kind.split. Afterwards all new groups must come here. */
+void overflow_split(struct overflow *overflow, struct overflow *from, const struct split *split);
 /* Emits and forgets all. */
 void overflow_emit(struct overflow *overflow, int64_t time);

@@ -70,6 +70,28 @@ static void store_shared(struct overlap *o)
     map_put(&g->members);
 }
 
+void overlap_split(struct overlap *o, struct overlap *from, const struct split *split)
+{
+    struct aggregation *g = o->aggregation;
+    struct map *map = &from->aggregation->members;
+    const size_t prefix = group_key(from)->buf.size;
+    for (bool has_more = map_scan(map); has_more;
+         has_more = map_seek_to(map, SEEK_AFTER, encoded(&o->value), prefix)) {
+        struct reader key = reader_of(map->tree.key);
+        raw_encode(encoder_reset(&o->value), key.rest);
+        map->value.failed |= o->value.failed;
+        (void)reader_take(&key, prefix);
+        if (split_keeps_key(split, g->op, 0, g->terms->list, g->terms->count, &key)) {
+            const int64_t id = integer_decode(&map->found);
+            raw_encode(map_key(&g->members), map->tree.key);
+            integer_encode(map_value(&g->members), g->next_id + id);
+            raw_encode(&g->members.value, map->found.rest);
+            map_put(&g->members);
+            members_copy(g, g->next_id + id, from->aggregation, id);
+        }
+    }
+}
+
 /* ---- its values ---- */
 
 static struct encoder *part_key(struct overlap *o, int64_t part)

@@ -22,5 +22,7 @@ void overlap_release(struct overlap *overlap);
 void overlap_add(struct overlap *overlap, size_t row, int64_t last_end);
 /* Adds it to the other aggregates, in the aggregation's present group. */
 void overlap_add_unshared(struct overlap *overlap, size_t row);
+/* For operator_kind.split. The ids of the groups rise by aggregation.next_id. */
+void overlap_split(struct overlap *overlap, struct overlap *from, const struct split *split);
 /* Completes and emits the aggregation's present group, which has this key, as its window closes. */
 void overlap_emit(struct overlap *overlap, struct bytes key, int64_t end);

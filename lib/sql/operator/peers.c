@@ -158,6 +158,38 @@ static bool peers_partition(const struct op *op, const bool *const in[2], bool *
     return true;
 }
 
+/* Only the rows of the open tie wait. Here it has the number 0. */
+static void peers_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct peers *p = CONTAINER_OF(op, struct peers, op);
+    struct peers *other = CONTAINER_OF(from, struct peers, op);
+    for (struct spool *rows = &other->rows; spool_read(rows, rows->first); spool_drop_found(rows)) {
+        bool is_kept = true;
+        (void)integer_decode(&rows->found);
+        integer_encode(encoder_reset(&p->entry), 0);
+        for (size_t i = 0; is_kept && i < p->shared_count; i++) {
+            const struct slide_window *window = &p->options.windows[p->shared[i]];
+            struct reader key = reader_of(bytes_decode(&rows->found));
+            raw_encode(map_key(&other->latest), key.rest);
+            (void)key_decode_integer(&key);
+            key_encode_integer(map_key(&p->latest), 0);
+            raw_encode(&p->latest.key, key.rest);
+            (void)key_decode_integer(&key);
+            is_kept = split_keeps_key(split, op, 0, window->keys, window->key_count, &key);
+            if (is_kept && map_get(&other->latest)) {
+                raw_encode(map_value(&p->latest), other->latest.found.rest);
+                map_put(&p->latest);
+            }
+            bytes_encode(&p->entry, encoded(&p->latest.key));
+        }
+        if (is_kept) {
+            raw_encode(&p->entry, rows->found.rest);
+            spool_append(&p->rows, &p->entry);
+            p->tie_ms = other->tie_ms;
+        }
+    }
+}
+
 static void peers_persist(struct op *op, struct archive *archive)
 {
     struct peers *p = CONTAINER_OF(op, struct peers, op);
@@ -210,6 +242,7 @@ struct op *peers_new(struct arena *arena, const struct peers_options *options)
                                               .reach = peers_reach,
                                               .since = peers_since,
                                               .partition = peers_partition,
+                                              .split = peers_split,
                                               .persist = peers_persist,
                                               .describe = peers_describe,
                                               .recode = peers_recode,

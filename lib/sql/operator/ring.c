@@ -449,6 +449,20 @@ void span_persist(struct span *span, struct archive *archive)
     }
 }
 
+void span_split(struct span *span, struct span *from, const struct split *split)
+{
+    const struct slide_window *window = span->window;
+    move_to_map(from);
+    span->is_stored = true;
+    for (bool has_more = map_first(&from->map); has_more; has_more = map_next(&from->map)) {
+        struct reader key = reader_of(from->map.tree.key);
+        if (split_keeps_key(split, span->op, 0, window->keys, window->key_count, &key)) {
+            span->keys += key_decode_integer(&key) == PART_HEAD;
+            map_copy_found(&span->map, &from->map);
+        }
+    }
+}
+
 /* ---- keys ---- */
 
 /* Into span->open. False: the key has no ring. */

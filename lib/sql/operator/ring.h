@@ -86,6 +86,7 @@ void span_release(struct span *span);
 /* Counts its memory, and moves the rings if need be. No ring is open. */
 void span_settle(struct span *span);
 void span_persist(struct span *span, struct archive *archive);
+void span_split(struct span *span, struct span *from, const struct split *split);
 
 /* The ring of the key in that row; one is open at a time. NULL: out of memory. */
 struct ring *ring_open(struct span *span, const struct column *const *keys, size_t row,

@@ -464,6 +464,15 @@ static bool slide_partition(const struct op *op, const bool *const in[2], bool *
     return true;
 }
 
+static void slide_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct slide *slide = CONTAINER_OF(op, struct slide, op);
+    for (size_t i = 0; i < slide->frame_count; i++) {
+        span_split(&slide->frames[i].span, &CONTAINER_OF(from, struct slide, op)->frames[i].span,
+                   split);
+    }
+}
+
 static void slide_persist(struct op *op, struct archive *archive)
 {
     struct slide *slide = CONTAINER_OF(op, struct slide, op);
@@ -541,6 +550,7 @@ struct op *slide_new(struct arena *arena, size_t width, const struct slide_windo
                                               .reach = slide_reach,
                                               .since = slide_since,
                                               .partition = slide_partition,
+                                              .split = slide_split,
                                               .persist = slide_persist,
                                               .describe = slide_describe,
                                               .release = slide_release};

@@ -142,6 +142,11 @@ static bool shared_table_partition(const struct op *op, const bool *const in[2],
     return true;
 }
 
+static void shared_table_split(struct op *op, struct op *from, const struct split *split)
+{
+    table_rows_split(table_rows_of(op), table_rows_of(from), 0, split);
+}
+
 static void shared_table_persist(struct op *op, struct archive *archive)
 {
     table_rows_persist(table_rows_of(op), archive);
@@ -172,6 +177,7 @@ struct op *table_new(struct arena *arena, const struct table_options *options)
                                               .since = since_the_start,
                                               .readers = shared_table_readers,
                                               .partition = shared_table_partition,
+                                              .split = shared_table_split,
                                               .persist = shared_table_persist,
                                               .describe = shared_table_describe,
                                               .each_entry = shared_table_each_entry,

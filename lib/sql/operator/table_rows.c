@@ -17,6 +17,27 @@ void table_rows_persist(struct table_rows *t, struct archive *archive)
     t->next_expiry = INT64_MIN;
 }
 
+/* The lowest horizon holds, since rows that still wait may need the versions after it. */
+void table_rows_split(struct table_rows *t, struct table_rows *from, unsigned side,
+                      const struct split *split)
+{
+    t->horizon = split->from.index == 0 ? from->horizon : time_earlier(t->horizon, from->horizon);
+    for (int is_recent = 0; is_recent < 2; is_recent++) {
+        struct map *map = is_recent ? &from->recent : &from->rows;
+        for (bool has_more = map_first(map); has_more; has_more = map_next(map)) {
+            struct reader key = reader_of(map->tree.key);
+            if (is_recent) {
+                (void)key_decode_integer(&key);
+            }
+            (void)reader_take(&key, TABLE_KEY_START);
+            if (split_keeps_key(split, t->rows.op, side, t->options.keys, t->options.key_count,
+                                &key)) {
+                map_copy_found(is_recent ? &t->recent : &t->rows, map);
+            }
+        }
+    }
+}
+
 /* ---- versions ---- */
 
 /* The nearest version of the key that is the first `key_size` bytes of rows.key. */

@@ -15,6 +15,9 @@ struct table_rows {
 
 void table_rows_init(struct table_rows *t, struct op *op, const struct table_options *options);
 void table_rows_persist(struct table_rows *t, struct archive *archive);
+/* For operator_kind.split. `side`: at which its operator gets the rows. */
+void table_rows_split(struct table_rows *t, struct table_rows *from, unsigned side,
+                      const struct split *split);
 
 /* For keys_encode(). It starts with a byte, since a total over all rows has no key. */
 enum { TABLE_KEY_START = 1 };

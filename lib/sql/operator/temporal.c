@@ -211,6 +211,14 @@ static bool temporal_partition(const struct op *op, const bool *const in[2], boo
     return is_keyed;
 }
 
+static void temporal_split(struct op *op, struct op *from, const struct split *split)
+{
+    struct temporal *t = CONTAINER_OF(op, struct temporal, op);
+    struct temporal *other = CONTAINER_OF(from, struct temporal, op);
+    table_rows_split(&t->own, &other->own, TEMPORAL_TABLE, split);
+    t->joined = other->joined > t->joined ? other->joined : t->joined;
+}
+
 static void temporal_persist(struct op *op, struct archive *archive)
 {
     struct temporal *t = CONTAINER_OF(op, struct temporal, op);
@@ -279,6 +287,7 @@ struct op *temporal_new(struct arena *arena, const struct temporal_options *opti
                                               .next_time = temporal_next,
                                               .since = since_the_start,
                                               .partition = temporal_partition,
+                                              .split = temporal_split,
                                               .persist = temporal_persist,
                                               .describe = temporal_describe,
                                               .recode = temporal_recode,

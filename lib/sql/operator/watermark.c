@@ -2,42 +2,14 @@
  *
  * The watermark is a function of the rows so far and of arrival time, and between two rows it never
  * falls. So it does not matter how often the operator is told the time. */
+#include "lib/sql/operator/watermark.h"
+
 #include <stdio.h>
 
-#include "lib/sql/operator/frontier.h"
-#include "lib/sql/operator/reorder.h"
 #include "lib/sql/operator/stall.h"
 
 /* How long a source may hold the watermark beyond its idle time, until that is reported. */
 enum { STALL_MS = 20 * MS_SECOND, STALL_QUIET_MS = 10 * MS_MINUTE };
-
-struct source {
-    struct watermark_side side;
-    struct batch *out;
-    int64_t latest;         /* event time; INT64_MIN: it had no row */
-    int64_t latest_arrival; /* of that row */
-    int64_t last_arrival;   /* of its last row; before it has one, of the first of any source */
-    struct frontier frontier;
-};
-
-struct watermark {
-    struct op op;
-    struct source sources[WATERMARK_SIDES_MAX];
-    size_t count;
-    int64_t longest_delay;  /* of the sources */
-    struct reorder reorder; /* a value: the side, the row */
-    int64_t now;            /* arrival time */
-    int64_t raised_since;   /* arrival of the oldest row on which the watermark rests */
-    struct op **followers;  /* that time alone can make emit, each after those that feed it */
-    size_t follower_count;
-    int64_t told;       /* event time, to them */
-    struct source *run; /* whose `out` has rows, all of one time; or NULL */
-    struct arena texts; /* of those */
-    /* Since the watermark last rose: the first and the last arrival of a row that would have raised it,
-     * but for other shards and inputs. TIME_NEVER: there was none. They are not saved. */
-    int64_t held_from, held_to;
-    int64_t limit, extra_ms; /* see watermark_hold() */
-};
 
 /* ---- the watermark ---- */
 
@@ -455,6 +427,7 @@ static const struct operator_kind kind = {.name = "watermark",
                                           .reach = watermark_reach,
                                           .since = watermark_since,
                                           .readers = watermark_readers,
+                                          .split = watermark_split,
                                           .persist = watermark_persist,
                                           .describe = watermark_describe,
                                           .recode = watermark_recode,

@@ -5,13 +5,7 @@
 #include "lib/sql/operator/standard.h"
 #include "lib/sql/operator/temporal.h"
 
-enum { MARKS = PARTITION_COLUMNS, KEY_COLUMNS_MAX = 64, OPERATORS_MAX = 256 };
-
-/* Which columns of the rows that reach an operator are the value by which rows are divided. */
-struct marks {
-    bool sides[2][MARKS];
-    bool is_fed[2];
-};
+enum { MARKS = PARTITION_COLUMNS, KEY_COLUMNS_MAX = SPLIT_COLUMNS_MAX, OPERATORS_MAX = 256 };
 
 struct walk {
     struct plan *plan;
@@ -21,8 +15,8 @@ struct walk {
     size_t writers[OPERATORS_MAX]; /* of each operator, that are not in `order` yet */
     const struct op *giver;        /* whose rows have the marks `out` */
     bool out[MARKS];
-    bool mixes_clocks;    /* an operator gets rows both by event time and by arrival time */
-    struct marks marks[]; /* by op.number */
+    bool mixes_clocks; /* an operator gets rows both by event time and by arrival time */
+    struct partition_marks marks[]; /* by op.number */
 };
 
 static void count_writer(struct op *reader, void *context)
@@ -61,7 +55,7 @@ static void pass_marks(struct op *reader, unsigned side, void *context)
 {
     struct walk *walk = context;
     const struct watermark_side *through = watermark_side_at(reader, side);
-    struct marks *marks = &walk->marks[through ? through->next->number : reader->number];
+    struct partition_marks *marks = &walk->marks[through ? through->next->number : reader->number];
     side = through ? 0 : side;
     bool is_table = operator_is_temporal(reader) && side == TEMPORAL_TABLE;
     walk->mixes_clocks |= !is_table && reader->follows_watermark != walk->giver->follows_watermark;
@@ -85,14 +79,15 @@ static bool is_partition(struct walk *walk)
 {
     const struct plan *plan = walk->plan;
     bool is_good = walk->ordered == plan->operator_count;
-    memset(walk->marks, 0, plan->operator_count * sizeof(struct marks));
+    memset(walk->marks, 0, plan->operator_count * sizeof(struct partition_marks));
     for (size_t i = 0; i < plan->input_count; i++) {
-        struct marks *marks = &walk->marks[plan->streams[plan->inputs[i].stream].op->number];
+        struct partition_marks *marks =
+            &walk->marks[plan->streams[plan->inputs[i].stream].op->number];
         marks->sides[0][COLUMN_FIRST + walk->columns[i]] = marks->is_fed[0] = true;
     }
     for (size_t i = 0; is_good && i < plan->operator_count; i++) {
         struct op *op = walk->order[i];
-        const struct marks *marks = &walk->marks[op->number];
+        const struct partition_marks *marks = &walk->marks[op->number];
         const bool *const in[2] = {marks->sides[0], marks->sides[1]};
         if (watermark_side_at(op, 0)) { /* pass_marks() has gone through it */
             continue;
@@ -199,18 +194,28 @@ static bool can_be_divided(struct plan *plan)
     return can;
 }
 
+/* NULL: the plan cannot be divided, or memory is short. */
+static struct walk *walk_new(struct plan *plan)
+{
+    struct walk *walk =
+        can_be_divided(plan)
+            ? calloc(1, sizeof(*walk) + plan->operator_count * sizeof(struct partition_marks))
+            : NULL;
+    if (walk) {
+        walk->plan = plan;
+        sort_operators(walk);
+    }
+    return walk;
+}
+
 bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX])
 {
-    struct walk *walk = can_be_divided(plan)
-                            ? calloc(1, sizeof(*walk) + plan->operator_count * sizeof(struct marks))
-                            : NULL;
+    struct walk *walk = walk_new(plan);
     memset(out_keys, 0, PLAN_INPUTS_MAX * sizeof(*out_keys));
     if (!walk) {
         return false;
     }
     const struct plan_stream *first = &plan->streams[plan->inputs[0].stream];
-    walk->plan = plan;
-    sort_operators(walk);
     for (size_t at = 0; at < first->count && at < KEY_COLUMNS_MAX && out_keys[1] == 0; at++) {
         walk->columns[0] = at;
         bool is_key =
@@ -221,6 +226,41 @@ bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX])
     }
     free(walk);
     return out_keys[0] != 0;
+}
+
+void plan_split(struct plan *plan, struct plan *from, const uint64_t keys[PLAN_INPUTS_MAX],
+                struct task_place from_place, struct task_place place)
+{
+    struct split split = {.from = from_place, .to = place};
+    struct walk *walks[SPLIT_COLUMNS_MAX];
+    bool is_good = keys[0] != 0 && from->operator_count == plan->operator_count;
+    for (uint64_t left = keys[0]; is_good && left != 0; left &= left - 1) {
+        struct walk *walk = walks[split.count] = walk_new(plan);
+        for (size_t i = 0; walk && i < plan->input_count; i++) {
+            walk->columns[i] = (size_t)__builtin_ctzll(i == 0 || keys[i] == 0 ? left : keys[i]);
+        }
+        is_good = walk && is_partition(walk);
+        split.marks[split.count++] = walk ? walk->marks : NULL;
+    }
+    for (size_t i = 0; is_good && i < plan->operator_count; i++) {
+        struct op *op = plan->operators[i], *other = from->operators[i];
+        op->drained_ms = other->drained_ms > op->drained_ms ? other->drained_ms : op->drained_ms;
+        if (op->kind->split) {
+            op->kind->split(op, other, &split);
+        }
+        is_good = op->kind->split || op->kind->takes_any_order;
+    }
+    plan->flow.now = from->flow.now > plan->flow.now ? from->flow.now : plan->flow.now;
+    if (from->flow.drained_ms > plan->flow.drained_ms) {
+        plan->flow.drained_ms = from->flow.drained_ms;
+    }
+    if (from->flow.failed || !is_good) {
+        flow_fail(&plan->flow, "%s",
+                  from->flow.failed ? from->flow.reason : "its state cannot be divided by key");
+    }
+    while (split.count > 0) {
+        free(walks[--split.count]);
+    }
 }
 
 /* As input.c connects them: directly, or through projections that each feed a stream. */

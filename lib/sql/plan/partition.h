@@ -6,11 +6,18 @@
  * each task must also be told the event times of the others' rows. */
 #pragma once
 
+#include "lib/sql/operator/split.h"
 #include "lib/sql/plan/plan.h"
 
 /* `out_keys`: for each input, bits of its first 64 columns. Several inputs have one column each, of
  * one type. False: there are none, or memory is short. */
 bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX]);
+
+/* Adds to the state of a task that has had no record that of a former one, as far as it has its keys. `from`
+ * is a plan of the same text, whose task was restored, and cannot go on. Call it for each former task in their
+ * order, all at one position. The task can then only be saved. An error fails its flow. */
+void plan_split(struct plan *plan, struct plan *from, const uint64_t keys[PLAN_INPUTS_MAX],
+                struct task_place from_place, struct task_place place);
 
 /* Whether it joins a table that changes. Then only all of its input rebuilds its state. */
 bool plan_joins_table(const struct plan *plan);

@@ -5,19 +5,12 @@
  * WEIR_SEEDS=N searches further. */
 #include <stdio.h>
 
-#include "apps/analytics/live/course.h"
-#include "apps/analytics/live/owners.h"
-#include "apps/analytics/schedule/coordinator.h"
 #include "base/array.h"
 #include "base/crc32c.h"
-#include "base/rng.h"
 #include "lib/sql/plan/partition.h"
 #include "tests/support/sanitizer.h"
 #include "tests/support/test.h"
-
-enum { APP = 1, KEYS = 12, SHARDS = 64, STREAMS = 8 };
-enum { WORKERS = 3, THREADS = 24, LAYOUTS = 512, LANES = 32 };
-enum { BEGIN_MS = 1000000, TICK_MS = 250, TICKS = 700, CALM_TICKS = 600 };
+#include "tests/unit/apps/analytics/live/tasks_world.h"
 
 #define INPUT "CREATE INPUT s (\"k\" INTEGER, \"n\" INTEGER) FROM STREAM 's' FORMAT JSON;"
 #define OUTPUT(name, query)                                                                    \
@@ -40,68 +33,8 @@ enum { BEGIN_MS = 1000000, TICK_MS = 250, TICKS = 700, CALM_TICKS = 600 };
                 "c",                                                                                                                                  \
                 "x.k, COALESCE(y.n, 0) FROM s x LEFT JOIN s y ON x.k = y.k AND x.n < y.n AND y.t BETWEEN x.t AND x.t + INTERVAL '2' SECOND")
 
-struct journal {
-    struct line {
-        int64_t time_ms;
-        struct bytes data;
-    } * lines;
-    size_t count, capacity;
-};
-
-struct result {
-    uint32_t sums[STREAMS][KEYS], in_order[STREAMS], count;
-};
-
-struct cursor {
-    const struct journal *journal;
-    size_t at;
-    uint32_t shard;
-    bool has_ended;
-    struct lane lane;
-};
-
-struct thread {
-    struct world *world;
-    uint64_t lease; /* 0: unused */
-    uint32_t index, epoch;
-    struct layout layout;
-    enum task_stage stage;
-    struct task_status status;
-    struct plan *plan;
-    struct sender *sender;
-    struct course course;
-    struct cursor sources[SHARDS];
-};
-
-struct worker {
-    uint64_t id;
-    struct schedule schedule;
-    size_t applied;
-    int64_t cut_off_until_ms;
-    struct thread threads[THREADS];
-};
-
-struct world {
-    const char *code;
-    struct rng rng;
-    struct arena arena;
-    int64_t now_ms;
-    bool is_calm;
-    struct profile profile;
-    struct wanted_app wanted;
-    struct weir_stream stream;
-    struct weir_shard shards[SHARDS];
-    struct shard_range ranges[SHARDS];
-    uint32_t shard_of_key[KEYS];
-    struct journal inputs[SHARDS], log, snapshots, lanes[LAYOUTS][LANES];
-    struct schedule schedule; /* up to date */
-    struct worker workers[WORKERS];
-    struct weir_mark marks[LAYOUTS * COMPUTE_TASKS_MAX + SHARDS][STREAMS]; /* by identity */
-    struct result result;
-};
-
 static struct {
-    unsigned kills, reshardings, layouts, key_moves, repeated, gaps, restored;
+    unsigned kills, reshardings, layouts, key_moves, repeated, gaps, restored, splits, returns;
 } seen;
 
 static void append(struct world *w, struct journal *journal, int64_t time_ms, struct bytes data)
@@ -200,6 +133,56 @@ static void add_first_sources(struct thread *t)
     }
 }
 
+static void save(struct world *w, struct course *course, struct checkpoint *at)
+{
+    struct buf saved = {0};
+    assert_true(course_save(course, write_snapshot, &saved));
+    at->snapshot_ms = at->time_ms;
+    put_u64(at->snapshot, w->snapshots.count);
+    append(w, &w->snapshots, 0, buf_bytes(&saved));
+    buf_release(&saved);
+}
+
+static void restore(const struct world *w, struct course *course, const struct checkpoint *at)
+{
+    struct reader in = reader_of(w->snapshots.lines[get_u64(at->snapshot)].data);
+    assert_int_equal(course_restore(course, at->snapshot_ms, read_snapshot, &in), STATUS_OK);
+}
+
+static void open_course(const struct world *w, struct course *course, struct course_options options)
+{
+    options.plan = plan_of(w->code);
+    assert_true(course_init(course, &options));
+}
+
+static void close_course(struct course *course)
+{
+    course_release(course);
+    plan_free(course->options.plan);
+}
+
+/* False: the former writers must resume. */
+static bool split(struct thread *t, const struct fallback *former, struct course_options options)
+{
+    struct course own, other;
+    if (!fallback_is_current(former, &t->status.checkpoint)) {
+        seen.returns++;
+        return false;
+    }
+    open_course(t->world, &own, options);
+    for (uint32_t i = 0; i < former->layout.writers; i++) {
+        open_course(t->world, &other, options);
+        restore(t->world, &other, &former->checkpoints[i]);
+        course_split(&own, &other, t->layout.keys, (struct task_place){i, former->layout.writers},
+                     (struct task_place){t->index, t->layout.writers});
+        close_course(&other);
+    }
+    save(t->world, &own, &t->status.checkpoint);
+    close_course(&own);
+    seen.splits++;
+    return true;
+}
+
 static void start(struct world *w, struct thread *t, const struct scheduled_app *app,
                   uint32_t index)
 {
@@ -225,10 +208,11 @@ static void start(struct world *w, struct thread *t, const struct scheduled_app 
                                            .rows = on_rows,
                                            .context = t};
     assert_true(course_init(&t->course, &options));
-    if (at->snapshot_ms != 0) {
-        struct reader in = reader_of(w->snapshots.lines[get_u64(at->snapshot)].data);
-        assert_int_equal(course_restore(&t->course, at->snapshot_ms, read_snapshot, &in),
-                         STATUS_OK);
+    if (!t->sender && app_has_fallback(app) && at->snapshot_ms == 0) {
+        t->status.has_gap = !split(t, &app->fallback, options);
+    }
+    if (t->status.checkpoint.snapshot_ms != 0) {
+        restore(w, &t->course, &t->status.checkpoint);
         seen.restored++;
     }
     t->status.start_ms = course_start(&t->course);
@@ -280,13 +264,9 @@ static void take_checkpoint(struct thread *t, int64_t time_ms)
     at->attempts = 0;
     at->from_ms = course_from(&t->course, time_ms);
     at->text_sum = t->world->profile.text_sum;
-    if (!t->sender && t->plan->has_state && rng_once_in(&t->world->rng, 20)) {
-        struct buf saved = {0};
-        assert_true(course_save(&t->course, write_snapshot, &saved));
-        at->snapshot_ms = time_ms;
-        put_u64(at->snapshot, t->world->snapshots.count);
-        append(t->world, &t->world->snapshots, 0, buf_bytes(&saved));
-        buf_release(&saved);
+    if (!t->sender && t->plan->has_state && !t->status.has_gap &&
+        (time_ms == t->cut_ms || rng_once_in(&t->world->rng, 20))) {
+        save(t->world, &t->course, at);
     }
 }
 
@@ -345,6 +325,8 @@ static void follow_leases(struct world *w, struct worker *worker, const struct s
             start(w, t, app, i);
         }
         t->course.limit_ms = t->sender || !t->plan->has_state ? INT64_MAX : app->limit_ms;
+        t->cut_ms = app_is_splitting(app) ? app->limit_ms : 0;
+        t->status.wanted_ms = app_has_fallback(app) ? 0 : t->status.wanted_ms;
         t->course.peers_ms = app_checkpoint(app).time_ms;
         t->status.checkpoint.attempts += t->course.is_short;
         entries_add(out, &(struct entry){ENTRY_PROFILE, i, APP, t->lease, .profile = w->profile});
@@ -560,6 +542,7 @@ static void search(const char *code, enum division division)
     unsigned seeds = given ? (unsigned)strtoul(given, NULL, 10) : IS_SANITIZED ? 8 : 30;
     struct profile profile = {.division = division,
                               .text_sum = 1,
+                              .reach_ms = INT64_MAX,
                               .parallelism.tasks = 4,
                               .open_shards = 6,
                               .shards = {4}};
@@ -571,8 +554,9 @@ static void search(const char *code, enum division division)
         run_seed(code, &profile, seed);
     }
     print_message(
-        "%u kills, %u reshardings, %u layouts, %u moves of keys, %u gaps, %u snapshots restored\n",
-        seen.kills, seen.reshardings, seen.layouts, seen.key_moves, seen.gaps, seen.restored);
+        "%u kills, %u reshardings, %u layouts, %u moves of keys, %u gaps, %u snapshots restored, %u split, %u not current\n",
+        seen.kills, seen.reshardings, seen.layouts, seen.key_moves, seen.gaps, seen.restored,
+        seen.splits, seen.returns);
     assert_true(seen.kills > 20 * seeds && seen.layouts > 5 * seeds && seen.repeated > 0);
 }
 
@@ -590,11 +574,11 @@ TEST(several_readers_and_one_writer_keep_the_order_of_all_rows)
 TEST(writers_for_groups_of_keys_store_the_rows_of_one_task)
 {
     search(INPUT FILTER TUMBLE SLIDE("RANGE INTERVAL '2' SECOND"), DIVISION_BY_KEY);
-    assert_true(seen.key_moves > 0 && seen.gaps > 0);
+    assert_true(seen.splits > 0 && seen.returns > 0 && seen.gaps > 0);
 }
 
 TEST(writers_for_groups_of_keys_have_the_watermark_of_one_task)
 {
     search(BY_EVENT_TIME, DIVISION_BY_KEY);
-    assert_true(seen.key_moves > 0 && seen.restored > 0);
+    assert_true(seen.splits > 0 && seen.returns > 0);
 }

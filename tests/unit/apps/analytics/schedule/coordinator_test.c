@@ -59,7 +59,7 @@ TEST(each_stage_is_split_for_its_own_load_and_joined_when_idle)
     ASSERT_TASKS(0, 1);
 }
 
-TEST(keys_stay_while_the_records_of_an_open_window_may_have_expired)
+TEST(keys_move_although_the_records_of_an_open_window_may_have_expired)
 {
     begin(1, 4, DIVISION_BY_KEY);
     s.reading = s.computing = 900;
@@ -68,10 +68,7 @@ TEST(keys_stay_while_the_records_of_an_open_window_may_have_expired)
     s.reading = s.computing = 0;
     s.open_ms = MS_HOUR;
     pass(30 * AFTER_S);
-    ASSERT_TASKS(1, 2);
-    s.open_ms = MS_MINUTE;
-    pass(AFTER_S);
-    ASSERT_TASKS(1, 1);
+    ASSERT_TASKS(0, 1);
 }
 
 TEST(a_lagging_task_is_split_unless_it_only_waits_or_soon_catches_up)

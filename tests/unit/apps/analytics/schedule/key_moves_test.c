@@ -11,11 +11,10 @@ static void move_keys(uint32_t writers)
     ASSERT_TASKS(1, writers);
 }
 
-TEST(the_writers_of_a_table_can_resume_until_the_new_ones_have_snapshots)
+TEST(former_writers_resume_if_the_new_ones_cannot_split_their_snapshots)
 {
     struct encoder saved = {0};
     begin(1, 1, DIVISION_BY_KEY);
-    s.profile.reach_ms = INT64_MAX;
     s.snapshot_ms = 7;
     move_keys(2);
     pass(3);
@@ -23,28 +22,46 @@ TEST(the_writers_of_a_table_can_resume_until_the_new_ones_have_snapshots)
     uint32_t epoch = s.schedule.apps->epoch;
     move_keys(3);
     s.snapshot_ms = 0;
+    s.never_splits = true;
     schedule_save(&s.schedule, &saved);
     schedule_release(&s.schedule);
     assert_int_equal(schedule_load(&s.schedule, encoded(&saved)), STATUS_OK);
     buf_release(&saved.buf);
-    move_keys(2);
+    pass(5);
+    ASSERT_TASKS(1, 3);
+    s.has_gap = true;
+    for (int i = 0; i < 20 && s.schedule.apps->layout.writers == 3; i++) {
+        pass(1);
+    }
     assert_int_equal(s.schedule.apps->epoch, epoch);
     assert_int_equal(s.schedule.apps->tasks[1].status.checkpoint.snapshot_ms, 7);
+    s.has_gap = false;
+    pass(15);
+    ASSERT_TASKS(1, 2);
+    pass(20);
+    ASSERT_TASKS(1, 3);
 }
 
-TEST(the_keys_of_a_table_stay_until_drained_windows_have_closed)
+TEST(keys_move_while_drained_windows_are_open)
 {
     begin(1, 1, DIVISION_BY_KEY);
-    s.profile.reach_ms = INT64_MAX;
     s.snapshot_ms = 7;
     move_keys(2);
     s.is_drained = true;
     pass(3);
-    s.profile.parallelism = (struct parallelism){4, 3};
-    pass(30);
-    ASSERT_TASKS(1, 2);
-    s.is_drained = false;
     move_keys(3);
+}
+
+TEST(keys_stay_while_a_worker_cannot_split_snapshots)
+{
+    begin(1, 1, DIVISION_BY_KEY);
+    s.profile.reach_ms = MS_MINUTE;
+    pass(5);
+    s.profile.parallelism = (struct parallelism){3, 2};
+    pass(30);
+    ASSERT_TASKS(0, 1);
+    s.profile.reach_ms = INT64_MAX;
+    move_keys(2);
 }
 
 TEST(a_single_task_gets_no_readers_until_it_has_migrated)
@@ -83,6 +100,7 @@ static void prepare_key_move(int64_t snapshot_ms)
     s.profile.parallelism = (struct parallelism){3, 2};
     pass(2);
     assert_true(s.schedule.apps->next.writers == 2 && s.schedule.apps->is_prepared);
+    s.profile.reach_ms = MS_MINUTE; /* no snapshot is split, as in release 1.1 or at an update */
 }
 
 TEST(a_move_of_keys_that_has_stalled_is_checked_again)
@@ -98,6 +116,7 @@ TEST(a_move_of_keys_that_has_stalled_is_checked_again)
         pass(30);
         assert_int_equal(s.schedule.apps->layout.writers, cause == IS_SLOW ? 2 : 1);
         s.has_no_exchange = false;
+        s.profile.reach_ms = INT64_MAX;
         move_keys(2);
     }
 }

@@ -18,7 +18,7 @@ static struct scene {
     uint32_t reading, computing; /* millicores that each application needs */
     int64_t snapshot_ms, reread_ms;
     bool is_draining, is_drained, has_advice, has_error;
-    bool has_no_exchange, is_stuck, never_settles, is_starting;
+    bool has_no_exchange, is_stuck, never_settles, never_splits, is_starting, has_gap;
 } s;
 
 static inline void apply(struct entries *entries)
@@ -37,12 +37,15 @@ static inline void post(uint64_t author, struct entry entry)
 static inline void begin(size_t apps, uint64_t workers, enum division division)
 {
     schedule_release(&s.schedule);
-    s = (struct scene){
-        .wanted = {s.apps, apps},
-        .first_worker = 1,
-        .last_worker = workers,
-        .now_ms = 100000000,
-        .profile = {.division = division, .begin = 1, .text_sum = 1, .open_shards = 12}};
+    s = (struct scene){.wanted = {s.apps, apps},
+                       .first_worker = 1,
+                       .last_worker = workers,
+                       .now_ms = 100000000,
+                       .profile = {.division = division,
+                                   .begin = 1,
+                                   .text_sum = 1,
+                                   .open_shards = 12,
+                                   .reach_ms = INT64_MAX}};
     for (size_t i = 0; i < apps; i++) {
         s.apps[i] = (struct wanted_app){.id = 8 * (i + 1), .version = 1};
     }
@@ -70,6 +73,10 @@ static inline void report(const struct scheduled_app *app, uint32_t i)
         .interruptions = task.status.interruptions};
     from_ms = s.is_drained ? FROM_MS_DRAINED : from_ms;
     status.checkpoint.from_ms = s.is_draining ? FROM_MS_DRAINING : from_ms;
+    if (app_has_fallback(app) && !s.never_splits) {
+        status.checkpoint.snapshot_ms = time_ms;
+    }
+    status.has_gap = s.has_gap;
     status.is_advice = s.has_advice;
     status.trouble[0] = s.has_advice || s.has_error ? '!' : '\0';
     status.checkpoint = s.is_stuck ? task.status.checkpoint : status.checkpoint;
