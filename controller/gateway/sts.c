@@ -45,6 +45,8 @@ void sts_answer(struct aws_request *r, const char *operation, struct bytes resul
     struct buf body = {0};
     struct xml xml = begin_response(&body, operation);
     xml_fragment(&xml, result);
+    /* The SDK for JavaScript takes an indentation without a line break for the element's only text. */
+    xml_fragment(&xml, bytes_of_string("\n"));
     send_response(r, &xml);
 }
 
