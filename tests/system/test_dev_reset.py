@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from harness import error_of, patient, policy, wait_for
+from harness.oidc import Key
 from harness.retries import sdk_client
 
 pytestmark = pytest.mark.cluster(controllers=1, cleartext=True)
@@ -81,6 +82,9 @@ def fill_iam(iam):
 def fill(dev, tmp_path):
     """Something of every kind, in use. Fails if one of them exists."""
     fill_iam(dev.iam)
+    keys = tmp_path / "jwks.json"
+    keys.write_text(json.dumps({"keys": [Key(tmp_path).public]}))
+    dev.run("weirctl", "iam", "provider", "create", "https://login.example", "--audience", "weir", "--keys", keys)
     key = dev.kms.create_key()["KeyMetadata"]["KeyId"]
     dev.kms.create_alias(AliasName="alias/mine", TargetKeyId=key)
     dev.kms.schedule_key_deletion(KeyId=dev.kms.create_key()["KeyMetadata"]["KeyId"])
@@ -114,7 +118,8 @@ def fill(dev, tmp_path):
 def contents(dev):
     lists = [dev.kinesis.list_streams, dev.sqs.list_queues, dev.sns.list_topics, dev.sns.list_subscriptions, dev.firehose.list_delivery_streams,
              dev.kinesisanalytics.list_applications, dev.lambda_.list_event_source_mappings, dev.dynamodb.list_tables, dev.kms.list_keys,
-             dev.kms.list_aliases, dev.iam.get_account_authorization_details, dev.iam.list_instance_profiles, dev.iam.list_access_keys]
+             dev.kms.list_aliases, dev.iam.get_account_authorization_details, dev.iam.list_instance_profiles, dev.iam.list_access_keys,
+             dev.iam.list_open_id_connect_providers]
     return ([call() | {"ResponseMetadata": None} for call in lists], list(dev.dir.glob("buckets/*")),
             [dev.run("weirctl", *kind.split(), "list") for kind in ("stream", "app", "delivery", "delivery target", "sql")])
 

@@ -1,20 +1,28 @@
 """OpenID Connect providers and AssumeRoleWithWebIdentity, for AWS's clients and native ones."""
+import contextlib
 import hashlib
 import hmac
 import json
 import os
 import pathlib
+import re
 import sys
+import threading
 import time
+import uuid
 
+import npm
 import pytest
 from old_programs import programs_of
+from wire import CREATE_STREAM, HELLO, RAFT, READ, WATCH, Wire, field
 
-from harness import ACCOUNT, Administrator, Caller, Cluster, attempt, error_of, policy, unique, wait_for, wait_until
-from harness.base import FAKETIME
+from harness import ACCOUNT, Administrator, Caller, Cluster, attempt, error_of, patient, policy, unique, wait_for, wait_until
+from harness.base import FAKETIME, TREE, need_program
 from harness.clients import endpoint
 from harness.oidc import AUDIENCE, Key, Provider, encoded
+from harness.proxy import Proxy
 from harness.running import Running
+from harness.tls import new_certificate
 
 INVALID = "InvalidIdentityToken"
 ANN = {"StringEquals": {"sub": "ann"}}
@@ -186,9 +194,9 @@ def test_mistakes_in_a_trust_policy_are_named(cluster, admin, provider):
 
 
 def test_policies_see_the_subject_and_the_tags_of_a_session(admin, provider, stream):
-    tags = {"https://aws.amazon.com/tags": {"principal_tags": {"team": ["shop"]}}}
-    wanted = {f"{provider.name}:sub": "ann", "aws:FederatedProvider": provider.arn, "aws:PrincipalTag/team": "shop"}
-    role = create_role(admin, provider.trust(action=["sts:AssumeRoleWithWebIdentity", "sts:TagSession"]),
+    tags = {"https://aws.amazon.com/tags": {"principal_tags": {"team": ["shop"]}}, "https://aws.amazon.com/source_identity": "ann@example.com"}
+    wanted = {f"{provider.name}:sub": "ann", "aws:FederatedProvider": provider.arn, "aws:PrincipalTag/team": "shop", "aws:SourceIdentity": "ann@example.com"}
+    role = create_role(admin, provider.trust(action=["sts:AssumeRoleWithWebIdentity", "sts:TagSession", "sts:SetSourceIdentity"]),
                        policy("kinesis:PutRecord", Condition={"StringEquals": wanted}))
     put(session(admin, role, provider.token(**tags)))
     for token in provider.token(sub="bob", **tags), provider.token():
@@ -299,6 +307,32 @@ def test_an_outage_ends_nothing_even_after_a_failover(cluster, admin, provider, 
     wait_for("health", 40, lambda: provider.name not in health(cluster))
 
 
+def test_a_provider_that_hangs_delays_only_unknown_keys(cluster, admin, provider):
+    role, known, goes_on = create_role(admin, provider.trust()), provider.token(), threading.Event()
+    assert assume(admin, role, known)
+    provider.respond = lambda _: goes_on.wait() and 503
+    provider.keys.append(Key(provider.folder))
+    try:
+        wait_for("a fetch hangs", 20, lambda: refusal(admin, role, provider.token()) == "IDPCommunicationError")
+        assert assume(admin, role, known)
+        cluster.run("weirctl", "iam", "provider", "delete", provider.url)
+        assert refusal(admin, role, known) == INVALID
+    finally:
+        goes_on.set()
+
+
+def test_keys_are_fetched_through_the_proxy_of_the_environment(bin_dir, tmp_path, monkeypatch):
+    with Proxy() as proxy, Provider(tmp_path) as provider:
+        provider.context.load_cert_chain(ca := new_certificate(tmp_path, "DNS:login.example"), ca.with_suffix(".key"))
+        provider.url = provider.origin = f"https://login.example:{provider.server_port}"
+        monkeypatch.setenv("https_proxy", proxy.url)
+        monkeypatch.setenv("no_proxy", "127.0.0.1,localhost")
+        with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0, archivists=0) as own:
+            provider.register(own, "--provider-ca", str(ca))
+            wait_for("the keys", 20, lambda: listed(own, provider)["key_ids"])
+        assert set(proxy.seen) == {("CONNECT", "login.example")}
+
+
 def test_providers_wait_for_the_upgrade_of_all_controllers(bin_dir, tmp_path):
     with Cluster(programs_of("4891400d"), deliveries=0, analysts=0, archivists=0) as old, Provider(tmp_path) as provider:
         role = create_role(Administrator(old), provider.trust(ANN))
@@ -332,11 +366,41 @@ def test_the_commands_take_a_token_file(cluster, admin, provider, stream):
             assert result.returncode == 6 and why in result.stderr, result
 
 
+def test_a_guest_can_only_give_a_token(cluster):
+    """A guest is a native client without certificate or key."""
+    def greet(process):
+        port = re.search(r"^listen-port = (\d+)$", pathlib.Path(cluster.dir, process, "config").read_text(), re.M)[1]
+        guest = stack.enter_context(contextlib.closing(Wire(int(port), cluster.env, hello=False, has_certificate=False)))
+        guest.socket.settimeout(patient(60))
+        guest.call(HELLO, field(1, cluster_id.bytes) + field(4, 1) + field(5, 1) + field(1040, 1))
+        return guest
+
+    cluster_id = uuid.UUID(re.search("uuid=(.*)", pathlib.Path(cluster.dir, "cluster").read_text())[1])
+    web_identity, active = 1040, cluster.active_controller()
+    with contextlib.ExitStack() as stack:
+        idle = greet(active)
+        assert b"ValidationError" in idle.call(web_identity, field(1, "RoleSessionName=job"), number=2)[1]
+        assert greet(active).call(web_identity, field(1, "RoleSessionName=job") + field(2, "192.0.2.1"), number=2)[0] == "DENIED"
+        assert greet(active).call(web_identity, field(1, "x" * 60_000), number=2)[0] in ("TOO_LARGE", "CLOSED")
+        for process, method in (active, WATCH), (active, CREATE_STREAM), (active, RAFT), ("broker-1", READ), ("broker-1", web_identity):
+            guest = greet(process)
+            assert guest.call(method, number=2)[0] in ("DENIED", "CLOSED") and guest.is_closed(), (process, method)
+        assert idle.is_closed()
+
+
 def test_aws_clients_take_a_token_file(cluster, admin, provider, stream):
     env = workload(cluster, provider, create_role(admin, provider.trust(ANN)), provider.token())
     assert cluster.run("aws", "sts", "get-caller-identity", "--query", "Arn", "--output", "text", env=env).stdout.endswith("/pod\n")
     cluster.run(sys.executable, "-c", "import boto3; boto3.client('kinesis').put_record(StreamName='orders', PartitionKey='k', Data='boto3')", env=env)
     assert "boto3" in cluster.run("weir", "get", stream).stdout
+
+
+def test_the_sdk_for_javascript_takes_a_token_file(cluster, admin, provider):
+    folder, queue = os.path.join(TREE, "build", "community-js"), admin.sqs.create_queue(QueueName="jobs")["QueueUrl"]
+    npm.prepare(folder, os.path.join(TREE, "tests", "integration", "js", "token.mjs"))
+    env = workload(cluster, provider, create_role(admin, provider.trust(ANN), policy("sqs:SendMessage")), provider.token())
+    cluster.run(need_program("node"), os.path.join(folder, "token.mjs"), queue, env=env | {"NODE_EXTRA_CA_CERTS": env["AWS_CA_BUNDLE"]})
+    assert admin.sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=10)["Messages"][0]["Body"] == "by token"
 
 
 def test_libweir_renews_with_the_current_token(cluster, admin, provider, stream):
