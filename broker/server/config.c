@@ -116,7 +116,7 @@ static const struct config_key keys[] = {
         "endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: "
         "vpce-1@vpc-7=10.1.0.5"),
     KEY("proxy-protocol-from", CONFIG_STRING, proxy_protocol_from, "",
-        "load balancers that send PROXY protocol v2 headers to the AWS APIs: 10.0.0.0/24, "
+        "load balancers that send PROXY protocol headers to the AWS APIs: 10.0.0.0/24, "
         "10.0.1.7"),
     KEY("kinesis-deduplicate", CONFIG_BOOL, kinesis_deduplicate, "true",
         "deduplicate puts that an AWS SDK retries within ten minutes"),

@@ -130,7 +130,7 @@ bool conn_take_header(struct conn *conn, char endpoint[DOOR_NAME_BYTES])
     enum relayed_verdict verdict = relayed_read(buf_bytes(&conn->held), &header);
     if (verdict == RELAYED_BAD) {
         conn_fail(conn, STATUS_CORRUPT,
-                  "%s is among proxy-protocol-from, and sends no PROXY header of version 2",
+                  "%s is among proxy-protocol-from, and sends no valid PROXY header",
                   conn->address);
     }
     if (verdict != RELAYED_GOOD) {

@@ -1,14 +1,18 @@
 #include "proto/net/relayed.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include <arpa/inet.h>
 #include <netinet/in.h>
 
 static const uint8_t signature[] = {'\r', '\n', '\r', '\n', 0,   '\r',
                                     '\n', 'Q',  'U',  'I',  'T', '\n'};
 
 enum {
-    HEAD_BYTES = 16, /* signature, command, family, length */
+    LINE_BYTES_MAX = 107, /* of version 1 */
+    HEAD_BYTES = 16,      /* signature, command, family, length */
     COMMAND_LOCAL = 0x20,
     COMMAND_PROXY = 0x21,
     TCP_OVER_IPV4 = 0x11,
@@ -70,9 +74,53 @@ static bool read_extensions(struct bytes rest, struct relayed *out)
     return true;
 }
 
+/* "TCP4 10.1.2.3 10.1.0.5 1000 443": the client's address is the first, and so is its port. */
+static bool read_text_source(const char *text, struct sockaddr_storage *out)
+{
+    char family[8], source[INET6_ADDRSTRLEN], digits[8], more;
+    if (sscanf(text, "%7s %45s %*s %6[0-9] %*[0-9]%c", family, source, digits, &more) != 4 ||
+        more != '\r' || strtoul(digits, NULL, 10) > UINT16_MAX) {
+        return false;
+    }
+    const uint16_t port = htons((uint16_t)strtoul(digits, NULL, 10));
+    if (strcmp(family, "TCP4") == 0) {
+        struct sockaddr_in *to = (struct sockaddr_in *)(void *)out;
+        *to = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = port};
+        return inet_pton(AF_INET, source, &to->sin_addr) == 1;
+    }
+    struct sockaddr_in6 *to = (struct sockaddr_in6 *)(void *)out;
+    *to = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = port};
+    return strcmp(family, "TCP6") == 0 && inet_pton(AF_INET6, source, &to->sin6_addr) == 1;
+}
+
+/* Version 1, which is a line of text. */
+static enum relayed_verdict read_line(struct bytes bytes, struct relayed *out)
+{
+    static const char start[] = "PROXY ", unknown[] = "PROXY UNKNOWN";
+    char line[LINE_BYTES_MAX + 1] = "";
+    size_t size = bytes.size < LINE_BYTES_MAX ? bytes.size : LINE_BYTES_MAX;
+    memcpy(line, bytes.data, size);
+    if (memcmp(line, start, size < strlen(start) ? size : strlen(start)) != 0) {
+        return RELAYED_BAD;
+    }
+    char *end = strstr(line, "\r\n");
+    if (end == NULL) {
+        return size < LINE_BYTES_MAX ? RELAYED_SHORT : RELAYED_BAD;
+    }
+    out->size = (size_t)(end + 2 - line);
+    end[1] = '\0';
+    return strncmp(line, unknown, strlen(unknown)) == 0 || /* a health check */
+                   read_text_source(line + strlen(start), &out->source)
+               ? RELAYED_GOOD
+               : RELAYED_BAD;
+}
+
 enum relayed_verdict relayed_read(struct bytes bytes, struct relayed *out)
 {
     *out = (struct relayed){0};
+    if (bytes.size > 0 && bytes.data[0] == 'P') {
+        return read_line(bytes, out);
+    }
     size_t known = bytes.size < sizeof(signature) ? bytes.size : sizeof(signature);
     if (known > 0 && memcmp(bytes.data, signature, known) != 0) {
         return RELAYED_BAD;

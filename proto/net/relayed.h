@@ -1,5 +1,5 @@
-/* The PROXY header, version 2, with which load balancers tell whose connection they pass on; AWS's
- * also say by which VPC endpoint it came. Pure. */
+/* The PROXY header, version 1 or 2, with which load balancers tell whose connection they pass on;
+ * AWS's also say by which VPC endpoint it came. Pure. */
 #pragma once
 
 #include <sys/socket.h>
@@ -18,6 +18,6 @@ struct relayed {
 enum relayed_verdict {
     RELAYED_SHORT, /* the beginning of a header */
     RELAYED_GOOD,
-    RELAYED_BAD, /* no header of that version, or one that cannot be read */
+    RELAYED_BAD, /* no header, or one that cannot be read */
 };
 enum relayed_verdict relayed_read(struct bytes bytes, struct relayed *out);

@@ -36,6 +36,25 @@ TEST(a_header_tells_the_client_and_its_endpoint)
     }
 }
 
+TEST(version_1_is_a_line)
+{
+    static const struct bytes header = TEXT("PROXY TCP4 10.1.2.3 10.1.0.5 1000 443\r\nGET");
+    struct relayed told;
+    for (size_t size = 0; size < header.size - 3; size++) {
+        assert_int_equal(relayed_read(bytes_of(header.data, size), &told), RELAYED_SHORT);
+    }
+    assert_int_equal(relayed_read(header, &told), RELAYED_GOOD);
+    assert_int_equal(told.size, header.size - 3);
+    const struct sockaddr_in *source = (const struct sockaddr_in *)(const void *)&told.source;
+    assert_int_equal(ntohl(source->sin_addr.s_addr), 0x0a010203);
+    assert_int_equal(ntohs(source->sin_port), 1000);
+    assert_int_equal(relayed_read(bytes_of_string("PROXY TCP6 fd00::1 fd00::2 1 2\r\n"), &told),
+                     RELAYED_GOOD);
+    assert_int_equal(told.source.ss_family, AF_INET6);
+    assert_int_equal(relayed_read(bytes_of_string("PROXY UNKNOWN\r\n"), &told), RELAYED_GOOD);
+    assert_int_equal(told.source.ss_family, 0);
+}
+
 TEST(a_health_check_speaks_for_the_load_balancer_itself)
 {
     static const struct bytes check = TEXT(BEGINS "\x20\0\0\0");
@@ -49,7 +68,10 @@ TEST(what_cannot_be_read_is_no_header)
 {
     static const struct bytes bad[] = {
         TEXT("GET / HTTP/1.1\r\n"),
-        TEXT("PROXY TCP4 10.1.2.3 10.1.0.5 1000 443\r\n"), /* version 1 */
+        TEXT("POST / HTTP/1.1\r\n"),
+        TEXT("PROXY TCP6 10.1.2.3 10.1.0.5 1000 443\r\n"),
+        TEXT("PROXY TCP4 10.1.2.3 10.1.0.5 65536 443\r\n"),
+        TEXT("PROXY TCP4 10.1.2.3 10.1.0.5 1000\r\n443\r\n"),
         TEXT(BEGINS "\x11\x11\0\x0c" FROM_V4),
         TEXT(BEGINS "\x21\x12\0\x0c" FROM_V4),              /* UDP */
         TEXT(BEGINS "\x21\x21\0\x0c" FROM_V4),              /* too short for IPv6 */
