@@ -155,6 +155,12 @@ static enum access_verdict decide(struct gateway_request *r, enum access_role ro
     enum access_verdict verdict = access_decide(&caller, r->rule, role, resource, why);
     bool has_key_error =
         resource->kind != ARN_DELIVERY && (role == ACCESS_OWN || resource->kind != ARN_STREAM);
+    if (verdict == ACCESS_ALLOWED && role == ACCESS_OWN && !r->was_allowed) {
+        r->was_allowed = true;
+        if (r->entry->service->on_allowed != NULL && !r->entry->service->on_allowed(r)) {
+            return ACCESS_DENIED;
+        }
+    }
     if (verdict == ACCESS_ALLOWED) {
         r->undecided &= ~(1U << role);
     } else if (verdict == ACCESS_UNREAD && r->catalog != CATALOG_UNASKED) {

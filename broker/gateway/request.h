@@ -81,6 +81,7 @@ struct gateway_request {
     uint64_t version;         /* of the metadata that it waits for */
     bool is_native;           /* it has come by native.h */
     bool refreshed;
+    bool was_allowed;          /* the service's on_allowed() has run */
     struct catalog_sync *sync; /* that it waits for */
     struct arena replies;      /* of controllers */
 };

@@ -39,6 +39,9 @@ struct gateway_service {
     /* Finds the request's resource, and authorizes it (authorize.h). It runs before the operation,
      * also when that runs again. NULL: the resource is "*". */
     bool (*find)(struct gateway_request *r);
+    /* Runs once, when the request's own resource has been allowed. Rates that callers share are
+     * counted here, so that denied calls use up none. */
+    bool (*on_allowed)(struct gateway_request *r);
 
     /* ---- errors ---- */
 

@@ -68,11 +68,10 @@ static struct bytes counted_stream(const struct gateway_request *r)
     return text;
 }
 
-/* False: answered. */
-static bool is_within_rate(struct gateway_request *r)
+bool kinesis_is_within_rate(struct gateway_request *r)
 {
-    if (r->runs > 1 || kinesis_of(r)->calls.operation[r->operation].rate == 0) {
-        return true; /* it has been counted; puts and reads take no lock */
+    if (kinesis_of(r)->calls.operation[r->operation].rate == 0) {
+        return true; /* puts and reads take no lock */
     }
     struct bytes stream = counted_stream(r);
     if (kinesis_allows_call(kinesis_of(r), r->operation, stream)) {
@@ -93,7 +92,7 @@ static bool is_within_rate(struct gateway_request *r)
 
 /* Operations on a stream or queue are authorized when they have looked it up (stream.c, queues.c),
  * because AWS checks some of their arguments first. */
-static bool may_call(struct gateway_request *r)
+bool kinesis_find(struct gateway_request *r)
 {
     return api_operations[r->operation].resource != API_RESOURCE_ACCOUNT ||
            gateway_authorize(r, ACCESS_OWN, gateway_resource(r, access_kind(r->rule), "*", NULL));
@@ -123,9 +122,4 @@ enum status kinesis_decode(struct gateway_request *r, const struct shape *shape,
         status = validate_requiring(shape, r->input, "PartitionKey", &r->arena, error);
     }
     return status;
-}
-
-bool kinesis_find(struct gateway_request *r)
-{
-    return may_call(r) && is_within_rate(r);
 }

@@ -68,6 +68,7 @@ bool kinesis_on_head(struct gateway_request *r);
 NODISCARD enum status kinesis_decode(struct gateway_request *r, const struct shape *shape,
                                      struct api_error *error);
 bool kinesis_find(struct gateway_request *r);
+bool kinesis_is_within_rate(struct gateway_request *r);
 
 /* ---- answer.c ---- */
 

@@ -94,6 +94,7 @@ const struct gateway_service kinesis_service = {
     .on_head = kinesis_on_head,
     .decode = kinesis_decode,
     .find = kinesis_find,
+    .on_allowed = kinesis_is_within_rate,
     .encode_error = kinesis_encode_error,
     .has_extended_id = true,
     .open = kinesis_open,
