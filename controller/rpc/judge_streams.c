@@ -81,9 +81,6 @@ static bool allows_monitoring(struct judgment *j, const Weir__StreamControl__Mon
 
 static bool allows_limiting(struct judgment *j, struct access_resource stream)
 {
-    if (!access_probe(&j->caller, ACCESS_weir_LimitStream, &access_cluster)) {
-        return judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream);
-    }
     return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
            judge_resource(j, ACCESS_AFFECTED, stream);
 }

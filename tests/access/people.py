@@ -35,7 +35,7 @@ GRANTS = {
     "ReadOnlyAccess": "records clear messages items",
     "AmazonElasticMapReduceforEC2Role": "records clear messages items -records -messages -items",
     "WeirFullAccess": FULL,
-    "PowerUserAccess": EVERYTHING,
+    "PowerUserAccess": f"{FULL} -keys",
     "AdministratorAccess": EVERYTHING,
 }
 # By user: what it may, and its grants. "nobody" has all grants that no other user has. They only allow, so if they

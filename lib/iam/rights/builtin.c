@@ -157,10 +157,10 @@ const struct rights_builtin rights_builtins[] = {
      ALLOW("\"iam:Get*\", \"iam:List*\", \"iam:SimulateCustomPolicy\", "
            "\"iam:SimulatePrincipalPolicy\""),
      false},
-    {"/", "PowerUserAccess", "Everything but users, groups, roles and policies.",
+    {"/", "PowerUserAccess", "All AWS services but IAM, and running native consumers.",
      "{\"Version\": \"2012-10-17\", \"Statement\": [{\"Effect\": \"Allow\", \"NotAction\": "
-     "\"iam:*\", \"Resource\": \"*\"}, {\"Effect\": \"Allow\", \"Action\": \"iam:ListRoles\", "
-     "\"Resource\": \"*\"}]}",
+     "[\"iam:*\", \"weir:*\"], \"Resource\": \"*\"}, {\"Effect\": \"Allow\", \"Action\": "
+     "[\"iam:ListRoles\", \"weir:*Application\", \"weir:DescribeCluster\"], \"Resource\": \"*\"}]}",
      false},
     {"/", "ReadOnlyAccess", "Reading everything.",
      ALLOW("\"cloudwatch:Describe*\", \"cloudwatch:Get*\", \"cloudwatch:List*\", "
