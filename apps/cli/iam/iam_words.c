@@ -6,6 +6,7 @@
 
 #include "apps/cli/iam/iam.h"
 #include "apps/cli/queue/queue.h"
+#include "base/stream_name.h"
 #include "base/text.h"
 
 #define ENCRYPT "\"kms:GenerateDataKey\""
@@ -17,7 +18,7 @@ static const struct verb {
     const char *name, *asked; /* the action by which it is explained */
     const char *stream, *consumer, *application, *cluster;
     const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
-    const char *topic, *target, *function;
+    const char *topic, *target, *function, *delivery;
     const char *keys; /* only through a service: the KMS API would open what applications encrypt */
 } verbs[] = {
     {"put", "kinesis:PutRecords",
@@ -52,6 +53,9 @@ static const struct verb {
               "\"sns:GetSubscriptionAttributes\""},
     {"manage-topic", "sns:SetTopicAttributes", .cluster = "\"sns:ListTopics\"",
      .keys = ENCRYPT ", " DECRYPT, .topic = "\"sns:*\""},
+    {"deliver", "firehose:PutRecordBatch", .keys = ENCRYPT,
+     .delivery = "\"firehose:PutRecord\", \"firehose:PutRecordBatch\", "
+                 "\"firehose:DescribeDeliveryStream\""},
     {"use", "weir:UseTarget",
      .target = "\"weir:UseTarget\", \"weir:DescribeTarget\", \"iam:PassRole\""},
     {"invoke", "lambda:InvokeFunction", .target = "\"weir:UseTarget\", \"weir:DescribeTarget\"",
@@ -78,7 +82,8 @@ static int no_verb(const struct program *program, const char *word)
     return program_fail(
         program, WEIR_INVALID,
         "'%s' is none of put, read and manage (streams), send, receive and manage-queue "
-        "(queues), publish, subscribe and manage-topic (topics), use (targets) or invoke (functions)",
+        "(queues), publish, subscribe and manage-topic (topics), deliver (Firehose streams), "
+        "use (targets) or invoke (functions)",
         word);
 }
 
@@ -130,10 +135,10 @@ static const char *add_table(struct arena *arena, const char *list, struct bytes
 /* By name: a pattern would also match the tables of an application whose name is longer. */
 static void add_tables(struct statements *s, const char *application, const char *others)
 {
-    /* KCL's lease table, its indexes and its two other tables; kinsumer's three. */
+    /* KCL's lease table, its indexes and its two other tables; kinsumer's three; NiFi's second. */
     static const char *const endings[] = {
-        "",         "/index/*", "-CoordinatorState", "-WorkerMetricStats", "_checkpoints",
-        "_clients", "_metadata"};
+        "",         "/index/*",  "-CoordinatorState", "-WorkerMetricStats", "_checkpoints",
+        "_clients", "_metadata", "_migration"};
     const char *list = "";
     for (size_t i = 0; application != NULL && i < sizeof(endings) / sizeof(endings[0]); i++) {
         list = add_table(s->arena, list, bytes_of_string(application), endings[i]);
@@ -164,6 +169,9 @@ static const char *write_policy(const struct program *program, const struct verb
                       arena_format(arena,
                                    "[\"arn:aws:weir:*:*:target/%s\", \"arn:aws:iam::*:role/%s\"]",
                                    stream, stream));
+    } else if (verb->delivery != NULL) {
+        add_statement(&s, verb->delivery,
+                      arena_format(arena, "\"arn:aws:firehose:*:*:deliverystream/%s\"", stream));
     } else if (verb->topic != NULL) {
         add_statement(&s, verb->topic, arena_format(arena, "\"arn:aws:sns:*:*:%s\"", stream));
     } else if (verb->queue != NULL) {
@@ -233,9 +241,14 @@ static void warn_of_missing(const struct program *program, const struct verb *ve
 {
     const struct weir_queue_request queue = {.action = WEIR_QUEUE_GET, .name = name};
     const struct weir_topic_request topic = {.action = WEIR_TOPIC_GET, .name = name};
-    if (verb->stream != NULL) {
+    if (strcmp(verb->name, "put") == 0 &&
+        strncmp(name, FIREHOSE_STREAM, strlen(FIREHOSE_STREAM)) == 0) {
+        (void)fprintf(stderr,
+                      "%s: warning: Firehose's puts need the verb deliver, with the name %s\n",
+                      program->name, name + strlen(FIREHOSE_STREAM));
+    } else if (verb->stream != NULL) {
         warn_of_missing_stream(program, name);
-    } else if (verb->target == NULL && strpbrk(name, "*?") == NULL &&
+    } else if (verb->target == NULL && verb->delivery == NULL && strpbrk(name, "*?") == NULL &&
                (verb->topic != NULL
                     ? weir_topic_admin(program->client, &topic, program->timeout_ms, NULL, NULL)
                     : weir_queue_admin(program->client, &queue, program->timeout_ms, NULL, NULL)) ==

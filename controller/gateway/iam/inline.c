@@ -59,12 +59,35 @@ void document_put(struct iam_call *call, Weir__RightsRow *row, const char *name,
 
 /* ---- inline policies ---- */
 
+/* Whether it is named as `weirctl iam allow` names its policies. */
+static bool is_grant(const Weir__RightsDocument *document)
+{
+    static const char *const starts[] = {
+        "put-",     "read-",      "manage-", "send=",   "receive=",
+        "publish=", "subscribe=", "use=",    "invoke=", "deliver="};
+    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
+        if (strncmp(document->name, starts[i], strlen(starts[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Grants have a quota of their own, so that they leave AWS's to the other policies. The first
+ * document is the new one, which counts for AWS's quota if it came through AWS's API. */
 static bool fits(struct iam_call *call, const Weir__RightsRow *row)
 {
-    size_t characters = 0,
-           most = call->answer.is_json ? NATIVE_INLINE_MAX : kind_facts[row->kind].inline_max;
+    size_t of_grants = 0, of_others = 0;
     for (size_t i = 0; i < row->n_documents; i++) {
-        characters += iam_characters(bytes_of_string(row->documents[i]->text));
+        *(is_grant(row->documents[i]) ? &of_grants : &of_others) +=
+            iam_characters(bytes_of_string(row->documents[i]->text));
+    }
+    bool adds_grant = row->n_documents > 0 && is_grant(row->documents[0]);
+    size_t most = NATIVE_INLINE_MAX, characters = adds_grant ? of_grants : of_others;
+    if (!call->answer.is_json && characters <= most) {
+        most = kind_facts[row->kind].inline_max;
+        characters =
+            of_others + (adds_grant ? iam_characters(bytes_of_string(row->documents[0]->text)) : 0);
     }
     return characters <= most ||
            refuse(call, 409, "LimitExceeded", "Maximum policy size of %zu bytes exceeded for %s %s",

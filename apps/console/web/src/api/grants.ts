@@ -10,6 +10,7 @@ const VERBS = Object.entries({
   receive: /^sqs:(ReceiveMessage|DeleteMessage|ChangeMessage)/,
   publish: /^sns:Publish/,
   subscribe: /^sns:Subscribe/,
+  deliver: /^firehose:PutRecord/,
 });
 
 /** "ann" or "role/loader", as weirctl names the identity of an ARN. */
@@ -32,7 +33,7 @@ export const statementFor = ({ action, resource }: Permission) => ({
 
 export function grantCommand(who: string, needs: Permission): string {
   const verb = VERBS.find(([, actions]) => actions.test(needs.action))?.[0];
-  const name = needs.resource.replace(/.*:/, "").replace(/^(stream|queue|topic)\//, "");
+  const name = needs.resource.replace(/.*:/, "").replace(/^(stream|queue|topic|deliverystream)\//, "");
   if (verb && name !== "*") return shell`weirctl iam allow ${who} ${verb} ${name}`;
   const kind = who.startsWith("role/") ? "role" : "user";
   return shell`aws iam put-${kind}-policy --endpoint-url "$AWS_ENDPOINT_URL" ${{
