@@ -9,7 +9,7 @@ weir_library(analytics_schedule
 weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/merge.c live/course.c live/trail.c
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
-            live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c
+            live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
     LINK analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)

@@ -56,6 +56,7 @@ static void read_age(const struct probe *probe, Weir__Flow *flow, struct arena *
             if (is_nearer_to_expiry(&d.lags[i], flow)) {
                 flow->oldest_ms = d.lags[i].ms;
                 flow->retention_ms = d.lags[i].retention_ms;
+                flow->is_by_size = false;
                 flow->source = admin_text(
                     (const char *)arena_copy(arena, bytes_of_string(d.leases[i].stream)).data);
             }

@@ -194,12 +194,18 @@ static void add_expiring(struct judge *judge, const struct phrases *p)
     char left[DURATION_BYTES], todo[JUDGE_TEXT_BYTES];
     judge_duration(flow->retention_ms > flow->oldest_ms ? flow->retention_ms - flow->oldest_ms : 0,
                    left);
-    (void)snprintf(todo, sizeof(todo), "%s; a longer retention gives more time",
-                   p->wording->advice);
+    (void)snprintf(todo, sizeof(todo), "%s; a %s gives more time", p->wording->advice,
+                   flow->is_by_size ? "greater size (weirctl stream retention-size)"
+                                    : "longer retention");
     if (flow->abandoned[0] != '\0' && strcmp(flow->abandoned, flow->source) == 0) {
         advise_on_abandoned(flow, todo);
     }
-    if (flow->source[0] != '\0') {
+    if (flow->is_by_size) {
+        judge_add(judge, &p->about, PROBLEM, todo,
+                  "%s has not read most of what a shard of %s keeps by size, so further puts will "
+                  "delete unread records%s",
+                  p->who, flow->source, p->facts);
+    } else if (flow->source[0] != '\0') {
         judge_add(judge, &p->about, PROBLEM, todo,
                   "%s has not read records of %s that expire in %s%s", p->who, flow->source, left,
                   p->facts);

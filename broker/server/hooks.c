@@ -26,6 +26,7 @@ static struct shard_retention hook_retention(void *context, uint64_t shard)
     bool may_have_archive =
         stream->attributes->lacks_archive || route_settings(route)->escrow_above != 0;
     return (struct shard_retention){.hours = stream->retention_hours,
+                                    .mib = stream->attributes->retention_mib,
                                     .local_s = stream->attributes->archive_local_s,
                                     .since_ms = stream->attributes->archive_since_ms,
                                     .is_unknown = may_have_archive &&

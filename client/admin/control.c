@@ -17,6 +17,7 @@ struct change {
         Weir__StreamControl__Register enter;
         Weir__StreamControl__Deregister leave;
         Weir__StreamControl__ThirdCopy third_copy;
+        Weir__StreamControl__RetentionSize retention_size;
     } part;
     Weir__Tag tag, *tags[1];
     char *text, *value, *texts[1];
@@ -136,6 +137,12 @@ static enum weir_status take_change(struct change *change, const struct weir_cha
         change->part.third_copy.wait_ms = admin_third_copy(from->number);
         change->body.kind_case = WEIR__STREAM_CONTROL__KIND_THIRD_COPY;
         change->body.third_copy = &change->part.third_copy;
+        return WEIR_OK;
+    case WEIR_CHANGE_RETENTION_SIZE:
+        weir__stream_control__retention_size__init(&change->part.retention_size);
+        change->part.retention_size.mib = from->number;
+        change->body.kind_case = WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE;
+        change->body.retention_size = &change->part.retention_size;
         return WEIR_OK;
     default:
         return handle_error(error, STATUS_INVALID, "not a change of a stream");

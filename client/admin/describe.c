@@ -70,6 +70,11 @@ uint64_t weir_stream_newest_ms(const struct weir_stream *stream, uint32_t shard)
     return stream->shards != NULL && shard < stream->shard_count ? newest_ms_of(stream)[shard] : 0;
 }
 
+uint32_t weir_stream_retention_mib(const struct weir_stream *stream)
+{
+    return admin_stream_attributes(stream)->retention_mib;
+}
+
 const char *weir_stream_key(const struct weir_stream *stream)
 {
     const Weir__StreamAttributes *attributes = admin_stream_attributes(stream);

@@ -15,9 +15,19 @@ void weir_stream_settings_free(struct weir_stream_settings *settings)
     result_free(settings);
 }
 
+struct whole_settings {
+    struct weir_stream_settings settings; /* first: callers get its address */
+    uint32_t retention_mib;
+};
+
+uint32_t weir_stream_settings_retention_mib(const struct weir_stream_settings *settings)
+{
+    return ((const struct whole_settings *)settings)->retention_mib;
+}
+
 struct asking {
     struct broker_calls calls;
-    struct weir_stream_settings *result;
+    struct whole_settings *result;
 };
 
 static const char *copy(struct arena *arena, const char *text)
@@ -51,7 +61,9 @@ static enum status fill(struct broker_calls *all, const struct cluster *cluster,
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         created_ms[i] = stream->shards[i].created_s * 1000;
     }
-    *CONTAINER_OF(all, struct asking, calls)->result = (struct weir_stream_settings){
+    struct whole_settings *result = CONTAINER_OF(all, struct asking, calls)->result;
+    result->retention_mib = from->retention_mib;
+    result->settings = (struct weir_stream_settings){
         .on_demand = from->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND,
         .encryption_key = from->encrypted ? copy(arena, from->key_id) : "",
         .max_record_kib = from->max_record_kib == 0 ? 1024 : from->max_record_kib,
@@ -68,7 +80,7 @@ enum weir_status weir_stream_settings_cached(struct weir_client *client, const c
                                              uint32_t timeout_ms, struct weir_stream_settings **out,
                                              struct weir_error *error)
 {
-    struct weir_stream_settings *result = result_new(sizeof(*result));
+    struct whole_settings *result = result_new(sizeof(*result));
     if (result == NULL) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }

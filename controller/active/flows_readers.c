@@ -25,6 +25,18 @@ static uint64_t valid_ms(const struct controller *c, const struct db_shard *row)
     return SIZE_VALID_MS + (leader == NULL ? 0 : (uint64_t)leader->beat->replicas * TURN_MS);
 }
 
+/* Records are taken to be of equal size. */
+static void add_size(const struct controller *c, const struct db_shard *row,
+                     const struct lag_shard *size, struct flow_lane *lane)
+{
+    const Weir__StreamAttributes *a = watch_attributes(c->watch, (uint32_t)(row->id >> 32));
+    if (a != NULL && a->retention_mib != 0 && row->lineage.state != DB_SHARD_CLOSED &&
+        size->records > 0) {
+        lane->share_of_size = (double)lane->waiting / (double)size->records * (double)size->bytes /
+                              (double)((uint64_t)a->retention_mib << 20);
+    }
+}
+
 struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
                                   const struct db_position *checkpoint)
 {
@@ -52,6 +64,7 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
     lane.waiting = lag_behind_records(size, next);
     lane.is_upper_bound = lag_is_upper_bound(size, next, checkpoint->type == DB_AT_TIMESTAMP);
     lane.has_work = lane.waiting > 0;
+    add_size(c, row, size, &lane);
     if (lane.has_work) {
         lane.oldest_ms = lag_behind_ms(sizes_lag(c), shard, next, all->clock_ms);
         lane.retention_ms = (uint64_t)stream->retention_hours * HOUR_MS;

@@ -79,6 +79,16 @@ static bool allows_monitoring(struct judgment *j, const Weir__StreamControl__Mon
            (only_enables || judge_rule(j, ACCESS_kinesis_DisableEnhancedMonitoring, stream));
 }
 
+static bool allows_retention_size(struct judgment *j, uint32_t mib, struct access_resource stream)
+{
+    uint32_t now = stream.stream == NULL ? 0 : stream.stream->retention_mib;
+    return judge_rule(j,
+                      mib != 0 && (now == 0 || mib <= now)
+                          ? ACCESS_kinesis_DecreaseStreamRetentionPeriod
+                          : ACCESS_kinesis_IncreaseStreamRetentionPeriod,
+                      stream);
+}
+
 static bool allows_limiting(struct judgment *j, struct access_resource stream)
 {
     return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
@@ -91,6 +101,8 @@ bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
     switch (in->kind_case) {
     case WEIR__STREAM_CONTROL__KIND_RETENTION:
         return judge_rule(j, retention_rule(j, in->name, in->retention->hours), stream);
+    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
+        return allows_retention_size(j, in->retention_size->mib, stream);
     case WEIR__STREAM_CONTROL__KIND_MONITORING:
         return allows_monitoring(j, in->monitoring, stream);
     case WEIR__STREAM_CONTROL__KIND_MAX_RECORD:

@@ -150,10 +150,13 @@ static bool compare(struct lane_history *last, const struct flow_lane *lane, uin
         return true;
     }
     last->takeovers += !lane->is_unattended && lane->tenure != last->tenure;
-    if (lane->first > last->first && lane->end >= last->end && last->waiting > 0) {
+    /* By size, even records that have arrived since the last sample may be gone. */
+    uint64_t at_risk =
+        lane->share_of_size > 0 && last->end > 0 ? lane->first - last->first : last->waiting;
+    if (lane->first > last->first && lane->end >= last->end && at_risk > 0) {
         uint64_t expected = last->waiting + (lane->end - last->end);
         if (expected > lane->waiting) {
-            last->expired += min_u64(expected - lane->waiting, last->waiting);
+            last->expired += min_u64(expected - lane->waiting, at_risk);
             last->expired_at_ms = now_ms;
         }
     }
@@ -196,14 +199,20 @@ static double part_of_retention(uint64_t age_ms, uint64_t retention_ms)
 static void add_backlog(struct flow *flow, const struct flow_lane *lane)
 {
     Weir__Flow *facts = &flow->facts;
-    bool is_oldest = part_of_retention(lane->oldest_ms, lane->retention_ms) >
+    /* If 10 minutes of records fill half of the size, the oldest will go at the age of 20. */
+    bool is_by_size = lane->share_of_size > part_of_retention(lane->oldest_ms, lane->retention_ms);
+    uint64_t oldest_ms = is_by_size ? max_u64(lane->oldest_ms, 1000) : lane->oldest_ms;
+    uint64_t retention_ms =
+        is_by_size ? (uint64_t)((double)oldest_ms / lane->share_of_size) + 1 : lane->retention_ms;
+    bool is_oldest = part_of_retention(oldest_ms, retention_ms) >
                      part_of_retention(facts->oldest_ms, facts->retention_ms);
     facts->waiting += lane->waiting;
     facts->is_upper_bound |= lane->is_upper_bound;
     facts->is_estimate |= lane->is_estimate;
     if (is_oldest) {
-        facts->oldest_ms = lane->oldest_ms;
-        facts->retention_ms = lane->retention_ms;
+        facts->oldest_ms = oldest_ms;
+        facts->retention_ms = retention_ms;
+        facts->is_by_size = is_by_size;
     }
     if (lane->source != NULL && (is_oldest || flow->source[0] == '\0')) {
         copy_text(flow->source, sizeof(flow->source), lane->source);

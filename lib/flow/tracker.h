@@ -23,8 +23,9 @@ struct flow_lane {
     uint64_t requests;
 
     uint64_t waiting, oldest_ms, retention_ms;
-    bool is_upper_bound; /* `waiting` may be too high */
-    bool is_estimate;    /* or too low */
+    double share_of_size; /* of an open shard that is retained by size: how much of that waits */
+    bool is_upper_bound;  /* `waiting` may be too high */
+    bool is_estimate;     /* or too low */
     const char *source;
     uint64_t dropped, dropped_ms; /* a count, and the time since it last rose */
     /* Of a reader of a log: the offsets that `waiting` is counted between. If `first` rises while the

@@ -31,6 +31,10 @@ def streams():
     yield change("kinesis_DeleteStream stream", "weir stream delete {stream}", "weirctl stream delete {stream}", "DELETE /streams/{stream}")
     yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention {stream} 48h", "PUT /streams/{stream}/retention retention=48h")
     yield change("kinesis_DecreaseStreamRetentionPeriod stream", "weirctl stream retention {stream} 24h", given="weirctl stream retention {stream} 48h")
+    yield change("kinesis_DecreaseStreamRetentionPeriod stream", by_size := "weirctl stream retention-size {stream} 1GiB",
+                 "PUT /streams/{stream}/retention-size size=1GiB", is_released=False)
+    yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention-size {stream} 2GiB",
+                 "weirctl stream retention-size {stream} none", given=by_size, is_released=False)
     yield change("kinesis_UpdateShardCount stream", "weirctl stream reshard {stream} 2", "POST /streams/{stream}/reshard shards=2")
     yield change("kinesis_SplitShard stream", "weirctl shard split {stream} 0", "POST /streams/{stream}/split shard=0")
     yield change("kinesis_MergeShards plain", "weirctl shard merge {plain} 0 1", "POST /streams/{plain}/merge shard=0 neighbour=1")

@@ -81,6 +81,7 @@ def tour_streams(world, t):
     t("GET /streams/:stream/hot-keys", **S, shard=0)
     t("PUT /streams/:stream/retention", **S, retention="48h")
     t("PUT /streams/:stream/limits", ann=404, **S, write_bytes="4MiB")
+    t("PUT /streams/:stream/retention-size", **S, size="none")
     t("PUT /streams/:stream/record-size", **S, size="2MiB")
     t("PUT /streams/:stream/encryption", **S)
     t("PUT /streams/:stream/tags", **S, key="team", value="a b")

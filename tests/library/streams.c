@@ -45,7 +45,9 @@ static uint32_t retention_of(const char *name)
 CASE(settings_are_stored_and_logged)
 {
     struct weir_stream_limits limits = {.write_records = 77}, stored;
+    const struct weir_change by_size = {.type = WEIR_CHANGE_RETENTION_SIZE, .number = 5};
     struct weir_events *events;
+    uint32_t mib = 0;
     create_filled("settings");
     OK(weir_stream_retention(client, "settings", 48, 0, &why));
     assert_int_equal(retention_of("settings"), 48);
@@ -53,6 +55,15 @@ CASE(settings_are_stored_and_logged)
     assert_int_equal(retention_of("settings"), 72);
     RETURNS(WEIR_NOT_FOUND,
             awaited(weir_stream_retention_async(client, "none", 72, 0, on_done, NULL)));
+    OK(weir_stream_change(client, "settings", &by_size, &why));
+    while (mib == 0) { /* the cache follows in a moment */
+        struct weir_stream_settings *settings;
+        OK(weir_stream_settings_cached(client, "settings", 0, &settings, &why));
+        mib = weir_stream_settings_retention_mib(settings);
+        weir_stream_settings_free(settings);
+        pause_or_fail();
+    }
+    assert_int_equal(mib, 5);
     OK(weir_stream_limits_set(client, "settings", &limits, 0, &why));
     OK(weir_stream_limits_get(client, "settings", 0, &stored, &why));
     assert_int_equal(stored.write_records, 77);
@@ -86,6 +97,7 @@ CASE(a_description_shows_shards_key_and_archive)
     assert_int_equal(stream->shard_count, 3);
     assert_string_not_equal(weir_stream_key(stream), "");
     assert_int_equal(weir_stream_archive_local_s(stream), 7200);
+    assert_int_equal(weir_stream_retention_mib(stream), 0);
     assert_false(weir_stream_records_is_upper_bound(stream, 0, 0));
     assert_int_equal(weir_stream_newest_ms(stream, 0) > 0, stream->shards[0].status_known);
     weir_stream_free(stream);

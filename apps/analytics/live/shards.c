@@ -4,6 +4,7 @@
 
 #include "apps/analytics/live/internal.h"
 #include "apps/analytics/live/owners.h"
+#include "apps/analytics/live/sized.h"
 #include "base/clock.h"
 #include "client/reader/misrouted.h"
 
@@ -315,6 +316,20 @@ static bool resumes_after_expiry(const struct live *live, const struct weir_stre
            live->options->resume_ms < kept_from_ms && (int64_t)stream->created_ms < kept_from_ms;
 }
 
+/* The same by size, which can also take the records from which open windows are computed again. */
+static bool count_gap_by_size(struct live *live, const struct weir_stream *stream,
+                              const struct weir_reader_options *from)
+{
+    int64_t whole_ms = 0;
+    if (live->options->resume_ms > 1 && weir_stream_retention_mib(stream) != 0 &&
+        sized_stream_whole_since(live->options->client, stream->name, live->options->timeout_ms,
+                                 &whole_ms, &live->error) != WEIR_OK) {
+        return false;
+    }
+    live->input_gaps += (int64_t)from->timestamp_ms < whole_ms;
+    return true;
+}
+
 bool shards_begin(struct live *live)
 {
     const struct plan *plan = live->options->plan;
@@ -340,7 +355,8 @@ bool shards_begin(struct live *live)
             live->options->tally->turns[input] = turn;
         }
         bool has_all = group_count(live) <= 1;
-        bool is_good = has_all || begin_group(live, input, stream, &turn);
+        bool is_good = count_gap_by_size(live, stream, &from) &&
+                       (has_all || begin_group(live, input, stream, &turn));
         for (uint32_t i = 0; has_all && is_good && i < stream->shard_count; i++) {
             is_good =
                 !is_first(stream, &stream->shards[i], from.from) || begin(live, input, i, 0, &from);

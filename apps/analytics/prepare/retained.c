@@ -114,6 +114,10 @@ static struct retained find_retained(const struct preparation *p, const struct p
                          .from_ms = began_ms < horizon_ms ? horizon_ms : 0};
     struct weir_error own = {0};
     const bool is_cut = is_stream_cut(stream, &own);
+    if (is_cut && weir_stream_retention_mib(stream) != 0) {
+        r.from_ms = p->now_ms; /* the next puts may delete any record that it still has */
+        return r;
+    }
     if (earliest_ms >= latest_ms || (!is_cut && own.status == WEIR_OK)) {
         return r;
     }
@@ -175,8 +179,8 @@ static bool is_quiet(const struct preparation *p, const struct weir_stream *stre
                      int64_t until_ms, struct weir_error *doubt)
 {
     int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
-    bool is_recent =
-        from_ms > p->now_ms - RETENTION_MIN_MS; /* the retention may have been shorter */
+    bool is_recent = /* the retention may have been shorter */
+        from_ms > p->now_ms - RETENTION_MIN_MS && weir_stream_retention_mib(stream) == 0;
     bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR;
     for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
         const struct weir_shard *shard = &stream->shards[i];

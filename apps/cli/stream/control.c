@@ -58,6 +58,39 @@ int run_stream_record_size(struct program *program, const char *const *words)
         &(struct weir_change){.type = WEIR_CHANGE_MAX_RECORD, .number = (uint32_t)kib});
 }
 
+static bool confirm_retention_size(struct program *program, const char *name, uint32_t mib)
+{
+    struct weir_stream *stream = NULL;
+    if (mib == 0 || !program_asks(program)) {
+        return true;
+    }
+    enum weir_status status =
+        weir_stream_describe(program->client, name, false, program->timeout_ms, &stream, NULL);
+    uint32_t now = status == WEIR_OK ? weir_stream_retention_mib(stream) : 0;
+    weir_stream_free(stream);
+    return status == WEIR_NOT_FOUND || (now != 0 && mib >= now) ||
+           program_confirm(
+               program,
+               "Keep only %u MiB in each shard of stream %s, and permanently delete older records?",
+               mib, name);
+}
+
+int run_stream_retention_size(struct program *program, const char *const *words)
+{
+    const uint64_t mib = 1024 * 1024;
+    struct error bad;
+    uint64_t bytes = 0;
+    if (strcmp(words[1], "none") != 0 &&
+        args_bytes(words[1], "SIZE", mib, UINT32_MAX * mib, &bytes, &bad) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", bad.text);
+    }
+    struct weir_change change = {.type = WEIR_CHANGE_RETENTION_SIZE,
+                                 .number = (uint32_t)((bytes + mib - 1) / mib)};
+    return confirm_retention_size(program, words[0], change.number)
+               ? change_stream(program, words[0], &change)
+               : EXIT_CODE_FAILED;
+}
+
 int run_stream_third_copy(struct program *program, const char *const *words)
 {
     struct error bad;

@@ -140,6 +140,9 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
     text_retention(stream->retention_hours, retention);
     (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %s\n", stream->name,
                  weir_stream_state_name(stream->state), open_shards(stream), retention);
+    if (a->retention_mib != 0) {
+        (void)printf("size limit %u MiB in each shard\n", a->retention_mib);
+    }
     if (a->archive_local_s != 0) {
         text_duration((uint64_t)a->archive_local_s * 1000, local);
         (void)printf("archived   yes; brokers keep the last %s\nplaintext  %s in the archive\n",
@@ -233,6 +236,11 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
 {
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
     json_number(json, "open_shard_count", open_shards(stream));
+    if (a->retention_mib != 0) {
+        json_number(json, "retention_bytes", (uint64_t)a->retention_mib << 20);
+    } else {
+        json_null(json, "retention_bytes");
+    }
     json_bool(json, "archived", a->archive_local_s != 0);
     if (a->archive_local_s != 0) {
         json_number(json, "archive_local_s", a->archive_local_s);

@@ -151,6 +151,8 @@ static void write_settings(struct call *call, const char *name)
                   : settings->on_demand ? "on-demand"
                                         : "provisioned");
     json_nonempty(json, "encryption_key", is_known ? settings->encryption_key : NULL);
+    json_nonzero(json, "retention_bytes",
+                 is_known ? (uint64_t)weir_stream_settings_retention_mib(settings) << 20 : 0);
     json_nonzero(json, "max_record_bytes",
                  is_known ? (uint64_t)settings->max_record_kib * 1024 : 0);
     if (is_known && call_may(call, ACCESS_kinesis_ListTagsForStream, "stream", name) == WEIR_OK) {

@@ -118,6 +118,24 @@ static bool drop_trimmed(struct shard *shard, const Weir__StreamAttributes *attr
                          "trimmed");
 }
 
+/* No clock is involved, so it needs neither a confirmation nor a pace. */
+static void drop_excess(struct shard *shard, const Weir__StreamAttributes *attributes)
+{
+    if (attributes->retention_mib == 0 || attributes->archive_local_s != 0 ||
+        attributes->lacks_archive) {
+        return;
+    }
+    uint64_t offset = shard_log_excess(shard->log, (uint64_t)attributes->retention_mib << 20,
+                                       below_seal(shard, shard->commit));
+    if (offset > shard->log_start) {
+        enum status status = shard_retain(shard, offset);
+        trace(status == STATUS_OK ? TRACE_DEBUG : TRACE_WARNING, "retention",
+              "shard %s: records below offset %llu exceed %u MiB: %s", SHARD_NAME(shard->id),
+              (unsigned long long)offset, attributes->retention_mib,
+              status == STATUS_OK ? "dropped" : status_text(status));
+    }
+}
+
 bool retention_run(struct shards *shards, const struct route *route, const struct peers *peers,
                    uint64_t now_ms, uint64_t wall_ms)
 {
@@ -136,6 +154,7 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
         uint64_t keep_ms = shard->retention_hours * HOUR_MS;
         uint64_t local_ms = stream->attributes->archive_local_s * UINT64_C(1000);
         shard_archive_refresh(shard);
+        drop_excess(shard, stream->attributes);
         if (shard->commit == shard->log_start ||
             !retention_clock_is_confirmed(shard, peers, wall_ms)) {
             continue;

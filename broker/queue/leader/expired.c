@@ -13,10 +13,19 @@ static uint64_t visible_retention_ms(const struct leadership *l, const struct so
     return row == NULL ? 0 : row->retention_hours * HOUR_MS;
 }
 
+/* Then records of any age can be gone. */
+static bool is_retained_by_size(const struct leadership *l, const struct source *source)
+{
+    const struct route_stream *row =
+        route_stream(l->set->options.route, (uint32_t)(source->shard >> 32));
+    return row != NULL && row->attributes->retention_mib != 0;
+}
+
 /* Whether the floor has only moved to the queue's start. */
 static bool is_start_retained(struct leadership *l, const struct source *source)
 {
-    return ledgers_cluster_ms(l->set) + CLOCK_SKEW_MS <
+    return !is_retained_by_size(l, source) &&
+           ledgers_cluster_ms(l->set) + CLOCK_SKEW_MS <
                source->start_ms + visible_retention_ms(l, source) &&
            source_earliest_ms(l, source) == source->start_ms;
 }
@@ -42,8 +51,9 @@ static bool has_unseen_records(struct leadership *l, const struct source *source
 static bool has_whole_shard(const struct leadership *l, const struct source *source)
 {
     const struct route_shard *shard = route_shard(l->set->options.route, source->shard);
+    uint64_t kept_ms = is_retained_by_size(l, source) ? CLOCK_SKEW_MS : HOUR_MS;
     return shard != NULL && shard->created_s * 1000 >= source->start_ms &&
-           shard->created_s * 1000 + HOUR_MS >= source->created_ms;
+           shard->created_s * 1000 + kept_ms >= source->created_ms;
 }
 
 static uint64_t skip_span(struct offset_span span, uint64_t offset)

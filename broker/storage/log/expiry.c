@@ -21,6 +21,11 @@ void shard_log_set_local(struct shard_log *log, uint32_t seconds)
     log->local_s = seconds;
 }
 
+void shard_log_set_kept_bytes(struct shard_log *log, uint64_t bytes)
+{
+    log->kept_bytes = bytes;
+}
+
 /* For about so long a segment takes batches; 0: until it is full. */
 static uint64_t segment_step_ms(const struct shard_log *log)
 {
@@ -40,6 +45,7 @@ bool log_segment_is_old(const struct shard_log *log, const struct segment *segme
         return false;
     }
     if (log_batch_is_roll(h, log->last.epoch) ||
+        (log->kept_bytes != 0 && segment->bytes >= log->kept_bytes / SEGMENTS_PER_RETENTION) ||
         (log->local_s != 0 && h->control_type == BATCH_SEAL)) {
         return true;
     }
@@ -75,6 +81,18 @@ uint64_t shard_log_retention(const struct shard_log *log, uint64_t cutoff_ms, ui
     uint64_t found = log->log_start;
     for (uint32_t i = 0; has_expired(log, i, cutoff_ms) && log->segment[i + 1]->base <= limit;
          i++) {
+        found = max_u64(found, log->segment[i + 1]->base);
+    }
+    return found;
+}
+
+uint64_t shard_log_excess(const struct shard_log *log, uint64_t bytes, uint64_t limit)
+{
+    uint64_t found = log->log_start, left = shard_log_segment_bytes(log);
+    for (uint32_t i = 0; i + 1 < log->segment_count && log->segment[i + 1]->base <= limit &&
+                         left >= bytes + log->segment[i]->bytes;
+         i++) {
+        left -= log->segment[i]->bytes;
         found = max_u64(found, log->segment[i + 1]->base);
     }
     return found;

@@ -258,6 +258,12 @@ void shard_log_set_retention(struct shard_log *log, uint32_t hours);
 /* The stream is archived, and brokers keep records for so long: that counts as the retention if it
  * is shorter, and a SEAL begins a segment (A10). 0, as at first: it is not. Not stored. */
 void shard_log_set_local(struct shard_log *log, uint32_t seconds);
+/* The stream is retained by size, so a segment ends at a quarter of it. 0, as at first: it is not.
+ * Not stored. */
+void shard_log_set_kept_bytes(struct shard_log *log, uint64_t bytes);
+/* The greatest segment boundary <= limit behind which the log has at least `bytes`; log_start when
+ * there is none. */
+uint64_t shard_log_excess(const struct shard_log *log, uint64_t bytes, uint64_t limit);
 
 struct log_expired {
     uint64_t end;      /* where the next segment begins */

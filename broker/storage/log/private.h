@@ -86,6 +86,7 @@ struct shard_log {
     uint64_t seal_end;      /* where the log's SEAL ends, 0: it has none */
     uint64_t roll_end;      /* where its newest roll batch ends (expiry.h), 0: none is known */
     uint64_t segment_ms;    /* for about so long a segment takes batches; 0: until it is full */
+    uint64_t kept_bytes;    /* see shard_log_set_kept_bytes() */
     uint32_t local_s;       /* of an archived stream; 0: it is not */
     uint32_t control_below; /* at least so many offsets right below log_start held no record */
     bool is_control_exact;  /* the offset below those held one */

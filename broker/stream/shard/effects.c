@@ -75,6 +75,7 @@ static void do_write(struct shard *shard, const struct replica_effect *e,
     const struct shard_retention retention = shard_retention(shard);
     shard_log_set_retention(shard->log, retention.hours);
     shard_log_set_local(shard->log, retention.local_s);
+    shard_log_set_kept_bytes(shard->log, (uint64_t)retention.mib << 20);
     for (uint32_t i = e->first; i < e->first + e->count; i++) {
         const struct batch_header *h = &batches->headers[i];
         enum status status =

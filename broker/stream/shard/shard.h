@@ -49,6 +49,7 @@ struct shard_peer {
 /* How long a stream's records are kept, and where (docs/internals/archive.md). */
 struct shard_retention {
     uint32_t hours;    /* 0: not known */
+    uint32_t mib;      /* of each shard; 0: any size */
     uint32_t local_s;  /* it is archived, and brokers keep records for so long; 0: it is not */
     uint64_t since_ms; /* when archiving was switched on */
     bool is_unknown;   /* it may have an archive that the metadata lack */

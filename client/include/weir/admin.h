@@ -185,6 +185,8 @@ void weir_stream_free(struct weir_stream *stream);
 /* The id of the KMS key that encrypts new records, borrowed from the stream; "": they are not
  * encrypted. Only for a result of weir_stream_describe(), not for an entry of a list. */
 const char *weir_stream_key(const struct weir_stream *stream);
+/* See WEIR_CHANGE_RETENTION_SIZE. Also only for a result of weir_stream_describe(). */
+uint32_t weir_stream_retention_mib(const struct weir_stream *stream);
 
 /* `ask_leaders`: the shards' leaders are asked for replicas and lag; one that does not answer in a
  * second leaves status_known false. NOT_FOUND: no such stream. */

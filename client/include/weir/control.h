@@ -31,6 +31,9 @@ enum weir_change_type {
     WEIR_CHANGE_DEREGISTER,
     WEIR_CHANGE_THIRD_COPY, /* `number` ms, 0 to 50, or WEIR_CLUSTER_WAIT: for so long a put that
                              * two replicas hold waits for the third before it is acknowledged */
+    /* `number` MiB: each shard keeps at least so much, and deletes its older records before their
+     * retention has passed. 0: any size. Not for archived streams. */
+    WEIR_CHANGE_RETENTION_SIZE,
 };
 
 /* Spelt as AWS spells them. NOLINTBEGIN(readability-identifier-naming) */

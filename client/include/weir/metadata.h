@@ -56,6 +56,8 @@ struct weir_stream_settings {
     const uint64_t *shard_created_ms; /* by shard number, in whole seconds */
 };
 void weir_stream_settings_free(struct weir_stream_settings *settings); /* NULL is fine */
+/* As weir_stream_retention_mib(). */
+uint32_t weir_stream_settings_retention_mib(const struct weir_stream_settings *settings);
 
 /* NOT_FOUND: no such stream. */
 WEIR_NODISCARD enum weir_status weir_stream_settings_cached(struct weir_client *client,

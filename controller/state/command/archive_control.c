@@ -274,6 +274,13 @@ static void stream_on(struct request *r)
         refuse_lacking(r);
         return;
     }
+    if (a->retention_mib != 0) {
+        command_refuse(r->result, STATUS_INVALID,
+                       "stream %s is retained by size, which would delete records before they are "
+                       "archived: weirctl stream retention-size %s none",
+                       r->stream.name, r->stream.name);
+        return;
+    }
     bool is_new = a->archive_local_s == 0;
     uint32_t local_s = r->in->local_s != 0 ? r->in->local_s
                        : is_new            ? ARCHIVE_LOCAL_S

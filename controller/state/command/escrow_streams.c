@@ -265,6 +265,17 @@ static void restore_reshard(struct queue_change *c, struct db_stream stream,
     }
 }
 
+/* As with the hours, a restore must not bring back a shorter retention. */
+static void restore_retention_size(struct db *db, const struct db_stream *stream, uint32_t mib)
+{
+    AUTO(attributes_free) Weir__StreamAttributes *a = db_attributes_get(db, stream->id);
+    if (a != NULL && a->retention_mib != 0 && (mib == 0 || mib > a->retention_mib)) {
+        a->retention_mib = mib;
+        db_attributes_put(db, stream->id, a);
+        db_stream_put(db, stream);
+    }
+}
+
 void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
 {
     struct db_stream stream;
@@ -278,6 +289,7 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
             stream.retention_hours = in->info->retention_hours;
             db_stream_put(c->db, &stream);
         }
+        restore_retention_size(c->db, &stream, in->info->attributes->retention_mib);
         restore_encryption(c->db, stream.id, in->info->attributes);
         restore_archiving(c->db, &stream, in);
         restore_reshard(c, stream, in);

@@ -102,6 +102,14 @@ static void tell_stream(struct db *db, const Weir__StreamControl *in)
     case WEIR__STREAM_CONTROL__KIND_DELETE_STREAM:
         db_event(db, DB_TOPIC_STREAM, in->name, "was deleted");
         break;
+    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
+        if (in->retention_size->mib == 0) {
+            db_event(db, DB_TOPIC_STREAM, in->name, "is no longer retained by size");
+        } else {
+            db_event(db, DB_TOPIC_STREAM, in->name, "keeps %u MiB in each shard",
+                     in->retention_size->mib);
+        }
+        break;
     case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
         tell_limits(db, in->name, in->stream_limits);
         break;

@@ -386,7 +386,10 @@ void command_expire_shards(struct db *db, const Weir__Command *command, struct d
             continue;
         }
         uint64_t kept_ms = (uint64_t)stream.retention_hours * 3600 * 1000;
-        if (row.lineage.closed_ms + kept_ms < db_meta(db)->time_ms) {
+        AUTO(attributes_free)
+        Weir__StreamAttributes *attributes = in->by_size ? db_attributes_get(db, stream.id) : NULL;
+        if (in->by_size ? attributes != NULL && attributes->retention_mib != 0
+                        : row.lineage.closed_ms + kept_ms < db_meta(db)->time_ms) {
             command_drop_shard(db, &row);
         }
     }

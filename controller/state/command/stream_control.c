@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/stream_name.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/reshard.h"
 #include "controller/state/command/teams.h"
@@ -82,6 +83,32 @@ static bool change_retention(struct control *c)
     (void)control_note_retention(c->db, &c->stream, c->attributes, in->hours);
     c->stream.retention_hours = in->hours;
     return in->hours == now || control_begin_update(c);
+}
+
+static bool change_retention_size(struct control *c)
+{
+    uint32_t mib = c->in->retention_size->mib;
+    if (!needs_active(c)) {
+        return false;
+    }
+    if (stream_is_internal(c->stream.name)) {
+        command_refuse(c->result, STATUS_INVALID,
+                       "Stream %s is one of Weir's own, which need all their records.",
+                       c->stream.name);
+        return false;
+    }
+    if (mib != 0 && (c->attributes->archive_local_s != 0 || c->attributes->lacks_archive)) {
+        command_refuse(c->result, STATUS_INVALID,
+                       "Stream %s is archived, so it cannot be retained by size. To bound what "
+                       "brokers hold, use weirctl stream archive --local.",
+                       c->stream.name);
+        return false;
+    }
+    if (mib == c->attributes->retention_mib) {
+        return true;
+    }
+    c->attributes->retention_mib = mib;
+    return control_begin_update(c);
 }
 
 static bool change_monitoring(struct control *c)
@@ -304,6 +331,8 @@ static bool apply(struct control *c)
     switch (c->in->kind_case) {
     case WEIR__STREAM_CONTROL__KIND_RETENTION:
         return change_retention(c);
+    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
+        return change_retention_size(c);
     case WEIR__STREAM_CONTROL__KIND_MONITORING:
         return change_monitoring(c);
     case WEIR__STREAM_CONTROL__KIND_MODE:

@@ -107,6 +107,24 @@ TEST(a_queue_stalls_only_while_it_is_polled)
     assert_int_equal(after(20), FLOW_STALLED);
 }
 
+TEST(a_size_can_take_young_records_between_two_samples)
+{
+    begin((struct flow_lane){.first = 10,
+                             .end = 20,
+                             .waiting = 10,
+                             .oldest_ms = 5000,
+                             .retention_ms = 3600000,
+                             .share_of_size = 0.7});
+    assert_int_equal(after(1), FLOW_OK);
+    lane.share_of_size = 0.81;
+    assert_int_equal(after(1), FLOW_EXPIRING);
+    assert_true(facts->is_by_size);
+    lane.first = 50;
+    lane.end = 60;
+    assert_int_equal(after(1), FLOW_EXPIRING);
+    assert_int_equal(facts->dropped, 40);
+}
+
 TEST(records_that_expire_unread_are_dropped)
 {
     begin((struct flow_lane){

@@ -21,6 +21,7 @@ const NEEDS: Partial<Record<Route, string>> = {
   "POST /streams": "kinesis:CreateStream stream/:name",
   "DELETE /streams/:stream": "kinesis:DeleteStream stream/:stream",
   "PUT /streams/:stream/retention": "kinesis:IncreaseStreamRetentionPeriod stream/:stream",
+  "PUT /streams/:stream/retention-size": "kinesis:DecreaseStreamRetentionPeriod stream/:stream",
   "PUT /streams/:stream/mode": "kinesis:UpdateStreamMode stream/:stream",
   "PUT /streams/:stream/record-size": "kinesis:UpdateMaxRecordSize stream/:stream",
   "PUT /streams/:stream/encryption": "kinesis:StartStreamEncryption stream/:stream",

@@ -20,6 +20,7 @@ struct bench {
     struct world world;
     struct route *route;
     uint64_t now_ms;
+    uint32_t mib;
 };
 
 static void set_retention(struct bench *b, uint32_t hours)
@@ -32,6 +33,7 @@ static void set_retention(struct bench *b, uint32_t hours)
     Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
     attributes.archive_local_s = b->world.local_s;
     attributes.archive_since_ms = b->world.since_ms;
+    attributes.retention_mib = b->mib;
     stream.attributes = &attributes;
     Weir__MetadataUpdate update = WEIR__METADATA_UPDATE__INIT;
     update.full = true;
@@ -253,6 +255,23 @@ TEST(lowered_retention_takes_effect_at_once)
     assert_int_equal(run(&b, wall, wall, wall), 0);
     set_retention(&b, 1);
     assert_true(run(&b, wall, wall, wall) > 15);
+    bench_close(&b);
+}
+
+TEST(a_size_drops_young_records_without_any_clock)
+{
+    struct bench b;
+    bench_open(&b);
+    b.mib = 3;
+    set_retention(&b, 24);
+    assert_int_equal(run(&b, b.world.wall_ms, 0, 0), 0);
+    b.mib = 1;
+    set_retention(&b, 24);
+    assert_true(run(&b, b.world.wall_ms, 0, 0) > 0);
+    for (uint32_t id = 1; id <= WORLD_BROKERS; id++) {
+        assert_in_range(shard_log_segment_bytes(world_shard(&b.world, id)->log), 1 << 20,
+                        (1 << 20) + (256 << 10));
+    }
     bench_close(&b);
 }
 

@@ -122,6 +122,29 @@ function Limits({ stream: { name: stream, limits } }: Props) {
   );
 }
 
+function RetentionSize({ stream: { name: stream, retention_bytes } }: Props) {
+  return (
+    <Setting label="Size limit" value={retention_bytes ? `${bytes(retention_bytes)} in each shard` : "None"}>
+      <Action
+        {...CHANGE}
+        title="Change the size limit"
+        route="PUT /streams/:stream/retention-size"
+        initial={{ size: "" }}
+        args={({ size }) => ({ stream, size })}
+      >
+        {({ bind }) => (
+          <Field
+            label="Size"
+            required
+            hint="10GiB, or none. A shard that holds more deletes its oldest records for good, even unread ones."
+            {...bind("size")}
+          />
+        )}
+      </Action>
+    </Setting>
+  );
+}
+
 function RecordSize({ stream: { name: stream, max_record_bytes } }: Props) {
   return (
     <Setting label="Maximum record size" value={bytes(max_record_bytes)}>
@@ -252,6 +275,7 @@ export function SettingsTab({ stream }: Props) {
         </Setting>
         <Setting label="Created" value={<Time ms={stream.created_ms} to="exact" />} />
         <Retention stream={stream} />
+        <RetentionSize stream={stream} />
         <Archived stream={stream} />
         <Mode stream={stream} />
         <Limits stream={stream} />
