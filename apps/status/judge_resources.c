@@ -112,6 +112,23 @@ static void judge_token_files(struct judge *judge, const char *name, const char 
     }
 }
 
+static void judge_audit(struct judge *judge, const char *name, const char *metrics)
+{
+    char output[PROM_LABEL_BYTES];
+    double fails = 0;
+    while (prom_next(&metrics, "weir_audit_failing", "output", output, &fails)) {
+        bool is_file = strcmp(output, "file") == 0;
+        if (fails > 0) {
+            judge_add(judge, ABOUT(CODE(audit_failing), judge_kind_of(name), name), WARNING,
+                      is_file ? "its log names the error. If that disk has failed, restart it"
+                              : "check the collector that reads its standard output",
+                      "%s cannot write audit records to %s", name,
+                      is_file ? "its data directory" : "standard output");
+            return;
+        }
+    }
+}
+
 void judge_resources(struct judge *judge, const char *name, const char *metrics)
 {
     double most = prom_max(metrics, "process_max_fds"),
@@ -122,6 +139,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
     }
     judge_inodes(judge, name, metrics);
     judge_token_files(judge, name, metrics);
+    judge_audit(judge, name, metrics);
     if (strcmp(judge_kind_of(name), "controller") == 0) {
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);

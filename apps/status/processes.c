@@ -16,13 +16,12 @@ static void add(struct processes *p, const char *name, const char *host, uint16_
     ask->port = port;
 }
 
-enum weir_status processes_ask_of(struct weir_client *client, const struct weir_cluster *cluster,
-                                  enum weir_process_question question, const char *node,
-                                  const char *text, uint32_t timeout_ms, struct processes *out,
-                                  struct weir_error *error)
+enum weir_status processes_prepare(const struct weir_cluster *cluster,
+                                   enum weir_process_question question, const char *node,
+                                   const char *text, struct processes *out,
+                                   struct weir_error *error)
 {
     struct processes p = {0};
-    enum weir_status status;
     size_t most = cluster->controller_count + cluster->broker_count;
     p.asks = calloc(most + 1, sizeof(*p.asks));
     p.answers = calloc(most + 1, sizeof(*p.answers));
@@ -50,8 +49,21 @@ enum weir_status processes_ask_of(struct weir_client *client, const struct weir_
         (void)snprintf(error->text, sizeof(error->text),
                        "there is no process '%.60s': they are named like broker-3, controller-1",
                        node == NULL ? "" : node);
-        status = error->status = WEIR_NOT_FOUND;
-    } else {
+        processes_release(&p);
+        return error->status = WEIR_NOT_FOUND;
+    }
+    *out = p;
+    return WEIR_OK;
+}
+
+enum weir_status processes_ask_of(struct weir_client *client, const struct weir_cluster *cluster,
+                                  enum weir_process_question question, const char *node,
+                                  const char *text, uint32_t timeout_ms, struct processes *out,
+                                  struct weir_error *error)
+{
+    struct processes p = {0};
+    enum weir_status status = processes_prepare(cluster, question, node, text, &p, error);
+    if (status == WEIR_OK) {
         status = weir_processes_ask(client, p.asks, p.count, timeout_ms, p.answers, error);
     }
     if (status != WEIR_OK) {

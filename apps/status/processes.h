@@ -21,6 +21,11 @@ NODISCARD enum weir_status processes_ask_of(struct weir_client *client,
                                             enum weir_process_question question, const char *node,
                                             const char *text, uint32_t timeout_ms,
                                             struct processes *out, struct weir_error *error);
+/* The same without asking them. */
+NODISCARD enum weir_status processes_prepare(const struct weir_cluster *cluster,
+                                             enum weir_process_question question, const char *node,
+                                             const char *text, struct processes *out,
+                                             struct weir_error *error);
 void processes_release(struct processes *processes);
 
 /* The answer of that process; NULL: it was not asked, or did not answer. */

@@ -9,6 +9,8 @@
 #include "broker/gateway/private.h"
 #include "broker/queue/catalog/catalog.h"
 #include "lib/access/native.h"
+#include "lib/iam/rights/journal.h"
+#include "lib/iam/rights/parameters.h"
 
 /* ---- tags ---- */
 
@@ -68,6 +70,15 @@ static void each_source(const void *catalog, const char *name, access_visit_queu
     }
 }
 
+/* Never those of a put or a send, whatever else is decided for it. */
+static void write_input(const void *request, struct json *out)
+{
+    const struct gateway_request *r = request;
+    if (rights_is_change(access_action(r->rule))) {
+        parameters_write_value(r->input, out);
+    }
+}
+
 struct access_caller gateway_caller(struct gateway_request *r)
 {
     CHECK(r->entry->signing != SIGNING_SERVICES && r->http != NULL);
@@ -82,6 +93,10 @@ struct access_caller gateway_caller(struct gateway_request *r)
                                    .queues = r->options->catalog,
                                    .by = {.caller = r->who,
                                           .id = r->id,
+                                          .access_key = r->caller.access_key,
+                                          .token = r->caller.token,
+                                          .write_parameters = write_input,
+                                          .input = r,
                                           .account = gateway_account(r->gateway),
                                           .region = r->caller.region,
                                           .source = r->http->source,

@@ -124,6 +124,24 @@ static void admit(struct gateway_request *r)
     }
 }
 
+/* Requests without a signature are left out: health checks and scanners send them all day. */
+static void note_unverified(struct gateway_request *r, const struct api_error *error)
+{
+    const struct aws_fault fault = aws_fault_of(r->protocol, error);
+    const struct bytes authorization = gateway_header(r, "authorization");
+    const struct rights_request request = {.id = r->id,
+                                           .account = gateway_account(r->gateway),
+                                           .region = gateway_region(r->gateway),
+                                           .source = r->http->source,
+                                           .door = r->http->door,
+                                           .now_ms = gateway_wall_ms(r->gateway),
+                                           .user_agent = gateway_header(r, "user-agent")};
+    if (authorization.size > 0 && fault.http < 500) {
+        rights_note_unverified(r->options->rights, request, r->entry->scope,
+                               sigv4_access_key(authorization), fault.code, fault.text);
+    }
+}
+
 static void authenticate(struct gateway_request *r)
 {
     const struct verify_source *source = &r->options->signatures;
@@ -146,10 +164,14 @@ static void authenticate(struct gateway_request *r)
         }
     } else if (verify_request(source, &rules, r->http, &r->arena, r->body_hash, &r->caller,
                               &error) == STATUS_OK) {
+        if (source->key_used != NULL) {
+            source->key_used(&r->caller, r->entry->scope, source->context);
+        }
         admit(r);
     } else if (verify_key_may_come(&r->patience, source, &error)) {
         gateway_wait(r, GATEWAY_NO_VERSION, VERIFY_WAIT_MS, authenticate);
     } else {
+        note_unverified(r, &error);
         gateway_reject_error(r, &error);
     }
 }

@@ -38,6 +38,9 @@ void native_identify(const struct gateway_request *r, struct rights_request *by)
                      : known.caller;
     by->door = known.door;
     by->console = known.console;
+    by->access_key = known.access_key;
+    by->token = known.token;
+    by->certificate = known.certificate;
     by->is_secure = true;
 }
 

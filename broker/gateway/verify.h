@@ -18,6 +18,8 @@ struct verify_source {
     bool (*knows_metadata)(void *context);
     /* The key is unknown, and may be a new one: true while it is being asked for. */
     bool (*ask_keys)(void *context);
+    /* A request has been verified. May be NULL. */
+    void (*key_used)(const struct sigv4_result *caller, const char *service, void *context);
     uint32_t skew_ms; /* how far clients' clocks may be off */
     void *context;
 };

@@ -11,6 +11,7 @@
 #include "broker/server/quarantine.h"
 #include "broker/server/server.h"
 #include "broker/stream/history/history.h"
+#include "lib/process/audit.h"
 #include "lib/process/config.h"
 #include "lib/process/memory.h"
 #include "proto/net/stream.h"
@@ -152,6 +153,7 @@ static const struct config_key keys[] = {
         "streams are unavailable"),
     KEY("rights-life", CONFIG_DURATION, rights_life_ms, "24h",
         "how long cached permissions stay valid without controllers; after that, users are denied"),
+    AUDIT_CONFIG_KEYS,
     PROCESS_CONFIG_KEYS,
 };
 

@@ -45,6 +45,14 @@ static bool ask_keys(void *context)
     return uplink_ask_keys(context);
 }
 
+static void key_used(const struct sigv4_result *caller, const char *service, void *context)
+{
+    struct server_loop *l = context;
+    if (!caller->is_foreign) {
+        key_uses_note(&l->key_uses, caller->access_key, caller->token, service, wall_ms(l));
+    }
+}
+
 static const struct token_keys *token_keys(void *context)
 {
     const struct server_loop *l = context;
@@ -82,6 +90,7 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
                        .signing_key = signing_key,
                        .knows_metadata = knows_metadata,
                        .ask_keys = ask_keys,
+                       .key_used = key_used,
                        .skew_ms = (uint32_t)c->kinesis_clock_skew_ms,
                        .context = l},
         .find_exit = routing_find_exit,

@@ -78,18 +78,22 @@ struct access_caller judge_caller(const struct judge *j, const struct session_ca
 {
     const Weir__ClusterSettings *settings = route_settings(j->route);
     session_source(call->session, source);
-    return (struct access_caller){.rights = j->rights,
-                                  .is_native = true,
-                                  .find_stream = find_stream,
-                                  .metadata = j->route,
-                                  .by = {.caller = caller_of(j, call),
-                                         .account = settings->account_id,
-                                         .region = settings->region,
-                                         .source = source,
-                                         .door = session_door(call->session, j->doors),
-                                         .console = call->user != NULL ? call->user->console : NULL,
-                                         .is_secure = true,
-                                         .now_ms = health_cluster_ms(j->health)}};
+    return (struct access_caller){
+        .rights = j->rights,
+        .is_native = true,
+        .find_stream = find_stream,
+        .metadata = j->route,
+        .by = {.caller = caller_of(j, call),
+               .account = settings->account_id,
+               .region = settings->region,
+               .source = source,
+               .door = session_door(call->session, j->doors),
+               .console = call->user != NULL ? call->user->console : NULL,
+               .access_key = call->user != NULL ? call->user->access_key : NULL,
+               .token = call->user != NULL ? session_user_token(call->user) : (struct bytes){0},
+               .certificate = call->user == NULL ? call->caller.name : NULL,
+               .is_secure = true,
+               .now_ms = health_cluster_ms(j->health)}};
 }
 
 static struct access_resource queue_of(const struct judge *j, const char *name,

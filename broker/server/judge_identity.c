@@ -39,6 +39,20 @@ enum status judge_find_key(const struct judge *j, const struct session_user *use
                                             : STATUS_DENIED;
 }
 
+void judge_note_refused(const struct judge *j, struct session *session,
+                        const struct session_user *user, const char *refusal)
+{
+    const Weir__ClusterSettings *settings = route_settings(j->route);
+    const struct rights_request request = {.account = settings->account_id,
+                                           .region = settings->region,
+                                           .source = user->source,
+                                           .door = session_door(session, j->doors),
+                                           .console = user->console,
+                                           .now_ms = health_cluster_ms(j->health)};
+    rights_note_unverified(j->rights, request, "weir", bytes_of_string(user->access_key),
+                           ACT_AS_REFUSED_CODE, bytes_of_string(refusal));
+}
+
 struct viewer {
     const struct judge *judge;
     struct session_call *call;

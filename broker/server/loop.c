@@ -69,6 +69,7 @@ static void on_housekeeping(struct net_timer *timer)
     }
     history_tick(l->history, health_cluster_ms(&l->time));
     loop_report_teams(l);
+    key_uses_run(&l->key_uses, uplink_controller(l), health_cluster_ms(&l->time));
     FOR_EACH_GROUP (l) {
         group_housekeep(g);
     }
@@ -193,5 +194,6 @@ void loop_free(struct server_loop *l)
     history_free(l->history);
     quotas_free(l->quotas);
     rights_journal_free(l->journal);
+    key_uses_release(&l->key_uses);
     cluster_view_release(&l->view);
 }

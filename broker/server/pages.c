@@ -312,6 +312,7 @@ enum status server_open_pages(struct server *s, struct error *error)
         .tls = {s->tls, s->public_tls},
         .name = s->name,
         .directory = s->disks->disk[0].path,
+        .audit = {s->config->audit_bytes, s->config->audit_stdout},
         .boot = s->boot,
         .role = FORMAT_OF_BROKERS,
         .spec = server_config_spec(),

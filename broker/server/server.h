@@ -28,6 +28,8 @@ struct server_config {
     uint64_t queue_cache_bytes;
     uint64_t metrics_history_ms; /* 0: a day */
     char *cache_bytes, *disk_reserve, *io_backend, *log_level, *log_format, *metrics_listen;
+    uint64_t audit_bytes;
+    bool audit_stdout;
     bool direct_io;
     /* The Kinesis interface; ports 0: not served. */
     char *kinesis_listen_host, *kinesis_cert_file, *kinesis_key_file;

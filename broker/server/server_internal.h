@@ -25,6 +25,7 @@
 #include "broker/server/faults.h"
 #include "broker/server/health.h"
 #include "broker/server/judge.h"
+#include "broker/server/key_uses.h"
 #include "broker/server/leave.h"
 #include "broker/server/loads.h"
 #include "broker/server/mend.h"
@@ -111,6 +112,7 @@ struct server_loop {
     struct health time; /* only its clock */
     struct judge judge;
     struct rights_journal *journal; /* which allowed requests the audit log has */
+    struct key_uses key_uses;
     struct history *history;
     struct quotas *quotas; /* NULL on a control thread of its own */
     struct session_request team_loads;

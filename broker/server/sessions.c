@@ -352,11 +352,22 @@ static enum status find_key(struct session *session, const struct session_user *
     return judge_find_key(&loop_of(session)->judge, user, date, out);
 }
 
+static void note_key(struct session *session, const struct session_user *user, const char *refusal)
+{
+    struct server_loop *l = loop_of(session);
+    if (refusal != NULL) {
+        judge_note_refused(&l->judge, session, user, refusal);
+    } else {
+        key_uses_note(&l->key_uses, user->access_key, session_user_token(user), "weir",
+                      health_cluster_ms(&l->time));
+    }
+}
+
 /* ---- life ---- */
 
 enum status sessions_open(struct server_loop *l, struct error *error)
 {
-    static const struct session_keys keys = {key_scope, find_key};
+    static const struct session_keys keys = {key_scope, find_key, note_key};
     static const struct session_handlers handlers = {.keys = &keys,
                                                      .opened = on_opened,
                                                      .called = on_call,

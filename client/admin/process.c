@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "client/admin/audit.h"
 #include "client/handle/handle.h"
 #include "proto/schema/process.pb-c.h"
 
@@ -36,6 +37,7 @@ struct ask {
     Weir__GetProcessMetrics metrics;
     Weir__SetLogLevel level;
     Weir__AuditQuery audit;
+    struct audit_coverage *coverage; /* NULL: not wanted */
     bool answered;
 };
 
@@ -121,7 +123,16 @@ static bool take_state(struct weir_process_answer *out, const struct session_rep
     return out->text != NULL;
 }
 
-static bool take_log(struct weir_process_answer *out, const struct session_reply *reply)
+static void take_coverage(struct audit_coverage *out, const Weir__AuditCoverage *in)
+{
+    out->is_known = true;
+    (void)snprintf(out->kept_since, sizeof(out->kept_since), "%s", in->kept_since);
+    (void)snprintf(out->cut_at, sizeof(out->cut_at), "%s", in->cut_at);
+    (void)snprintf(out->gap_at, sizeof(out->gap_at), "%s", in->gap_at);
+}
+
+static bool take_log(struct weir_process_answer *out, struct audit_coverage *coverage,
+                     const struct session_reply *reply)
 {
     Weir__ProcessConfig *config =
         weir__process_config__unpack(NULL, reply->body.size, reply->body.data);
@@ -130,6 +141,9 @@ static bool take_log(struct weir_process_answer *out, const struct session_reply
     }
     (void)snprintf(out->software, sizeof(out->software), "%s", config->software);
     out->config = copy_text(config->config, strlen(config->config));
+    if (coverage != NULL && config->coverage != NULL) {
+        take_coverage(coverage, config->coverage);
+    }
     weir__process_config__free_unpacked(config, NULL);
     out->text = copy_text(reply->attachment.data, reply->attachment.size);
     out->text_bytes = reply->attachment.size;
@@ -159,7 +173,7 @@ static bool take_answer(struct ask *ask, const struct session_reply *reply)
     case WEIR_PROCESS_REFUSALS:
         break;
     }
-    return take_log(ask->answer, reply);
+    return take_log(ask->answer, ask->coverage, reply);
 }
 
 /* ---- idle lines ---- */
@@ -392,9 +406,10 @@ static enum status prepare(struct processes *all, const struct weir_process_ask 
     return STATUS_OK;
 }
 
-enum weir_status weir_processes_ask(struct weir_client *client, const struct weir_process_ask *asks,
-                                    size_t count, uint32_t timeout_ms,
-                                    struct weir_process_answer *answers, struct weir_error *error)
+enum weir_status admin_search_audit(struct weir_client *client, const struct weir_process_ask *asks,
+                                    size_t count, const Weir__AuditQuery *query,
+                                    uint32_t timeout_ms, struct weir_process_answer *answers,
+                                    struct audit_coverage *coverage, struct weir_error *error)
 {
     enum weir_status may = handle_check_blocking(client, error);
     if (may != WEIR_OK) {
@@ -410,6 +425,10 @@ enum weir_status weir_processes_ask(struct weir_client *client, const struct wei
     if (status == STATUS_OK) {
         memset(answers, 0, count * sizeof(*answers));
     }
+    for (size_t i = 0; status == STATUS_OK && query != NULL && i < count; i++) {
+        all.asks[i].audit = *query;
+        all.asks[i].coverage = &coverage[i];
+    }
     all.mail.run = begin;
     waiter_init(&all.waiter);
     if (status == STATUS_OK) {
@@ -418,4 +437,11 @@ enum weir_status weir_processes_ask(struct weir_client *client, const struct wei
     enum weir_status done = waiter_wait_begun(&all.waiter, status, &why, NULL, error);
     free(all.asks);
     return done;
+}
+
+enum weir_status weir_processes_ask(struct weir_client *client, const struct weir_process_ask *asks,
+                                    size_t count, uint32_t timeout_ms,
+                                    struct weir_process_answer *answers, struct weir_error *error)
+{
+    return admin_search_audit(client, asks, count, NULL, timeout_ms, answers, NULL, error);
 }

@@ -72,6 +72,8 @@ struct controller_options {
         const char *public_url; /* borrowed; may be NULL */
     } topics;                   /* shards 0: the defaults */
     const char *metrics_listen; /* as pages_open(); NULL or empty: none */
+    uint64_t audit_bytes;       /* these two as in struct audit_options */
+    bool audit_stdout;
     const struct config_spec *spec;
     const void *config;             /* and the values: what is told of them to operators; or NULL */
     struct scaling_config scaling;  /* window_ms 0: the defaults above */

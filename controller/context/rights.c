@@ -126,20 +126,24 @@ struct access_caller rights_caller_of(struct controller *c, const struct session
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     session_source(call->session, source);
-    return (struct access_caller){.rights = rights_now(c),
-                                  .is_native = true,
-                                  .find_stream = find_stream,
-                                  .metadata = c->watch,
-                                  .each_source = each_source,
-                                  .queues = c,
-                                  .by = {.caller = caller_of(c, call),
-                                         .console = call->user != NULL ? call->user->console : NULL,
-                                         .account = settings->account_id,
-                                         .region = settings->region,
-                                         .source = source,
-                                         .door = session_door(call->session, &c->options.doors),
-                                         .is_secure = true,
-                                         .now_ms = controller_clock_ms(c)}};
+    return (struct access_caller){
+        .rights = rights_now(c),
+        .is_native = true,
+        .find_stream = find_stream,
+        .metadata = c->watch,
+        .each_source = each_source,
+        .queues = c,
+        .by = {.caller = caller_of(c, call),
+               .console = call->user != NULL ? call->user->console : NULL,
+               .account = settings->account_id,
+               .region = settings->region,
+               .source = source,
+               .door = session_door(call->session, &c->options.doors),
+               .access_key = call->user != NULL ? call->user->access_key : NULL,
+               .token = call->user != NULL ? session_user_token(call->user) : (struct bytes){0},
+               .certificate = call->user == NULL ? call->caller.name : NULL,
+               .is_secure = true,
+               .now_ms = controller_clock_ms(c)}};
 }
 
 /* ---- resources ---- */

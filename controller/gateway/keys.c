@@ -7,11 +7,13 @@
 #include "base/credentials.h"
 #include "base/date.h"
 #include "base/limits.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"
 #include "controller/state/secret/secret.h"
+#include "proto/schema/command_version.h"
 
 enum { SIGNING_DATES_MAX = 4, DATE_BYTES = 9, DAYS_AROUND = 2 };
 
@@ -196,6 +198,61 @@ void handle_key_control(struct controller *c, struct session_call *call, Weir__K
             session_reply_error(call, STATUS_INVALID, NULL, "nothing that can be done with a key");
             break;
         }
+    }
+}
+
+/* ---- when keys were used ---- */
+
+/* Every loop of every broker reports a busy key, and one command a minute is enough. */
+static bool is_use_news(const struct controller *c, const Weir__KeyUses__Use *use)
+{
+    enum { EVERY_MS = 60 * 1000 };
+    return use->used_ms >= db_key_use(c->db, use->id).used_ms + EVERY_MS;
+}
+
+void keys_note_use(struct controller *c, const char *access_key, struct bytes token,
+                   const char *service)
+{
+    struct session_token temporary;
+    bool is_derived = token.size > 0 && session_token_parse(token, &temporary) == STATUS_OK;
+    Weir__KeyUses__Use use = WEIR__KEY_USES__USE__INIT, *list[] = {&use};
+    Weir__KeyUses uses = WEIR__KEY_USES__INIT;
+    use.id = is_derived ? temporary.owner : (char *)(uintptr_t)access_key;
+    use.service = (char *)(uintptr_t)service;
+    use.used_ms = controller_clock_ms(c);
+    uses.uses = list;
+    uses.n_uses = 1;
+    struct db_key row;
+    if (c->active && watch_settings(c->watch)->command_version >= COMMAND_VERSION_7 &&
+        is_use_news(c, &use) && db_key_get(c->db, use.id, &row)) {
+        command_of_ours(c, &COMMAND(KEY_USES, key_uses, &uses), 1);
+    }
+}
+
+static void on_uses_stored(struct controller *c, struct session_call *call, struct bytes body)
+{
+    (void)c;
+    (void)body;
+    reply_empty(call);
+}
+
+void handle_key_uses(struct controller *c, struct session_call *call, Weir__KeyUses *in)
+{
+    Weir__KeyUses news = WEIR__KEY_USES__INIT;
+    news.uses = in->uses;
+    for (size_t i = 0; i < in->n_uses; i++) { /* moves them to the front */
+        Weir__KeyUses__Use *use = in->uses[i];
+        use->used_ms = min_u64(use->used_ms, controller_clock_ms(c));
+        if (is_use_news(c, use)) {
+            in->uses[i] = in->uses[news.n_uses];
+            in->uses[news.n_uses++] = use;
+        }
+    }
+    if (news.n_uses == 0) {
+        reply_empty(call);
+    } else {
+        command_for_call(c, call, &COMMAND(KEY_USES, key_uses, &news), (uint32_t)news.n_uses,
+                         on_uses_stored);
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/cleanup.h"
 #include "base/dev_cluster.h"
 #include "base/sha256.h"
 #include "controller/context/engine.h"
@@ -15,7 +16,9 @@
 #include "lib/aws/protocol.h"
 #include "lib/aws/role_token.h"
 #include "lib/aws/sigv4.h"
+#include "lib/aws/tree.h"
 #include "lib/iam/rights/key_row.h"
+#include "lib/iam/rights/parameters.h"
 #include "proto/schema/service.pb-c.h"
 
 enum { SKEW_MS = SIGV4_SKEW_DEFAULT_MS };
@@ -100,7 +103,25 @@ static enum status native_key(struct session *session, const struct session_user
                                             : STATUS_DENIED;
 }
 
-const struct session_keys controller_session_keys = {native_scope, native_key};
+static void native_note(struct session *session, const struct session_user *user,
+                        const char *refusal)
+{
+    struct controller *c = ((struct client *)session_data(session))->controller;
+    if (refusal == NULL) {
+        keys_note_use(c, user->access_key, session_user_token(user), "weir");
+        return;
+    }
+    const struct rights_request request = {.account = watch_settings(c->watch)->account_id,
+                                           .region = watch_settings(c->watch)->region,
+                                           .source = user->source,
+                                           .door = session_door(session, &c->options.doors),
+                                           .console = user->console,
+                                           .now_ms = controller_clock_ms(c)};
+    rights_note_unverified(c->engine->rights, request, "weir", bytes_of_string(user->access_key),
+                           ACT_AS_REFUSED_CODE, bytes_of_string(refusal));
+}
+
+const struct session_keys controller_session_keys = {native_scope, native_key, native_note};
 
 static struct bytes bytes_of_binary(ProtobufCBinaryData data)
 {
@@ -146,6 +167,16 @@ static enum status verify(struct aws_request *r, const Weir__ServiceRequest *in,
     return sigv4_verify(&request, &rules, &r->arena, &r->caller, error);
 }
 
+/* Those of KMS. IAM and STS take forms, and write their own. */
+static void write_body(const void *request, struct json *out)
+{
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    const struct value *input = NULL;
+    if (tree_read(&arena, ((const struct aws_request *)request)->body, &input) == STATUS_OK) {
+        parameters_write_value(input, out);
+    }
+}
+
 struct rights_request aws_rights_request(const struct aws_request *r)
 {
     return (struct rights_request){.caller = r->who,
@@ -156,6 +187,10 @@ struct rights_request aws_rights_request(const struct aws_request *r)
                                    .is_secure = r->is_secure,
                                    .now_ms = controller_clock_ms(r->c),
                                    .user_agent = r->user_agent,
+                                   .access_key = r->caller.access_key,
+                                   .token = r->caller.token,
+                                   .write_parameters = write_body,
+                                   .input = r,
                                    .id = r->id};
 }
 
@@ -292,12 +327,18 @@ static void requested(struct aws_request *r, const Weir__ServiceRequest *in)
     }
     if (error.exception != 0 || error.text.size > 0) {
         const struct aws_fault fault = aws_fault_of(r->protocol, &error);
+        if (fault.http < 500) {
+            rights_note_unverified(r->c->engine->rights, aws_rights_request(r), service,
+                                   sigv4_access_key(header(in, "authorization")), fault.code,
+                                   fault.text);
+        }
         refuse(r, &fault);
     } else if (status != STATUS_OK) {
         aws_refuse(r, 400, "ValidationError", "The body is no form.");
     } else if (!rights_signer(r->caller.principal, r->caller.token, &r->arena, &r->who)) {
         aws_refuse(r, 500, "InternalFailure", "The controller is out of memory.");
     } else {
+        keys_note_use(r->c, r->caller.access_key, r->caller.token, service);
         (void)snprintf(r->c->engine->by, sizeof(r->c->engine->by), "%s", r->caller.principal);
         r->region = r->caller.region;
         dispatch(r);

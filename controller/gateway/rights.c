@@ -308,6 +308,12 @@ static struct key_list find_keys(struct controller *c, const struct rights_ask *
     db_key_each_of(c->db, users, id, add_key, &list);
     list.keys = arena_take(ask->arena, (list.most + 1) * sizeof(*list.keys));
     db_key_each_of(c->db, users, id, add_key, &list);
+    for (size_t i = 0; i < list.count && !ask->arena->failed; i++) {
+        const struct db_key_use use = db_key_use(c->db, list.keys[i].id);
+        list.keys[i].used_ms = use.used_ms;
+        list.keys[i].service =
+            (const char *)arena_copy(ask->arena, bytes_of_string(use.service)).data;
+    }
     return list;
 }
 
@@ -473,6 +479,7 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
                             .form = ask->form,
                             .keys = list.keys,
                             .key_count = list.count,
+                            .knows_key_uses = settings->command_version >= COMMAND_VERSION_7,
                             .each_stored = stored_grants_each,
                             .cluster = c,
                             .answer = {.is_json = ask->id == NULL}};

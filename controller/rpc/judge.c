@@ -7,6 +7,7 @@
 #include "controller/active/active.h"
 #include "controller/core/lease/lease.h"
 #include "controller/rpc/judgment.h"
+#include "lib/iam/rights/parameters.h"
 
 /* ---- applications ---- */
 
@@ -144,6 +145,19 @@ static bool judge_request(struct judgment *j, const void *in)
     }
 }
 
+/* For the audit log. */
+struct call_input {
+    enum rpc_method method;
+    const ProtobufCMessage *message; /* may be NULL */
+};
+
+static void write_call_input(const void *input, struct json *out)
+{
+    const struct call_input *call = input;
+    json_string(out, "method", rpc_method_name(call->method));
+    parameters_write_message(call->message, out);
+}
+
 static bool allows_user(struct controller *c, struct session_call *call, const void *in)
 {
     const struct access_method method = access_method(call->method);
@@ -157,6 +171,9 @@ static bool allows_user(struct controller *c, struct session_call *call, const v
                          .arena = &arena,
                          .caller = rights_caller_of(c, call, source),
                          .pending = 1u << ACCESS_OWN};
+    const struct call_input input = {call->method, in};
+    j.caller.by.write_parameters = write_call_input;
+    j.caller.by.input = &input;
     if (!(method.check == ACCESS_BY_REQUEST ? judge_request(&j, in)
                                             : judge_rule(&j, method.rule, access_cluster))) {
         return false;
@@ -166,6 +183,53 @@ static bool allows_user(struct controller *c, struct session_call *call, const v
     }
     return j.pending == 0 ||
            judge_reject(&j, STATUS_DENIED, "a permission that this call requires was not checked");
+}
+
+/* ---- administrators ---- */
+
+/* Of a call that no rule describes. NULL: it only reads, or goes on with an earlier call. */
+static const char *action_without_rule(enum rpc_method method, const void *in)
+{
+    if (method == RPC_BACKUP) {
+        return ((const Weir__GetBackup *)in)->offset == 0 ? "weir:CreateBackup" : NULL;
+    }
+    if (method == RPC_RING_CONTROL) {
+        Weir__RingControl__Action action = ((const Weir__RingControl *)in)->action;
+        bool reads = action == WEIR__RING_CONTROL__ACTION__LIST ||
+                     action == WEIR__RING_CONTROL__ACTION__DESCRIBE;
+        return reads ? NULL : "weir:ChangeKeyRing";
+    }
+    return "weir:OperateCluster";
+}
+
+/* Under the action and the resource that a user would need. */
+static void note_administrator(struct controller *c, struct session_call *call, const void *in)
+{
+    const struct access_method method = access_method(call->method);
+    if (method.check == ACCESS_PUBLIC || method.check == ACCESS_FILTERED ||
+        method.rule == ACCESS_weir_DescribeCluster || call->method == RPC_LEASE_SYNC ||
+        call->method == RPC_LEASE_CHECKPOINT || watch_settings(c->watch) == NULL) {
+        return;
+    }
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    char source[NET_SOURCE_BYTES];
+    const struct call_input input = {call->method, in};
+    struct judgment j = {.c = c,
+                         .call = call,
+                         .arena = &arena,
+                         .caller = rights_caller_of(c, call, source),
+                         .task = JUDGE_NOTES};
+    j.caller.by.write_parameters = write_call_input;
+    j.caller.by.input = &input;
+    bool needs_nothing =
+        method.check == ACCESS_BY_REQUEST
+            ? judge_request(&j, in)
+            : method.check == ACCESS_ON_CLUSTER && judge_rule(&j, method.rule, access_cluster);
+    const char *action =
+        needs_nothing || j.task == JUDGE_HAS_NOTED ? NULL : action_without_rule(call->method, in);
+    if (action != NULL) {
+        access_note(&j.caller, action, &access_cluster);
+    }
 }
 
 /* ---- roles of certificates ---- */
@@ -233,6 +297,9 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
         session_reply_error(call, STATUS_DENIED, NULL, "%.128s belongs to the cluster's topics",
                             name);
         return false;
+    }
+    if (call->caller.role == RPC_ROLE_ADMIN) {
+        note_administrator(c, call, in);
     }
     return call->caller.role != RPC_ROLE_USER || allows_user(c, call, in);
 }

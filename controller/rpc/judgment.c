@@ -2,7 +2,9 @@
 
 bool judge_reject(const struct judgment *j, enum status status, const char *text)
 {
-    session_reply_error(j->call, status, NULL, "%s", text);
+    if (j->task == JUDGE_DECIDES) {
+        session_reply_error(j->call, status, NULL, "%s", text);
+    }
     return false;
 }
 
@@ -15,6 +17,13 @@ bool judge_no_more(struct judgment *j, enum access_role role)
 bool judge_resource(struct judgment *j, enum access_role role, struct access_resource resource)
 {
     char why[RIGHTS_TEXT_BYTES];
+    if (j->task == JUDGE_NOTES && !j->arena->failed) {
+        access_note(&j->caller, access_action(j->rule), &resource);
+        j->task = JUDGE_HAS_NOTED;
+    }
+    if (j->task != JUDGE_DECIDES) {
+        return false;
+    }
     if (j->arena->failed) {
         return judge_reject(j, STATUS_NO_MEMORY, "out of memory");
     }
@@ -32,7 +41,8 @@ bool judge_rule(struct judgment *j, enum access_rule rule, struct access_resourc
 bool judge_also(struct judgment *j, enum access_rule rule, struct access_resource own,
                 const char *hint)
 {
-    if (access_decide(&j->caller, rule, ACCESS_OWN, &own, NULL) == ACCESS_ALLOWED) {
+    if (j->task != JUDGE_DECIDES ||
+        access_decide(&j->caller, rule, ACCESS_OWN, &own, NULL) == ACCESS_ALLOWED) {
         return true;
     }
     session_reply_error(j->call, STATUS_DENIED, NULL, "this needs %s. %s", access_action(rule),

@@ -14,6 +14,9 @@ struct judgment {
     struct access_caller caller;
     enum access_rule rule;
     unsigned pending; /* roles, as in access_roles() */
+    /* An administrator's call is not judged. Its judge runs only until it names a rule, which goes
+     * to the audit log; then all functions return false, and none rejects. */
+    enum { JUDGE_DECIDES, JUDGE_NOTES, JUDGE_HAS_NOTED } task;
 };
 
 /* Picks a rule, or a further one, and decides its own resource. */

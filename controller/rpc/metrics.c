@@ -324,6 +324,7 @@ enum status observe_open(struct controller *c, struct error *error)
         .tls = {c->options.tls},
         .name = c->node->name,
         .directory = c->options.dir,
+        .audit = {c->options.audit_bytes, c->options.audit_stdout},
         .data_dirs = {c->options.dir},
         .data_dir_count = 1,
         .boot = c->options.boot,

@@ -6,6 +6,7 @@
 #include "base/door.h"
 #include "controller/server/server.h"
 #include "controller/state/secret/secret.h"
+#include "lib/process/audit.h"
 #include "lib/process/config.h"
 #include "proto/net/tls_check.h"
 
@@ -115,6 +116,7 @@ static const struct config_key keys[] = {
     KEY("lease-moves", CONFIG_U32, lease_moves, "0",
         "concurrent lease moves per application when rebalancing; 0: 2 percent of its leases, "
         "at least 4"),
+    AUDIT_CONFIG_KEYS,
     PROCESS_CONFIG_KEYS,
 };
 

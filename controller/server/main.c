@@ -210,6 +210,8 @@ static enum status open_controller(struct server *server, struct error *error)
         .queues_bytes = config->queues_bytes,
         .topics = topic_options_of(config),
         .metrics_listen = config->metrics_listen,
+        .audit_bytes = config->audit_bytes,
+        .audit_stdout = config->audit_stdout,
         .spec = server_config_spec(),
         .config = config,
         .failed = on_failed,

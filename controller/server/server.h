@@ -40,6 +40,8 @@ struct server_config {
     uint64_t scaling_window_ms, scaling_idle_ms, scaling_cooldown_ms;
     uint32_t scaling_shards_max;
     char *log_level, *log_format, *metrics_listen;
+    uint64_t audit_bytes;
+    bool audit_stdout;
 };
 
 /* INVALID, NOT_FOUND, IO with a sentence. *out_exit: help or version was printed. */

@@ -83,6 +83,9 @@ NODISCARD enum access_verdict access_decide(const struct access_caller *caller,
 /* Whether it would allow this as ACCESS_OWN. Leaves no trace in the audit log. */
 bool access_probe(const struct access_caller *caller, enum access_rule rule,
                   const struct access_resource *resource);
+/* Decides nothing, but notes an administrator's operation in the audit log. */
+void access_note(const struct access_caller *caller, const char *action,
+                 const struct access_resource *resource);
 
 /* ---- rules ---- */
 

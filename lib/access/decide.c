@@ -559,6 +559,16 @@ bool access_probe(const struct access_caller *caller, enum access_rule rule,
     return decide_rule(c, rule, ACCESS_OWN) == ACCESS_ALLOWED;
 }
 
+void access_note(const struct access_caller *caller, const char *action,
+                 const struct access_resource *resource)
+{
+    char arn[ARN_BYTES];
+    struct rights_request request = caller->by;
+    request.action = action;
+    request.resource = arn_of(scope_of(caller), resource, arn);
+    rights_note_allowed(caller->rights, &request);
+}
+
 bool need_is_met(const struct access_caller *caller, const struct need *need,
                  const struct access_resource *resource)
 {

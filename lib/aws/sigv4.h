@@ -80,6 +80,8 @@ NODISCARD enum status sigv4_verify(const struct sigv4_request *request,
 /* The service in the scope of an Authorization header, borrowed from it, before anything is
  * checked: whose request it is. {NULL, 0}: it names none. */
 struct bytes sigv4_service(struct bytes authorization);
+/* The same for its access key. */
+struct bytes sigv4_access_key(struct bytes authorization);
 
 /* "20150830" of a time; for those who keep keys by day. */
 void sigv4_date(uint64_t unix_ms, char out[SIGV4_DATE_BYTES]);

@@ -210,7 +210,8 @@ static enum status read_credential(struct sigv4_parts *parts, struct arena *aren
     return STATUS_OK;
 }
 
-struct bytes sigv4_service(struct bytes authorization)
+/* Of "KEY/DATE/REGION/SERVICE/aws4_request", from 0 on. */
+static struct bytes credential_part(struct bytes authorization, int index)
 {
     struct sigv4_parts parts = {0};
     struct bytes rest;
@@ -218,11 +219,21 @@ struct bytes sigv4_service(struct bytes authorization)
     if (!read_parameters(rest, &parts)) {
         return (struct bytes){0};
     }
-    struct bytes scope = parts.credential, service = {0};
-    for (int i = 0; i < 4; i++) {
-        service = split(scope, '/', &scope);
+    struct bytes scope = parts.credential, part = {0};
+    for (int i = 0; i <= index; i++) {
+        part = split(scope, '/', &scope);
     }
-    return service;
+    return part;
+}
+
+struct bytes sigv4_service(struct bytes authorization)
+{
+    return credential_part(authorization, 3);
+}
+
+struct bytes sigv4_access_key(struct bytes authorization)
+{
+    return credential_part(authorization, 0);
 }
 
 static int compare(struct bytes a, struct bytes b)

@@ -133,6 +133,7 @@ static void write_metrics(const struct process *p, bool is_ready, bool is_summar
         net_tls_write_authorities(p->options.tls[0], m);
     }
     resources_write_metrics(p->options.data_dirs, p->options.data_dir_count, m);
+    audit_write_metrics(p->audit, m);
     if (is_summary && p->options.summary != NULL) {
         p->options.summary(p->options.context, m);
     } else {
@@ -382,8 +383,8 @@ enum status process_open(struct process *p, const struct process_options *option
     p->options = *options;
     p->started_ms = net_wall_ms();
     descriptors_raise_limit();
-    if (options->directory != NULL &&
-        audit_open(options->directory, options->loop, &p->audit, error) != STATUS_OK) {
+    if (options->directory != NULL && audit_open(options->directory, options->audit, options->loop,
+                                                 &p->audit, error) != STATUS_OK) {
         return error->status;
     }
     if (address[0] == '\0') {

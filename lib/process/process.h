@@ -22,6 +22,7 @@ struct process_options {
     const struct net_tls *tls[NET_RELOAD_MAX]; /* with which it serves; NULL: none */
     const char *name;                          /* "broker-3" */
     const char *directory; /* the audit log's folder is made there; NULL: there is none */
+    struct audit_options audit;
     const char *data_dirs[DISKS_MAX]; /* whose space and inodes are measured */
     size_t data_dir_count;
     uint64_t boot;

@@ -120,6 +120,14 @@ enum status act_as_expect(struct session *session, struct error *error)
     return STATUS_OK;
 }
 
+static void note_key(struct session *session, const char *refusal)
+{
+    const struct session_keys *keys = session->options.handlers->keys;
+    if (keys->note != NULL) {
+        keys->note(session, session->acting.user, refusal);
+    }
+}
+
 static void look_up_again(struct session *session, uint64_t now_ms)
 {
     struct acting *acting = &session->acting;
@@ -132,6 +140,7 @@ static void look_up_again(struct session *session, uint64_t now_ms)
         session_close(session, STATUS_UNAVAILABLE, "the key's user was renamed");
     } else if (status == STATUS_OK) {
         acting->revoked_ms = 0;
+        note_key(session, NULL);
     } else if (status != STATUS_DENIED) {
         session_close(session, STATUS_UNAVAILABLE, "its access key cannot be checked any more");
     } else if (acting->revoked_ms == 0) {
@@ -222,10 +231,13 @@ NODISCARD static enum status verify(struct session *session, const uint8_t *sign
         return error_set(error, STATUS_UNAVAILABLE, "access keys cannot be checked here now");
     }
     if (status != STATUS_OK || !matches) {
+        note_key(session, status == STATUS_OK ? "The secret is wrong."
+                                              : "The access key is unknown, disabled or expired.");
         return error_set(
             error, STATUS_DENIED,
             "the access key or its secret is wrong, or the key is disabled or expired");
     }
+    note_key(session, NULL);
     memcpy(user->principal, found.principal, sizeof(user->principal));
     session->peer.role = RPC_ROLE_USER;
     (void)snprintf(session->peer.name, sizeof(session->peer.name), "%.63s", user->principal);

@@ -65,6 +65,9 @@ bool act_as_read_source(const char *text, char out[NET_SOURCE_BYTES]);
 #define ACT_AS_SOURCE_TEXT \
     "a source address must be an IP address, and needs a certificate of the role console"
 
+/* For the audit log: the code of the AWS APIs for a key that session_keys.note() calls refused. */
+#define ACT_AS_REFUSED_CODE "UnrecognizedClientException"
+
 struct session_key_scope {
     char region[SESSION_REGION_BYTES], date[SIGNING_DATE_BYTES];
     uint64_t version; /* changes whenever a key does */
@@ -82,4 +85,7 @@ struct session_keys {
     /* By user->access_key and the token. DENIED: unknown, disabled or expired. UNAVAILABLE. */
     enum status (*find)(struct session *session, const struct session_user *user, const char *date,
                         struct session_key *out);
+    /* A key was presented, or is still used by an open session: then this is repeated every few
+     * seconds. `refusal` is NULL if it is accepted. May be NULL. */
+    void (*note)(struct session *session, const struct session_user *user, const char *refusal);
 };

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "apps/cli/common/text.h"
 #include "base/array.h"
 #include "base/check.h"
 
@@ -23,11 +24,14 @@ void table_add(struct table *table, enum table_colour colour, const char *format
     cell->colour = colour;
     va_list arguments;
     va_start(arguments, format);
-    if (vasprintf(&cell->text, format, arguments) < 0) {
-        table->failed = true;
-    } else {
-        table->count++;
+    char *text = NULL;
+    cell->text = NULL;
+    if (vasprintf(&text, format, arguments) >= 0) {
+        cell->text = text_printable(bytes_of_string(text));
+        free(text);
     }
+    table->failed |= cell->text == NULL;
+    table->count += cell->text != NULL;
     va_end(arguments);
 }
 

@@ -3,122 +3,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apps/cli/cluster/processes.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
+#include "apps/cli/iam/audit_events.h"
 #include "apps/cli/iam/iam.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/date.h"
 #include "lib/iam/rights/rights.h"
 
-enum { ANSWER_MS = 10000, SHOWN = 20, DAYS = 30 };
-
-/* A line of a log. */
-struct event {
-    struct bytes time, arn, action, resource, why, statement, line;
-    uint64_t count;
-};
-
-struct events {
-    struct event *event;
-    size_t count, capacity;
-    bool failed;
-    size_t unread;           /* logs of processes that did not answer */
-    enum weir_status reason; /* why the first of them did not */
-};
-
-static struct bytes text_of(const struct node *of, const char *name)
-{
-    const struct node *node = node_get(of, name);
-    return node == NULL ? bytes_of_string("") : node->text;
-}
-
-static void add_event(struct events *events, const struct event *event)
-{
-    if (events->count == events->capacity) {
-        size_t capacity = 2 * events->capacity + 64;
-        struct event *grown = realloc(events->event, capacity * sizeof(*grown));
-        if (grown == NULL) {
-            events->failed = true;
-            return;
-        }
-        events->event = grown;
-        events->capacity = capacity;
-    }
-    events->event[events->count++] = *event;
-}
-
-/* The text stands behind the caller's ARN, too; with a quote at its end it is that ARN's end. */
-static bool is_by(struct bytes arn, const char *about)
-{
-    char text[RIGHTS_ARN_BYTES + 2];
-    (void)snprintf(text, sizeof(text), "%.*s\"", (int)arn.size, (const char *)arn.data);
-    return strstr(text, about) != NULL;
-}
-
-static void read_line(struct arena *arena, struct events *events, const char *about,
-                      struct bytes line)
-{
-    const struct node *root = NULL;
-    struct error error;
-    if (node_parse(arena, line, 16, &root, &error) != STATUS_OK) {
-        return; /* cut off in the middle, when a disk was full */
-    }
-    const struct node *ours = node_get(root, "weir"), *resources = node_get(root, "resources");
-    struct bytes unsaid = text_of(ours, "unsaid");
-    const struct event event = {
-        .time = text_of(root, "eventTime"),
-        .arn = text_of(node_get(root, "userIdentity"), "arn"),
-        .action = text_of(ours, "action"),
-        .resource = text_of(resources == NULL ? NULL : resources->first, "ARN"),
-        .why = text_of(ours, "why"),
-        .statement = text_of(ours, "statement"),
-        .line = line,
-        .count = 1 + (unsaid.size == 0 ? 0 : strtoull((const char *)unsaid.data, NULL, 10))};
-    if (is_by(event.arn, about)) {
-        add_event(events, &event);
-    }
-}
-
-/* The lines that have `about` in them. Those who do not answer are named; if none does, it fails. */
-static int read_events(struct program *program, const char *about, bool refusals,
-                       struct processes *processes, struct arena *arena, struct events *out)
-{
-    struct weir_error error;
-    if (processes_ask(program, refusals ? WEIR_PROCESS_REFUSALS : WEIR_PROCESS_AUDIT, NULL, about,
-                      program->timeout != NULL ? program->timeout_ms : ANSWER_MS, processes,
-                      &error) != WEIR_OK) {
-        return program_error(program, &error);
-    }
-    for (size_t i = 0; i < processes->count; i++) {
-        const struct weir_process_answer *answer = &processes->answers[i];
-        const char *text = answer->text;
-        if (answer->error.status != WEIR_OK) {
-            (void)fprintf(stderr, "weirctl: %s\n", answer->error.text);
-            out->reason = out->unread++ == 0 ? answer->error.status : out->reason;
-        }
-        while (text != NULL && *text != '\0') {
-            size_t size = strcspn(text, "\n");
-            read_line(arena, out, about, bytes_of(text, size));
-            text += size + (text[size] != '\0');
-        }
-    }
-    if (out->unread > 0 && out->unread == processes->count) {
-        return program_fail(program, out->reason, "no audit log could be read");
-    }
-    return out->failed || arena->failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
-                                        : EXIT_CODE_OK;
-}
-
-/* The exit code, after what was read has been printed. */
-static int finish(const struct program *program, const struct events *events, int code)
-{
-    return code != EXIT_CODE_OK || events->unread == 0
-               ? code
-               : program_fail(program, events->reason,
-                              "this is incomplete: %zu of the audit logs could not be read",
-                              events->unread);
-}
+enum { SHOWN = 20, DAYS = 30 };
 
 static int compare(struct bytes a, struct bytes b)
 {
@@ -182,21 +76,45 @@ static struct bytes last_part(struct bytes arn)
 
 /* ---- denied ---- */
 
+/* Callers choose the names of resources. */
+static void print_text(const char *before, struct bytes text)
+{
+    AUTO(free_pointer) char *safe = text_printable(text);
+    (void)printf("%s%s", before, safe == NULL ? "?" : safe);
+}
+
+static void print_allowing(const struct event *event)
+{
+    bool is_of_door = bytes_equal(event->why, bytes_of_string("no endpoint"));
+    struct json json = {0};
+    json_object_begin(&json, NULL);
+    json_string(&json, "Effect", "Allow");
+    if (is_of_door) {
+        json_string(&json, "Principal", "*");
+    }
+    json_text(&json, "Action", event->action);
+    json_text(&json, "Resource", event->resource);
+    json_object_end(&json);
+    print_text("    allowed by ", buf_bytes(&json.out));
+    (void)puts(is_of_door ? " in the policy of the endpoint" : "");
+    json_release(&json);
+}
+
 static void print_denied(const struct event *event)
 {
     static const char missing[] = "no ";
     bool is_missing = event->why.size > 3 && memcmp(event->why.data, missing, 3) == 0;
-    (void)printf("%.*s  %.*s  %.*s  on %.*s  (%s", TEXT(event->time), TEXT(event->arn),
-                 TEXT(event->action), TEXT(event->resource), iam_why_words(event->why));
+    print_text("", event->time);
+    print_text("  ", event->arn);
+    print_text("  ", event->action);
+    print_text("  on ", event->resource);
+    (void)printf("  (%s", iam_why_words(event->why));
     (void)printf(event->count > 1 ? ", %llu times)\n" : ")\n", (unsigned long long)event->count);
     if (event->statement.size > 0) {
-        (void)printf("    denied by  %.*s\n", TEXT(event->statement));
+        print_text("    denied by  ", event->statement);
+        (void)puts("");
     } else if (is_missing) {
-        bool is_of_door = bytes_equal(event->why, bytes_of_string("no endpoint"));
-        (void)printf("    allowed by {\"Effect\": \"Allow\", %s\"Action\": \"%.*s\", \"Resource\": "
-                     "\"%.*s\"}%s\n",
-                     is_of_door ? "\"Principal\": \"*\", " : "", TEXT(event->action),
-                     TEXT(event->resource), is_of_door ? " in the policy of the endpoint" : "");
+        print_allowing(event);
     }
 }
 
@@ -225,13 +143,16 @@ int run_iam_denied(struct program *program, const char *const *words)
     if (program->key_name != NULL) {
         write_about(program->key_name, about);
     }
-    int code = read_events(program, about, true, &processes, &arena, &events);
+    Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
+    query.about = query.caller = about;
+    query.refusals = true;
+    int code = audit_events_read(program, &query, &processes, &arena, &events);
     merge(&events);
     sort(&events, by_time);
     if (code == EXIT_CODE_OK && program->json) {
         (void)printf("{\"denied\": [");
         for (size_t i = 0; i < events.count; i++) {
-            (void)printf("%s%.*s", i > 0 ? ", " : "", TEXT(events.event[i].line));
+            print_text(i > 0 ? ", " : "", events.event[i].line); /* it stays the same JSON */
         }
         (void)printf("]}\n");
     } else if (code == EXIT_CODE_OK) {
@@ -242,7 +163,7 @@ int run_iam_denied(struct program *program, const char *const *words)
             (void)printf("nothing was denied\n");
         }
     }
-    code = finish(program, &events, code);
+    code = audit_events_finish(program, &events, false, code);
     free(events.event);
     arena_release(&arena);
     processes_release(&processes);
@@ -251,67 +172,82 @@ int run_iam_denied(struct program *program, const char *const *words)
 
 /* ---- audit ---- */
 
-static bool is_about_stream(const struct event *event, const char *stream)
+static void add_audit_row(struct table *table, const struct event *event)
 {
-    char end[160];
-    int size = snprintf(end, sizeof(end), ":stream/%s", stream);
-    const uint8_t *at = stream == NULL || size < 0 || event->resource.size == 0
-                            ? NULL
-                            : memmem(event->resource.data, event->resource.size, end, (size_t)size);
-    const uint8_t *behind = at == NULL ? NULL : at + size;
-    return behind != NULL &&
-           (behind == event->resource.data + event->resource.size || *behind == '/');
+    table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->time));
+    table_add(table, TABLE_PLAIN, "%.*s",
+              TEXT(event->arn.size > 0 ? last_part(event->arn) : bytes_of_string("-")));
+    table_add(table, TABLE_PLAIN, "%.*s",
+              TEXT(event->key.size > 0 ? event->key : bytes_of_string("-")));
+    table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->source));
+    table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->action));
+    table_add(table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->resource)));
+    if (event->error.size == 0) {
+        table_add(table, TABLE_GOOD, "allowed (%.*s)", TEXT(event->why));
+    } else if (event->arn.size > 0) {
+        table_add(table, TABLE_BAD, "denied (%s)", iam_why_words(event->why));
+    } else {
+        table_add(table, TABLE_BAD, "refused (%.*s)", TEXT(event->error));
+    }
 }
 
-static int print_audit(struct program *program, const struct events *events, uint64_t most)
+static int print_audit(struct program *program, const struct events *events)
 {
-    static const char *const headings[] = {"TIME", "WHO", "ACTION", "ON", "DECISION"};
-    struct table table;
-    uint64_t shown = 0;
-    table_init(&table, headings, 5);
-    for (size_t i = 0; i < events->count && shown < most; i++) {
-        const struct event *event = &events->event[i];
-        if (program->stream != NULL && !is_about_stream(event, program->stream)) {
-            continue;
-        }
-        shown++;
-        if (program->json) {
-            (void)printf("%.*s\n", TEXT(event->line));
-            continue;
-        }
-        bool is_denied = event->why.size > 0 && memchr(event->why.data, ' ', event->why.size);
-        table_add(&table, TABLE_PLAIN, "%.*s", TEXT(event->time));
-        table_add(&table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->arn)));
-        table_add(&table, TABLE_PLAIN, "%.*s", TEXT(event->action));
-        table_add(&table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->resource)));
-        if (is_denied) {
-            table_add(&table, TABLE_BAD, "denied (%s)", iam_why_words(event->why));
-        } else {
-            table_add(&table, TABLE_GOOD, "allowed (%.*s)", TEXT(event->why));
-        }
-    }
+    static const char *const headings[] = {"TIME",   "WHO", "KEY",     "FROM",
+                                           "ACTION", "ON",  "DECISION"};
     if (program->json) {
-        table_release(&table);
+        for (size_t i = 0; i < events->count; i++) {
+            print_text("", events->event[i].line); /* it stays the same JSON */
+            (void)puts("");
+        }
         return EXIT_CODE_OK;
+    }
+    struct table table;
+    table_init(&table, headings, sizeof(headings) / sizeof(*headings));
+    for (size_t i = 0; i < events->count; i++) {
+        add_audit_row(&table, &events->event[i]);
     }
     return program_print_table(program, &table);
 }
 
-/* Keeps the events of a period, to the second. `until_ms` 0: it has no end. */
-static void keep_period(struct events *events, uint64_t from_ms, uint64_t until_ms)
+/* Keeps the newest events. What only older ones lack does not matter then. True: there are more. */
+static bool keep_newest(struct events *events, size_t most)
 {
-    char from[TEXT_TIME_BYTES], until[TEXT_TIME_BYTES];
-    size_t count = 0;
-    text_time(from_ms, from);
-    text_time(until_ms, until);
-    for (size_t i = 0; i < events->count; i++) {
-        struct bytes time = events->event[i].time;
-        if (compare(time, bytes_of(from, strcspn(from, "."))) >= 0 &&
-            (until_ms == 0 || compare(time, bytes_of(until, strcspn(until, "."))) < 0)) {
-            events->event[count++] = events->event[i];
+    sort(events, by_time);
+    if (events->count <= most) {
+        return false;
+    }
+    events->count = most;
+    struct bytes oldest = events->event[most - 1].time;
+    struct lack *const lacks[] = {&events->deleted, &events->cut, &events->gap};
+    for (size_t i = 0; i < sizeof(lacks) / sizeof(*lacks); i++) {
+        if (compare(bytes_of_string(lacks[i]->time), oldest) <= 0) {
+            lacks[i]->time[0] = '\0';
         }
     }
-    events->count = count;
+    return true;
+}
+
+/* For a field of the query. */
+static char *option_text(const struct values *values, const char *option)
+{
+    const char *text = values_text(values, option);
+    return (char *)(uintptr_t)(text == NULL ? "" : text);
+}
+
+/* Whether an empty answer could be read as "this caller did nothing". */
+static bool asks_for_uses(const Weir__AuditQuery *query)
+{
+    return !query->errors && !query->changes &&
+           (query->caller[0] != '\0' || query->access_key[0] != '\0' || query->source[0] != '\0');
+}
+
+static void write_time(uint64_t ms, char out[DATE_ISO_BYTES])
+{
+    out[0] = '\0';
+    if (ms != 0) {
+        date_write(out, DATE_ISO_BYTES, DATE_ISO, ms);
+    }
 }
 
 int run_audit(struct program *program, const char *const *words)
@@ -320,23 +256,49 @@ int run_audit(struct program *program, const char *const *words)
     struct events events = {0};
     struct arena arena = {0};
     struct values values = {.program = program};
-    char about[80] = "";
+    char about[80] = "", stream[160], from[DATE_ISO_BYTES], until[DATE_ISO_BYTES];
     uint64_t from_ms = values_time(&values, "--from", 0);
     uint64_t until_ms = values_time(&values, "--until", 0);
     uint64_t most = values_number(&values, "--count", 1, 1000000, 100);
     (void)words;
     values_require(&values, until_ms == 0 || until_ms > from_ms, "--until is not after --from");
+    values_exclusive(&values, "--stream", "--resource");
+    values_exclusive(&values, "--refused", "--changes");
     if (values_finish(&values) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
     if (program->key_name != NULL) {
         write_about(program->key_name, about);
     }
-    int code = read_events(program, about, false, &processes, &arena, &events);
-    sort(&events, by_time);
-    keep_period(&events, from_ms, until_ms);
-    code = code == EXIT_CODE_OK ? print_audit(program, &events, most) : code;
-    code = finish(program, &events, code);
+    write_time(from_ms, from);
+    write_time(until_ms, until);
+    (void)snprintf(stream, sizeof(stream), "stream/%s", option_text(&values, "--stream"));
+    Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
+    query.from = from;
+    query.until = until;
+    query.caller = about;
+    query.access_key = option_text(&values, "--key");
+    query.source = option_text(&values, "--address");
+    query.action = option_text(&values, "--action");
+    query.resource = program->stream != NULL ? stream : option_text(&values, "--resource");
+    query.about = about[0] != '\0' ? about : query.resource;
+    query.errors = values_text(&values, "--refused") != NULL;
+    query.changes = values_text(&values, "--changes") != NULL;
+    query.most = (uint32_t)most + 1;
+    int code = audit_events_read(program, &query, &processes, &arena, &events);
+    bool has_more = keep_newest(&events, most);
+    code = code == EXIT_CODE_OK ? print_audit(program, &events) : code;
+    if (code == EXIT_CODE_OK && has_more) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "weirctl: there are older events: raise --count, or give --until\n");
+    }
+    if (code == EXIT_CODE_OK && from_ms % ((uint64_t)DAY_S * 1000) != 0 && asks_for_uses(&query)) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "weirctl: repeated uses have one record a day: --from %.10s includes it\n",
+                      from);
+    }
+    code = audit_events_finish(program, &events, from_ms != 0 || until_ms != 0, code);
     free(events.event);
     arena_release(&arena);
     processes_release(&processes);
@@ -385,16 +347,13 @@ static struct bytes with_any_creation_time(struct arena *arena, struct bytes res
     return pattern.data == NULL ? resource : pattern;
 }
 
-/* What began before, or is denied, does not count. */
+/* What is denied does not count. */
 static void keep_used(struct events *events, struct arena *arena)
 {
-    char since[DATE_ISO_BYTES];
     size_t count = 0;
-    date_write(since, sizeof(since), DATE_ISO, clock_unix_ms() - (uint64_t)DAYS * DAY_S * 1000);
     for (size_t i = 0; i < events->count; i++) {
         struct event *event = &events->event[i];
-        bool is_denied = event->why.size > 0 && (memchr(event->why.data, ' ', event->why.size));
-        if (!is_denied && compare(event->time, bytes_of_string(since)) >= 0) {
+        if (event->error.size == 0) {
             event->arn = (struct bytes){0}; /* sessions of a role are one */
             event->resource = with_any_creation_time(arena, event->resource);
             events->event[count++] = *event;
@@ -438,9 +397,13 @@ int run_iam_suggest(struct program *program, const char *const *words)
     struct events events = {0};
     struct arena arena = {0};
     struct json json = {0};
-    char about[80];
+    char about[80], since[DATE_ISO_BYTES];
     write_about(words[0], about);
-    int code = read_events(program, about, false, &processes, &arena, &events);
+    write_time(clock_unix_ms() - (uint64_t)DAYS * DAY_S * 1000, since);
+    Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
+    query.about = query.caller = about;
+    query.from = since;
+    int code = audit_events_read(program, &query, &processes, &arena, &events);
     keep_used(&events, &arena);
     merge(&events);
     if (code == EXIT_CODE_OK && events.count == 0 && events.unread == 0) {
@@ -459,10 +422,11 @@ int run_iam_suggest(struct program *program, const char *const *words)
         json_object_end(&json);
         code = json.failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory") : code;
         if (code == EXIT_CODE_OK) {
-            (void)printf("%.*s\n", (int)json.out.size, (const char *)json.out.data);
+            print_text("", buf_bytes(&json.out));
+            (void)puts("");
         }
     }
-    code = finish(program, &events, code);
+    code = audit_events_finish(program, &events, false, code);
     json_release(&json);
     free(events.event);
     arena_release(&arena);

@@ -13,6 +13,8 @@ struct iam_access_key {
     const char *id, *name; /* its user's */
     bool enabled;
     uint64_t created_ms;
+    uint64_t used_ms;    /* 0: never */
+    const char *service; /* of that use */
 };
 
 /* What grants access outside of IAM's rows: a resource's policy or a delivery. */
@@ -42,6 +44,7 @@ struct iam_call {
     const struct form *form;
     const struct iam_access_key *keys; /* the caller's, and those that the form names */
     size_t key_count;
+    bool knows_key_uses; /* the cluster's version lets the controllers store them */
     void (*each_stored)(void *cluster, iam_stored_fn *visit, void *context); /* for CheckPolicies */
     void *cluster;
     /* The stream that `weirctl iam explain` asks about; NULL: none. */

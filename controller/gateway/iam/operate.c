@@ -312,7 +312,6 @@ void list_keys(struct iam_call *call, Weir__RightsRow__Kind of)
     page_end(call, &page);
 }
 
-/* Nobody keeps when keys are used: AWS's answer for one that never was. */
 void get_key_last_used(struct iam_call *call, Weir__RightsRow__Kind of)
 {
     const char *id = parameter(call, "AccessKeyId");
@@ -323,10 +322,19 @@ void get_key_last_used(struct iam_call *call, Weir__RightsRow__Kind of)
                      id);
         return;
     }
+    if (!call->knows_key_uses) { /* an answer without a date would mean "never used" */
+        (void)refuse(call, 503, "ServiceUnavailable",
+                     "The uses of access keys are recorded once the cluster's upgrade is complete: "
+                     "see weirctl upgrade check.");
+        return;
+    }
     answer_text(&call->answer, "UserName", key->name);
     answer_object(&call->answer, "AccessKeyLastUsed");
-    answer_text(&call->answer, "ServiceName", "N/A");
-    answer_text(&call->answer, "Region", "N/A");
+    if (key->used_ms != 0) {
+        answer_time(&call->answer, "LastUsedDate", key->used_ms);
+    }
+    answer_text(&call->answer, "ServiceName", key->used_ms != 0 ? key->service : "N/A");
+    answer_text(&call->answer, "Region", key->used_ms != 0 ? call->by.region : "N/A");
     answer_end(&call->answer);
 }
 

@@ -186,6 +186,15 @@ void command_key_delete(struct db *db, const Weir__Command *command, struct db_r
     }
 }
 
+void command_key_uses(struct db *db, const Weir__Command *command, struct db_result *result)
+{
+    (void)result;
+    for (size_t i = 0; i < command->key_uses->n_uses; i++) {
+        const Weir__KeyUses__Use *use = command->key_uses->uses[i];
+        db_key_use_put(db, use->id, use->used_ms, use->service);
+    }
+}
+
 static void count_token_key(uint32_t id, struct bytes sealed, void *context)
 {
     (void)id;

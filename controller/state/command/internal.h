@@ -37,6 +37,7 @@
     X(stream_settled, STREAM_SETTLED)         \
     X(key_create, KEY_CREATE)                 \
     X(key_enable, KEY_ENABLE)                 \
+    X(key_uses, KEY_USES)                     \
     X(key_delete, KEY_DELETE)                 \
     X(token_key, TOKEN_KEY)                   \
     X(ring, RING)                             \

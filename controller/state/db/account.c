@@ -68,8 +68,24 @@ void db_key_put(struct db *db, const struct db_key *key)
 
 bool db_key_delete(struct db *db, const char *id)
 {
+    DB_RUN(db, DB_KEY_USE_DELETE, id);
     DB_RUN(db, DB_KEY_DELETE, id);
     return db_has_changed_rows(db);
+}
+
+struct db_key_use db_key_use(struct db *db, const char *id)
+{
+    struct db_key_use use = {0};
+    (void)DB_ONE(db, DB_USE(db, DB_KEY_USE_GET, id), use.used_ms, use.service);
+    return use;
+}
+
+void db_key_use_put(struct db *db, const char *id, uint64_t used_ms, const char *service)
+{
+    const struct db_key_use last = db_key_use(db, id);
+    if (used_ms > last.used_ms && used_ms <= INT64_MAX && strlen(service) < sizeof(last.service)) {
+        DB_RUN(db, DB_KEY_USE_PUT, id, used_ms, service);
+    }
 }
 
 uint64_t db_key_count(struct db *db)

@@ -355,7 +355,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
     /* A format gains the tables and indexes that an older program does not need. */
     if (format < DB_FORMAT ||
         sqlite3_exec(db->sql,
-                     "SELECT 1 FROM broker_disks, archive_rows, archive_deleted, "
+                     "SELECT 1 FROM key_uses, broker_disks, archive_rows, archive_deleted, "
                      "flow_counts, flow_lanes, flow_minutes, flow_losses, "
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
                      "SELECT 1 " DB_FROM_MENTIONS("topics", "row") " LIMIT 0",

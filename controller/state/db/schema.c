@@ -113,6 +113,12 @@ const char *const db_schema_account =
     ") STRICT, WITHOUT ROWID;\n"
     "CREATE INDEX IF NOT EXISTS access_keys_by_name ON access_keys (name);\n"
 
+    "CREATE TABLE IF NOT EXISTS key_uses ( -- the last of each access key that has one\n"
+    "  id      TEXT PRIMARY KEY,\n"
+    "  used_ms INTEGER NOT NULL,\n"
+    "  service TEXT NOT NULL\n"
+    ") STRICT, WITHOUT ROWID;\n"
+
     "CREATE TABLE IF NOT EXISTS ring_keys (\n"
     "  id  TEXT PRIMARY KEY,        -- a uuid\n"
     "  key BLOB NOT NULL            -- a RingKey (proto/schema/keyring.proto)\n"

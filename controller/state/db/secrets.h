@@ -25,6 +25,13 @@ bool db_key_get(struct db *db, const char *id, struct db_key *out);
 void db_key_put(struct db *db, const struct db_key *key);
 bool db_key_delete(struct db *db, const char *id); /* whether it was there */
 uint64_t db_key_count(struct db *db);
+struct db_key_use {
+    uint64_t used_ms; /* 0: never */
+    char service[32];
+};
+struct db_key_use db_key_use(struct db *db, const char *id);
+/* Unless the key is gone, or has a later use. */
+void db_key_use_put(struct db *db, const char *id, uint64_t used_ms, const char *service);
 /* Ascending by id. */
 void db_key_each(struct db *db, void (*visit)(const struct db_key *key, void *context),
                  void *context);

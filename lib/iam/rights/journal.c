@@ -5,9 +5,22 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/credentials.h"
 #include "base/date.h"
+#include "base/text.h"
+#include "proto/schema/audit_line.h"
 
-enum { PLACES = 16384, MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS, REFUSALS_MAX = 1000 };
+enum {
+    PLACES = 16384,
+    WAYS = 8, /* the places that one key can have */
+    MINUTE_MS = 60 * 1000,
+    DAY_MS = 24 * 60 * MINUTE_MS,
+    /* Lines in a minute: of all refusals, of those of signatures, and of one caller. */
+    REFUSALS_MAX = 1000,
+    UNVERIFIED_MAX = 300,
+    CALLER_REFUSALS_MAX = 100,
+    CALLERS = 1024,
+};
 
 struct rights_journal {
     struct said {
@@ -15,9 +28,13 @@ struct rights_journal {
         uint64_t until_ms; /* the same is not said again before */
         uint32_t unsaid;   /* how often it was since */
     } said[PLACES];
-    uint64_t minute;   /* of `refusals` */
-    uint32_t refusals; /* that have a line */
+    struct refusals { /* that have a line */
+        uint64_t minute;
+        uint16_t all, unverified, of_caller[CALLERS];
+    } refusals;
 };
+
+enum due { DUE_NOT, DUE, DUE_AS_LAST /* more such lines are left out in this minute */ };
 
 struct rights_journal *rights_journal_new(void)
 {
@@ -29,101 +46,105 @@ void rights_journal_free(struct rights_journal *journal)
     free(journal);
 }
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 bool rights_is_change(const char *action)
 {
-    static const char *const others[] = {"Get",
-                                         "List",
-                                         "Read",
-                                         "Describe",
-                                         "PutRecord",
-                                         "SubscribeToShard",
-                                         "Batch",
-                                         "Query",
-                                         "Scan",
-                                         "PutItem",
-                                         "UpdateItem",
-                                         "DeleteItem",
-                                         "PutMetricData",
-                                         "Decrypt",
-                                         "Encrypt",
-                                         "Sign",
-                                         "Verify",
-                                         "Generate",
-                                         "Consume",
-                                         "Simulate",
-                                         "Transact",
-                                         "ConditionCheckItem",
-                                         "SendMessage",
-                                         "Publish",
-                                         "Receive",
-                                         "DeleteMessage",
-                                         "ChangeMessageVisibility",
-                                         "Acknowledge",
-                                         "UpdateQueueRecords",
-                                         "UpdateDeadLetter",
-                                         "RestoreDeadLetter"};
-    const char *colon = strchr(action, ':'), *name = colon == NULL ? action : colon + 1;
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        if (begins(name, others[i])) {
-            return false;
-        }
-    }
-    return true;
+    return audit_action_is_change(bytes_of_string(action));
 }
 
 /* ---- whether it is said ---- */
+
+static uint64_t hash_of_texts(const char *const *parts, size_t count)
+{
+    uint32_t low = 0, high = 77;
+    for (size_t i = 0; i < count; i++) {
+        const char *part = parts[i] == NULL ? "" : parts[i];
+        size_t size = strlen(part) + 1;
+        low = crc32c(low, part, size);
+        high = crc32c(high ^ low, part, size);
+    }
+    return (uint64_t)high << 32 | low;
+}
 
 static uint64_t key_of(const struct rights_request *request, const struct iam_decision *decision)
 {
     const struct rights_caller *caller = &request->caller;
     const char *parts[] = {caller->name,
-                           caller->session == NULL ? "" : caller->session,
+                           caller->session,
+                           request->access_key != NULL ? request->access_key : request->certificate,
+                           request->source,
                            request->action,
                            request->resource,
-                           decision->is_allowed ? "+" : "-",
-                           request->door == NULL ? "" : request->door->id};
-    uint32_t low = (uint32_t)caller->kind, high = 77;
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        size_t size = strlen(parts[i]) + 1;
-        low = crc32c(low, parts[i], size);
-        high = crc32c(high ^ low, parts[i], size);
-    }
-    return (uint64_t)high << 32 | low;
+                           decision->is_allowed ? "+" : request->error_code,
+                           request->door == NULL ? NULL : request->door->id};
+    return hash_of_texts(parts, sizeof(parts) / sizeof(parts[0])) + caller->kind;
 }
 
-static bool is_due(struct rights_journal *journal, const struct rights_request *request,
-                   const struct iam_decision *decision, uint32_t *out_unsaid)
+/* The key's own, or else the one that is free first. */
+static struct said *said_of(struct rights_journal *journal, uint64_t key)
 {
-    *out_unsaid = 0;
-    if (decision->is_allowed && rights_is_change(request->action)) {
-        return true;
+    struct said *set = &journal->said[key % (PLACES / WAYS) * WAYS], *first = set;
+    for (size_t i = 0; i < WAYS; i++) {
+        if (set[i].key == key) {
+            return &set[i];
+        }
+        first = set[i].until_ms < first->until_ms ? &set[i] : first;
     }
+    return first;
+}
+
+/* Whoever tries names or keys must leave room for the refusals of others. */
+static enum due count_refusal(struct refusals *counts, const struct rights_request *request)
+{
+    if (counts->minute != request->now_ms / MINUTE_MS) {
+        *counts = (struct refusals){.minute = request->now_ms / MINUTE_MS};
+    }
+    bool is_unverified = request->error_code != NULL;
+    const char *caller = is_unverified ? request->source : request->caller.name;
+    uint16_t *own = &counts->of_caller[hash_of_texts(&caller, 1) % CALLERS];
+    if (counts->all == REFUSALS_MAX || *own == CALLER_REFUSALS_MAX ||
+        (is_unverified && counts->unverified == UNVERIFIED_MAX)) {
+        return DUE_NOT;
+    }
+    counts->all++;
+    counts->unverified += is_unverified;
+    (*own)++;
+    return counts->all == REFUSALS_MAX || *own == CALLER_REFUSALS_MAX ||
+                   (is_unverified && counts->unverified == UNVERIFIED_MAX)
+               ? DUE_AS_LAST
+               : DUE;
+}
+
+static enum due due_of(struct rights_journal *journal, const struct rights_request *request,
+                       const struct iam_decision *decision, uint32_t *out_unsaid)
+{
     uint64_t key = key_of(request, decision), now_ms = request->now_ms;
-    struct said *said = &journal->said[key % PLACES];
+    struct said *said = said_of(journal, key);
+    *out_unsaid = 0;
     if (said->key == key && now_ms < said->until_ms) {
         said->unsaid++;
-        return false;
+        return DUE_NOT;
     }
-    if (!decision->is_allowed) {
-        journal->refusals = journal->minute == now_ms / MINUTE_MS ? journal->refusals + 1 : 1;
-        journal->minute = now_ms / MINUTE_MS;
-        if (journal->refusals > REFUSALS_MAX) {
-            return false; /* somebody tries names: the other lines must stay */
-        }
+    if (decision->is_allowed && rights_is_change(request->action)) {
+        return DUE;
     }
-    *out_unsaid = said->key == key ? said->unsaid : 0;
-    *said = (struct said){.key = key,
-                          .until_ms = decision->is_allowed ? (now_ms / DAY_MS + 1) * DAY_MS
-                                                           : now_ms + MINUTE_MS};
-    return true;
+    enum due due = decision->is_allowed ? DUE : count_refusal(&journal->refusals, request);
+    if (due != DUE_NOT) {
+        *out_unsaid = said->key == key ? said->unsaid : 0;
+        *said = (struct said){.key = key,
+                              .until_ms = decision->is_allowed ? (now_ms / DAY_MS + 1) * DAY_MS
+                                                               : now_ms + MINUTE_MS};
+    }
+    return due;
 }
 
 /* ---- what is said ---- */
+
+static void tell_if_any(struct json *json, const char *key, const char *text)
+{
+    if (text != NULL && text[0] != '\0') {
+        json_string(json, key, text);
+    }
+}
 
 static void tell_identity(struct json *json, const struct rights_request *request)
 {
@@ -133,25 +154,28 @@ static void tell_identity(struct json *json, const struct rights_request *reques
                                         [RIGHTS_SESSION] = "AssumedRole",
                                         [RIGHTS_WEB_IDENTITY] = "WebIdentityUser"};
     const struct rights_caller *caller = &request->caller;
-    char arn[RIGHTS_ARN_BYTES];
-    rights_caller_arn(caller, request->account, arn);
+    char arn[RIGHTS_ARN_BYTES] = "";
+    struct session_token token;
+    if (request->error_code == NULL) {
+        rights_caller_arn(caller, request->account, arn);
+    }
     json_object_begin(json, "userIdentity");
-    json_string(json, "type", types[caller->kind]);
+    json_string(json, "type", request->error_code == NULL ? types[caller->kind] : "Unknown");
     json_string(json, "arn", arn);
     json_string(json, "accountId", request->account);
-    if (caller->kind == RIGHTS_USER) {
-        json_string(json, "userName", caller->name);
-    }
+    tell_if_any(json, "userName", caller->kind == RIGHTS_USER ? caller->name : NULL);
     if (caller->provider != NULL && caller->provider[0] != '\0') {
         json_string(json, "identityProvider", caller->provider);
         json_string(json, "subject", caller->subject);
     }
-    if (caller->source_identity != NULL && caller->source_identity[0] != '\0') {
-        json_string(json, "sourceIdentity", caller->source_identity);
+    tell_if_any(json, "sessionName", caller->session);
+    tell_if_any(json, "accessKeyId", request->access_key);
+    if (request->token.size > 0 && session_token_parse(request->token, &token) == STATUS_OK) {
+        json_string(json, "issuerAccessKeyId", token.owner);
     }
-    if (request->console != NULL && request->console[0] != '\0') {
-        json_string(json, "invokedBy", request->console);
-    }
+    tell_if_any(json, "certificate", request->certificate);
+    tell_if_any(json, "sourceIdentity", caller->source_identity);
+    tell_if_any(json, "invokedBy", request->console);
     json_object_end(json);
 }
 
@@ -176,30 +200,53 @@ static void tell_event(struct json *json, const struct rights_request *request)
                        request->user_agent.size > 256 ? 256 : request->user_agent.size));
 }
 
+static void tell_error(struct json *json, const struct rights_request *request,
+                       const struct iam_decision *decision)
+{
+    char text[RIGHTS_TEXT_BYTES];
+    if (request->error_code != NULL) {
+        json_string(json, "errorCode", request->error_code);
+        json_text(json, "errorMessage", utf8_cut(request->error_text, 256));
+    } else if (!decision->is_allowed) {
+        rights_refusal(request, decision, text);
+        json_string(json, "errorCode", "AccessDenied");
+        json_string(json, "errorMessage", text);
+    }
+}
+
+static void tell_parameters(struct json *json, const struct rights_request *request,
+                            const struct iam_decision *decision)
+{
+    if (request->parameters.size > 0) {
+        json_raw(json, "requestParameters", request->parameters);
+    } else if (request->write_parameters != NULL && decision->is_allowed &&
+               rights_is_change(request->action)) {
+        json_object_begin(json, "requestParameters");
+        request->write_parameters(request->input, json);
+        json_object_end(json);
+    } else {
+        json_null(json, "requestParameters");
+    }
+}
+
 bool rights_journal_take(struct rights_journal *journal, const struct rights_request *request,
                          const struct iam_decision *decision, struct json *out)
 {
-    char why[IAM_WHY_BYTES];
+    char why[IAM_WHY_BYTES] = "not authenticated";
     uint32_t unsaid;
-    if (!is_due(journal, request, decision, &unsaid)) {
+    enum due due = due_of(journal, request, decision, &unsaid);
+    if (due == DUE_NOT) {
         return false;
     }
-    iam_why_text(decision, why);
+    if (request->error_code == NULL) {
+        iam_why_text(decision, why);
+    }
     json_object_begin(out, NULL);
     json_string(out, "eventVersion", "1.08");
     tell_identity(out, request);
     tell_event(out, request);
-    if (!decision->is_allowed) {
-        char text[RIGHTS_TEXT_BYTES];
-        rights_refusal(request, decision, text);
-        json_string(out, "errorCode", "AccessDenied");
-        json_string(out, "errorMessage", text);
-    }
-    if (request->parameters.size > 0) {
-        json_raw(out, "requestParameters", request->parameters);
-    } else {
-        json_null(out, "requestParameters");
-    }
+    tell_error(out, request, decision);
+    tell_parameters(out, request, decision);
     json_array_begin(out, "resources");
     json_object_begin(out, NULL);
     json_string(out, "ARN", request->resource);
@@ -215,6 +262,9 @@ bool rights_journal_take(struct rights_journal *journal, const struct rights_req
         json_text(out, "statement", iam_statement_text(decision->policy, decision->statement));
     }
     json_number(out, "unsaid", unsaid);
+    if (due == DUE_AS_LAST) {
+        json_bool(out, "omits", true);
+    }
     json_object_end(out);
     json_object_end(out);
     return !out->failed;

@@ -1,6 +1,7 @@
 /* What of all decisions goes into the audit log: every change; of equal refusals the first of a
- * minute; of equal uses, such as puts, the first of a day. One JSON object, with the member names
- * that CloudTrail has.
+ * minute; of equal uses, such as puts, the first of a day. Those of different access keys or
+ * addresses are not equal. One JSON object, with the member names that CloudTrail has, in the order
+ * that proto/schema/audit_line.h expects.
  *
  * Pure. One home thread. */
 #pragma once

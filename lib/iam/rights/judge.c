@@ -86,9 +86,17 @@ static const struct holder *door_of(const struct rights *rights,
                : rights_holder(rights, WEIR__RIGHTS_ROW__KIND__DOOR, request->door->id);
 }
 
-static uint32_t hash_of_door(const struct rights_request *request)
+/* What else makes a use a new one for the watcher. */
+static uint32_t hash_of_origin(const struct rights_request *request)
 {
-    return request->door == NULL ? 0 : crc32c(0, request->door->id, strlen(request->door->id)) | 1;
+    const char *const parts[] = {request->door == NULL ? NULL : request->door->id, request->source,
+                                 request->access_key != NULL ? request->access_key
+                                                             : request->certificate};
+    uint32_t hash = 0;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        hash = parts[i] == NULL ? hash : crc32c(hash, parts[i], strlen(parts[i]) + 1);
+    }
+    return hash;
 }
 
 /* Policies of resources and sessions are not among what `changes` counts; doors are not among what
@@ -123,7 +131,7 @@ static void remember(struct remembered *r, const struct rights *rights, const st
     memcpy(r->action, request->action, strlen(request->action) + 1);
     r->decision = *decision;
     r->day = request->is_probe ? 0 : request->now_ms / DAY_MS;
-    r->door = hash_of_door(request);
+    r->origin = hash_of_origin(request);
     r->is_change = rights_is_change(request->action);
     memcpy(r->resource, request->resource, strlen(request->resource) + 1);
     memcpy(r->name, request->caller.name, strlen(request->caller.name) + 1);
@@ -417,11 +425,11 @@ static struct iam_decision decide(struct rights *rights, const struct rights_req
     struct remembered *place = place_of(rights, a.holder, request);
     if (is_it(place, rights, a.holder, request)) {
         uint64_t day = request->now_ms / DAY_MS;
-        uint32_t door = hash_of_door(request);
+        uint32_t origin = hash_of_origin(request);
         *out_is_known = place->decision.is_allowed && !place->is_change && place->day == day &&
-                        place->door == door;
+                        place->origin == origin;
         place->day = request->is_probe ? place->day : day;
-        place->door = request->is_probe ? place->door : door;
+        place->origin = request->is_probe ? place->origin : origin;
         return place->decision;
     }
     struct iam_decision decision = judge(&a);
@@ -439,6 +447,40 @@ struct iam_decision rights_decide(struct rights *rights, const struct rights_req
         rights->note(rights->context, request, &decision);
     }
     return decision;
+}
+
+void rights_note_allowed(struct rights *rights, const struct rights_request *request)
+{
+    const struct iam_decision decision = {
+        .is_allowed = true, .why = IAM_ALLOWED, .source = IAM_OF_IDENTITY};
+    if (rights->note != NULL) {
+        rights->note(rights->context, request, &decision);
+    }
+}
+
+void rights_note_unverified(struct rights *rights, struct rights_request request,
+                            const char *service, struct bytes access_key, const char *code,
+                            struct bytes text)
+{
+    enum { ID_CHARACTERS = 20 };
+    char id[ID_CHARACTERS + 1] = "", action[64];
+    if (access_key.size == ID_CHARACTERS) {
+        memcpy(id, access_key.data, ID_CHARACTERS);
+    }
+    /* Other text may be a secret in the wrong place, and the error may repeat it. */
+    bool is_id = strspn(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789") == ID_CHARACTERS;
+    (void)snprintf(action, sizeof(action), "%.32s:Authenticate", service);
+    request.caller = (struct rights_caller){.kind = RIGHTS_USER, .name = ""};
+    request.access_key = is_id ? id : NULL;
+    request.token = (struct bytes){0};
+    request.action = action;
+    request.resource = "*";
+    request.error_code = code;
+    request.error_text = is_id ? text : bytes_of_string("The request names no access key.");
+    const struct iam_decision decision = denied(IAM_MISSING);
+    if (rights->note != NULL) {
+        rights->note(rights->context, &request, &decision);
+    }
 }
 
 void rights_watch(struct rights *rights,

@@ -38,7 +38,7 @@ struct remembered {
     const struct holder *holder; /* NULL: root, or anybody before there are rights */
     enum rights_caller_kind kind;
     uint64_t changes, day; /* of the request */
-    uint32_t door;         /* by which it came: a hash; 0: none */
+    uint32_t origin;       /* a hash of its door, address and access key */
     bool is_change;
     struct iam_decision decision;
     char action[REMEMBERED_ACTION_BYTES];

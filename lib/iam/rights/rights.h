@@ -12,6 +12,7 @@
 #include "proto/schema/rights.pb-c.h"
 
 struct rights;
+struct json;
 
 /* NULL when out of memory. */
 struct rights *rights_new(void);
@@ -128,8 +129,16 @@ struct rights_request {
     /* For whoever watches. */
     const char *id;          /* of the request; NULL: it has none */
     const char *console;     /* that acts for the caller; NULL or empty: none */
-    struct bytes parameters; /* JSON; empty: not told */
-    bool is_probe;           /* nobody wants to do this, it is only asked whether they might */
+    const char *access_key;  /* that has signed; NULL: none */
+    struct bytes token;      /* of that key, if it is a temporary one */
+    const char *certificate; /* the name in the caller's, if it has no key; or NULL */
+    const char *error_code;  /* only from rights_note_unverified() */
+    struct bytes error_text;
+    struct bytes parameters; /* JSON; empty: write_parameters() has them */
+    /* Writes the members of an object (parameters.h), only for changes. May be NULL. */
+    void (*write_parameters)(const void *input, struct json *out);
+    const void *input;
+    bool is_probe; /* nobody wants to do this, it is only asked whether they might */
 };
 
 /* Gives a request the policy of its stream (place 0) or consumer (1), as the metadata have it. */
@@ -147,6 +156,14 @@ void rights_watch(struct rights *rights,
                   void (*note)(void *context, const struct rights_request *request,
                                const struct iam_decision *decision),
                   void *context);
+
+/* Tells the watcher of an administrator's request, which no policy decides. */
+void rights_note_allowed(struct rights *rights, const struct rights_request *request);
+/* Tells it of a request whose signature was refused. `request` says from where and when it came;
+ * `access_key` is the one that it claims, and may be any text. */
+void rights_note_unverified(struct rights *rights, struct rights_request request,
+                            const char *service, struct bytes access_key, const char *code,
+                            struct bytes text);
 
 /* Never allows what it cannot judge. Decisions that last are remembered. Servers use lib/access. */
 struct iam_decision rights_decide(struct rights *rights, const struct rights_request *request);

@@ -35,7 +35,7 @@ static enum status find(struct session *session, const struct session_user *user
 
 static int set_up(void **state)
 {
-    static const struct session_keys lookup = {scope, find};
+    static const struct session_keys lookup = {.scope = scope, .find = find};
     struct error error;
     trace_set_sink(NULL);
     (void)bench_set_up(state);

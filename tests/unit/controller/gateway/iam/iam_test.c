@@ -22,7 +22,7 @@ static void each_stored(void *cluster, iam_stored_fn *visit, void *context)
     visit(context, &(struct iam_stored){.where = ORDERS, .finding = "this policy predates IAM"});
 }
 
-static struct iam_access_key keys[] = {{"AKIAANN", "ann", true, 0}};
+static struct iam_access_key keys[] = {{.id = "AKIAANN", .name = "ann", .enabled = true}};
 
 static int begin(void **state)
 {

@@ -1,0 +1,161 @@
+#include "apps/cli/iam/audit_events.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "apps/cli/iam/iam.h"
+#include "proto/schema/audit_line.h"
+
+enum { ANSWER_MS = 10000 };
+
+static struct bytes text_of(const struct node *of, const char *name)
+{
+    const struct node *node = node_get(of, name);
+    return node == NULL ? bytes_of_string("") : node->text;
+}
+
+static void add_event(struct events *events, const struct event *event)
+{
+    if (events->count == events->capacity) {
+        size_t capacity = 2 * events->capacity + 64;
+        struct event *grown = realloc(events->event, capacity * sizeof(*grown));
+        if (grown == NULL) {
+            events->failed = true;
+            return;
+        }
+        events->event = grown;
+        events->capacity = capacity;
+    }
+    events->event[events->count++] = *event;
+}
+
+static void read_line(struct arena *arena, struct events *events, struct bytes line)
+{
+    const struct node *root = NULL;
+    struct error error;
+    if (node_parse(arena, line, 16, &root, &error) != STATUS_OK) {
+        return; /* cut off in the middle, when a disk was full */
+    }
+    const struct node *ours = node_get(root, "weir"), *resources = node_get(root, "resources");
+    struct bytes unsaid = text_of(ours, "unsaid");
+    const struct event event = {
+        .time = text_of(root, "eventTime"),
+        .arn = text_of(node_get(root, "userIdentity"), "arn"),
+        .action = text_of(ours, "action"),
+        .resource = text_of(resources == NULL ? NULL : resources->first, "ARN"),
+        .why = text_of(ours, "why"),
+        .statement = text_of(ours, "statement"),
+        .line = line,
+        .key = text_of(node_get(root, "userIdentity"), "accessKeyId"),
+        .source = text_of(root, "sourceIPAddress"),
+        .error = text_of(root, "errorCode"),
+        .count = 1 + (unsaid.size == 0 ? 0 : strtoull((const char *)unsaid.data, NULL, 10))};
+    add_event(events, &event);
+}
+
+static void note_lack(struct lack *lack, const char *time, const char *process)
+{
+    if (strcmp(time, lack->time) > 0) {
+        (void)snprintf(lack->time, sizeof(lack->time), "%s", time);
+        (void)snprintf(lack->process, sizeof(lack->process), "%s", process);
+    }
+}
+
+static void read_answer(const Weir__AuditQuery *query, const char *process, struct bytes text,
+                        struct audit_coverage *coverage, struct arena *arena, struct events *out)
+{
+    enum { OLD_ANSWER_BYTES = 4 * 1000 * 1000 }; /* an older process may have cut a longer one */
+    if (!coverage->is_known && text.size > OLD_ANSWER_BYTES &&
+        !audit_is_before(audit_time(text), query->from)) {
+        (void)snprintf(coverage->cut_at, sizeof(coverage->cut_at), "%.20s",
+                       (const char *)audit_time(text).data);
+    }
+    note_lack(&out->cut, coverage->cut_at, process);
+    note_lack(&out->gap, coverage->gap_at, process);
+    if (strcmp(coverage->kept_since, query->from) >= 0) {
+        note_lack(&out->deleted, coverage->kept_since, process);
+    }
+    for (size_t at = 0; at < text.size;) {
+        const struct bytes line =
+            bytes_of(text.data + at, strcspn((const char *)text.data + at, "\n"));
+        if (audit_matches(query, line)) { /* older processes send more */
+            read_line(arena, out, line);
+        }
+        at += line.size + 1;
+    }
+}
+
+int audit_events_read(struct program *program, const Weir__AuditQuery *query,
+                      struct processes *processes, struct arena *arena, struct events *out)
+{
+    struct weir_error error;
+    struct weir_cluster *cluster;
+    if (weir_cluster_status(program->client, program->timeout_ms, &cluster, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    enum weir_status status =
+        processes_prepare(cluster, WEIR_PROCESS_AUDIT, NULL, NULL, processes, &error);
+    processes->cluster = cluster;
+    struct audit_coverage *coverage = arena_take(arena, (processes->count + 1) * sizeof(*coverage));
+    if (coverage == NULL) {
+        return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    }
+    if (status != WEIR_OK ||
+        admin_search_audit(program->client, processes->asks, processes->count, query,
+                           program->timeout != NULL ? program->timeout_ms : ANSWER_MS,
+                           processes->answers, coverage, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    for (size_t i = 0; i < processes->count; i++) {
+        const struct weir_process_answer *answer = &processes->answers[i];
+        if (answer->error.status != WEIR_OK) {
+            (void)fprintf(stderr, "weirctl: %s\n", answer->error.text);
+            out->reason = out->unread++ == 0 ? answer->error.status : out->reason;
+        } else {
+            read_answer(query, processes->asks[i].name, bytes_of(answer->text, answer->text_bytes),
+                        &coverage[i], arena, out);
+        }
+    }
+    if (out->unread > 0 && out->unread == processes->count) {
+        return program_fail(program, out->reason, "no audit log could be read");
+    }
+    return out->failed || arena->failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
+                                        : EXIT_CODE_OK;
+}
+
+/* Whether anything was said. */
+static bool tell_lacks(const struct events *events)
+{
+    if (events->deleted.time[0] != '\0') {
+        (void)fprintf(stderr,
+                      "weirctl: %s no longer retains all records from before %s (audit-bytes)\n",
+                      events->deleted.process, events->deleted.time);
+    }
+    if (events->gap.time[0] != '\0') {
+        (void)fprintf(
+            stderr,
+            "weirctl: %s left out records, last at %s: refusals flooded it, or it could not write\n",
+            events->gap.process, events->gap.time);
+    }
+    if (events->cut.time[0] != '\0') {
+        (void)fprintf(stderr, "weirctl: the records of %s up to %s did not fit into its answer\n",
+                      events->cut.process, events->cut.time);
+    }
+    return events->deleted.time[0] != '\0' || events->gap.time[0] != '\0' ||
+           events->cut.time[0] != '\0';
+}
+
+int audit_events_finish(const struct program *program, const struct events *events, bool needs_all,
+                        int code)
+{
+    (void)fflush(stdout);
+    if (code == EXIT_CODE_OK && tell_lacks(events) && needs_all && events->unread == 0) {
+        return program_fail(program, WEIR_EXPIRED, "this is incomplete");
+    }
+    return code != EXIT_CODE_OK || events->unread == 0
+               ? code
+               : program_fail(program, events->reason,
+                              "this is incomplete: %zu of the audit logs could not be read",
+                              events->unread);
+}

@@ -1,0 +1,32 @@
+/* Searches the audit logs of all processes, and says what their answers lack. */
+#pragma once
+
+#include "apps/cli/cluster/processes.h"
+#include "base/arena.h"
+#include "client/admin/audit.h"
+
+/* A line of a log. */
+struct event {
+    struct bytes time, arn, action, resource, why, statement, line, key, source, error;
+    uint64_t count;
+};
+
+struct events {
+    struct event *event;
+    size_t count, capacity;
+    bool failed;
+    size_t unread;           /* logs of processes that did not answer */
+    enum weir_status reason; /* why the first of them did not */
+    /* The latest of each among the processes, and one that has it. */
+    struct lack {
+        char time[AUDIT_TIME_BYTES], process[WEIR_NODE_NAME_BYTES];
+    } deleted, cut, gap;
+};
+
+/* Returns an exit code. Those who do not answer are named; if none does, it fails. The events point
+ * into `processes` and `arena`, and the caller frees out->event. */
+int audit_events_read(struct program *program, const Weir__AuditQuery *query,
+                      struct processes *processes, struct arena *arena, struct events *out);
+/* The exit code, after what was read has been printed. Whoever asks for a period needs all of it. */
+int audit_events_finish(const struct program *program, const struct events *events, bool needs_all,
+                        int code);
