@@ -54,6 +54,7 @@ static void reject_status(struct gateway_request *r, enum status status, const c
     static const struct gateway_error errors[] = {
         {STATUS_STALE, 400, "ConcurrentModificationException"},
         {STATUS_LIMIT, 400, "LimitExceededException"},
+        {STATUS_INVALID, 400, INVALID_ARGUMENT},
         {STATUS_OK, 503, "ServiceUnavailableException"},
     };
     if (status == STATUS_NOT_FOUND) {
@@ -65,10 +66,30 @@ static void reject_status(struct gateway_request *r, enum status status, const c
     }
 }
 
-static void on_reply(struct gateway_request *r, const void *reply)
+static void on_creation_undone(struct gateway_request *r, enum status status, const char *text,
+                               const void *reply)
+{
+    const struct call *call = r->state;
+    (void)status; /* a stream that stays is taken over by the next creation */
+    (void)text;
+    (void)reply;
+    gateway_fail(r, call->failure, call->failure_text);
+}
+
+/* A new stream gets its tags only with the definition, and their team may have no shard left. */
+static void on_result(struct gateway_request *r, enum status status, const char *text,
+                      const void *reply)
 {
     struct call *call = r->state;
-    call->asked(call, reply);
+    if (status == STATUS_OK) {
+        call->asked(call, reply);
+    } else if (status == STATUS_LIMIT && call->made_stream) {
+        call->failure = status;
+        call->failure_text = (const char *)arena_copy(&r->arena, bytes_of_string(text)).data;
+        firehose_delete_stream(call, on_creation_undone);
+    } else {
+        gateway_fail(r, status, text);
+    }
 }
 
 void call_ask(struct call *call, Weir__DefinitionControl__Action action,
@@ -79,7 +100,7 @@ void call_ask(struct call *call, Weir__DefinitionControl__Action action,
     if (action < WEIR__DEFINITION_CONTROL__ACTION__LIST) {
         call->control.request = gateway_retry_id(call->r);
     }
-    gateway_ask_controller(call->r, RPC_DEFINITION_CONTROL, &call->control.base, on_reply);
+    gateway_try_controller(call->r, RPC_DEFINITION_CONTROL, &call->control.base, on_result);
 }
 
 bool call_read_row(struct call *call, const Weir__Definition *row)
