@@ -11,8 +11,9 @@
 
 enum {
     EVERY_MS = 1000,
-    INCOMPLETE_MS = 15000, /* for so long, sums that lack a report lift no verdict */
-    THROTTLED_MS = 60000,  /* for so long, a rejected write shows in health */
+    INCOMPLETE_MS = 15000,   /* for so long, sums that lack a report lift no verdict */
+    FIRST_REPORTS_MS = 6000, /* nor does a new controller: it takes young shards for empty */
+    THROTTLED_MS = 60000,    /* for so long, a rejected write shows in health */
     TOPICS_PER_TICK = 500,
     MOVES_PER_TICK = 50,
     MOVE_AGAIN_MS = 60000,
@@ -32,8 +33,9 @@ struct team {
 struct teams {
     size_t count;
     struct team all[TEAMS_MAX]; /* as in the settings */
-    uint64_t topics_version;    /* rows up to here are in the right streams, or were told to move */
-    uint64_t topics_again_ms;   /* when all are checked again, since a move may fail; or 0 */
+    uint64_t began_ms;
+    uint64_t topics_version;  /* rows up to here are in the right streams, or were told to move */
+    uint64_t topics_again_ms; /* when all are checked again, since a move may fail; or 0 */
 };
 
 static struct teams *own(const struct controller *c)
@@ -231,7 +233,9 @@ static Weir__TeamShares__Share__Storage judge_storage(const struct controller *c
     if (quota != 0 && stored_bytes(team) >= quota) {
         return WEIR__TEAM_SHARES__SHARE__STORAGE__FULL;
     }
-    return team->sums.is_incomplete && controller_now(c) < team->complete_ms + INCOMPLETE_MS
+    uint64_t now_ms = controller_now(c);
+    return now_ms < own(c)->began_ms + FIRST_REPORTS_MS ||
+                   (team->sums.is_incomplete && now_ms < team->complete_ms + INCOMPLETE_MS)
                ? WEIR__TEAM_SHARES__SHARE__STORAGE__UNKNOWN
                : WEIR__TEAM_SHARES__SHARE__STORAGE__HAS_ROOM;
 }
@@ -344,6 +348,7 @@ static uint64_t tick(struct controller *c)
 
 static uint64_t begin(struct controller *c)
 {
+    own(c)->began_ms = controller_now(c);
     follow_settings(c);
     return own(c)->count == 0 ? 0 : controller_now(c) + EVERY_MS;
 }

@@ -1,6 +1,7 @@
 """Teams, and their quotas on every protocol."""
 import functools
 import json
+import re
 import time
 
 import pytest
@@ -119,6 +120,7 @@ def test_only_an_operator_sets_and_deletes_teams(admin):
 @pytest.mark.main
 def test_no_call_exceeds_the_quota_of_shards(admin, lake):
     team, kinesis = Team(admin, "--shards", "4"), admin.client("kinesis", attempts=1)
+    firehose = admin.client("firehose", attempts=1)
     stream, outside = team.stream(2), unique("outside")
     kinesis.update_shard_count(StreamName=stream, TargetShardCount=4, ScalingType="UNIFORM_SCALING")
     assert "quota of 4" in fails(admin, "weirctl", "stream", "create", f"{team.name}-more", "--shards", "1")  # while that is under way
@@ -133,16 +135,16 @@ def test_no_call_exceeds_the_quota_of_shards(admin, lake):
             (kinesis.update_shard_count, {"StreamName": stream, "TargetShardCount": 5, "ScalingType": "UNIFORM_SCALING"}),
             (kinesis.split_shard, {"StreamName": stream, "ShardToSplit": shard["ShardId"],
                                    "NewStartingHashKey": str(int(shard["HashKeyRange"]["StartingHashKey"]) + 9)}),
-            (admin.firehose.create_delivery_stream, {"DeliveryStreamName": f"{team.name}-hose", "S3DestinationConfiguration": lake}),
-            (admin.firehose.create_delivery_stream, {"DeliveryStreamName": "hose", "S3DestinationConfiguration": lake,
-                                                     "Tags": [{"Key": "team", "Value": team.name}]})):
+            (firehose.create_delivery_stream, {"DeliveryStreamName": f"{team.name}-hose", "S3DestinationConfiguration": lake}),
+            (firehose.create_delivery_stream, {"DeliveryStreamName": "hose", "S3DestinationConfiguration": lake,
+                                               "Tags": [{"Key": "team", "Value": team.name}]})):
         assert str(rejection(call, **arguments)).startswith(f"LimitExceededException: Team {team.name} has 4 open shards"), arguments
     assert not {"hose", f"{team.name}-hose"} & set(admin.firehose.list_delivery_streams(Limit=100)["DeliveryStreamNames"])
+    wait_for("they leave no stream", 30, lambda: not {"firehose.hose", f"firehose.{team.name}-hose"} & set(kinesis.list_streams()["StreamNames"]))
     assert "quota of 4" in fails(admin, "weirctl", "stream", "reshard", stream, "8")
-    assert team.findings() == {"team_quota_near"}
-    admin.run("weirctl", "stream", "reshard", stream, "2")
-    becomes_active(admin, stream)
-    team.stream(2)
+    wait_for("health warns", 30, lambda: team.findings() == {"team_quota_near"})
+    kinesis.delete_stream(StreamName=stream)
+    team.stream(4)
 
 
 def test_an_on_demand_stream_grows_up_to_the_quota(admin):
@@ -157,6 +159,16 @@ def test_an_on_demand_stream_grows_up_to_the_quota(admin):
         team.set("--shards", "5")
         wait_for("it is split again", 60, lambda: becomes_active(admin, stream) == 5)
     feeder.check_stored()
+
+
+def test_warm_throughput_needs_room_and_merges_make_it(admin):
+    team = Team(admin, "--shards", "4")
+    stream = team.stream(4)
+    admin.run("weirctl", "stream", "reshard", stream, "2")
+    admin.run("weirctl", "stream", "mode", warm := team.stream(2), "on-demand")
+    becomes_active(admin, warm)
+    admin.kinesis.update_account_settings(MinimumThroughputBillingCommitment={"Status": "ENABLED"})
+    assert "quota of 4" in rejection(admin.client("kinesis", attempts=1).update_stream_warm_throughput, StreamName=warm, WarmThroughputMiBps=20)
 
 
 @pytest.mark.main
@@ -174,7 +186,7 @@ def test_tags_take_nothing_out_of_a_team_with_quotas(admin, lake):
         functools.partial(admin.firehose.tag_delivery_stream, DeliveryStreamName=name, Tags=other),
         functools.partial(admin.firehose.untag_delivery_stream, DeliveryStreamName=name, TagKeys=["team"]))
     for change in changes:
-        assert f"out of team {team.name}" in str(rejection(change)), change
+        assert re.match(f"Invalid.*out of team {team.name}", str(rejection(change))), change
     admin.sqs.tag_queue(QueueUrl=name, Tags={"colour": "red"})
     team.set("--write-bytes", "none")
     for change in changes:
@@ -299,8 +311,8 @@ def test_quotas_hold_through_failovers_and_without_controllers(own_admin):
         stays_full()
         cluster.local("start", leader)
         wait_for("all are offered", 30, lambda: feeder.count == 3000)
-    # A second's quota at once for each of the three loops and the restarted one, and a batch each.
-    assert 3000 * 1000 < rate * (time.monotonic() - began + 4) + 4 * 1024 * KIB
+    # Each of three loops and the restarted one may be a second and a batch ahead; shares overlap for some seconds after a failover.
+    assert 3000 * 1000 < rate * (max(feeder.last.values()) - began + 4 + 4) + 4 * 130 * KIB
     feeder.check_stored()
     assert "quota of 1" in fails(admin, "weirctl", "stream", "create", f"{full.name}-more", "--shards", "1")
     for name in cluster.names()[:cluster.controllers]:
