@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/stream/quota/quota.h"
 #include "tests/bench/put_paths.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
@@ -67,11 +68,27 @@ static void give_rights(void)
     rights_set_version(testbed.rights, 1);
 }
 
+/* The stream belongs to a team, whose quotas it does not reach. */
+static void give_quotas(void)
+{
+    static char name[] = "s", *prefixes = name;
+    static Weir__Team team = WEIR__TEAM__INIT, *teams = &team;
+    static Weir__ClusterSettings settings = WEIR__CLUSTER_SETTINGS__INIT;
+    team.name = name;
+    team.prefixes = &prefixes;
+    team.n_prefixes = 1;
+    team.stored_bytes = team.write_bytes = UINT32_MAX;
+    settings.teams = &teams;
+    settings.n_teams = 1;
+    quotas_on_settings(testbed.quotas, &settings, 1);
+}
+
 static void calls(void)
 {
     char *body = put_records_body(RECORD_BYTES);
     testbed_open(&testbed);
     give_rights();
+    give_quotas();
     char iterator[512];
     assert_int_equal(testbed_call(&testbed, "GetShardIterator",
                                   "{\"StreamName\":\"s\",\"ShardId\":\"shardId-000000000002\","

@@ -4,10 +4,13 @@ A scene is a generator with three parts. It sets both up, and yields the quiet t
 checks what the noisy tenant was told, and ends the noise."""
 import concurrent.futures
 import contextlib
+import itertools
 import json
+import multiprocessing
 import pathlib
 import tempfile
 import threading
+import time
 
 from .base import Failed, expect, wait_for, wait_until
 from .clients import ACCOUNT, policy, unique
@@ -224,4 +227,37 @@ def sessions(admin):
     earliest("GET /session")
 
 
-SCENES = (planning, sessions, expressions, jq, ledgers, fan_out, filters)  # the noise of topics outlasts them
+def put_without_pause(admin, stream, bytes_a_second, over, rejected):
+    """It ignores throttling."""
+    kinesis, began = admin.client("kinesis", attempts=1), time.monotonic()
+    records = [{"PartitionKey": str(number), "Data": b"x" * 8192} for number in range(32)]
+    for calls in itertools.count(1):
+        rejected.value += kinesis.put_records(StreamName=stream, Records=records)["FailedRecordCount"]
+        if over.wait(began + calls * 32 * 8192 / bytes_a_second - time.monotonic()):
+            return
+
+
+def flood(admin):
+    """A team puts ten times its quota, from a process of its own."""
+    noisy, quiet, quota = unique("flood-"), unique("quiet"), 256 * 1024
+    admin.run("weirctl", "team", "set", noisy, "--prefix", noisy, "--write-bytes", str(quota))
+    admin.run("weirctl", "team", "set", quiet, "--prefix", quiet, "--write-bytes", str(quota))
+    admin.cluster.create(noisy, 6)
+    admin.cluster.create(quiet, 3)
+    kinesis, fork = admin.client("kinesis", attempts=1), multiprocessing.get_context("fork")
+    yield lambda: kinesis.put_record(StreamName=quiet, PartitionKey=unique("k"), Data=b"x" * 100)
+    over, rejected = fork.Event(), fork.Value("q")
+    putting = fork.Process(target=put_without_pause, args=(admin, noisy, 10 * quota, over, rejected))
+    putting.start()
+    try:
+        wait_for("the flood is throttled", 30, lambda: rejected.value > 300)
+        yield
+    finally:
+        over.set()
+        putting.join()
+    expect(putting.exitcode == 0, "the flood has failed")
+    for team in noisy, quiet:
+        admin.run("weirctl", "team", "delete", team)
+
+
+SCENES = (flood, planning, sessions, expressions, jq, ledgers, fan_out, filters)  # the noise of topics outlasts them

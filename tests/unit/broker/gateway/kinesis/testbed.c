@@ -1,4 +1,5 @@
 #include "tests/unit/broker/gateway/kinesis/testbed.h"
+#include "broker/stream/quota/quota.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -309,7 +310,10 @@ void testbed_open_limited(struct testbed *f, struct api_limits limits)
         {.phase = WEIR__SHARD_PHASE__SHARD_DELETED},
         {.last = 0xff, .phase = WEIR__SHARD_PHASE__SHARD_ACTIVE}};
     testbed_shards(f, shards, 3);
+    f->quotas = quotas_new();
+    assert_non_null(f->quotas);
     const struct api_options api = {.shards = f->world.broker[LEADER].shards,
+                                    .quotas = f->quotas,
                                     .route = f->route,
                                     .broker = LEADER,
                                     .confirm = confirm,
@@ -347,6 +351,7 @@ void testbed_close(struct testbed *f)
     gateway_free(f->gateway);
     rights_free(f->rights);
     api_free(f->api);
+    quotas_free(f->quotas);
     route_free(f->route);
     free(f->answer);
 }

@@ -15,8 +15,9 @@ struct testbed {
     struct api *api;
     struct gateway *gateway;
     struct rights *rights;
-    bool is_cbor; /* the next requests and their responses are, instead of JSON */
-    char *answer; /* the last one's body */
+    struct quotas *quotas; /* without teams at first */
+    bool is_cbor;          /* the next requests and their responses are, instead of JSON */
+    char *answer;          /* the last one's body */
     /* Of the stream "s", as testbed_shards() tells it. */
     uint32_t stream; /* its id: the world's shard's */
     Weir__StreamState state;
