@@ -41,7 +41,7 @@ def streams():
     yield change("kinesis_UpdateStreamMode stream", "weirctl stream mode {stream} on-demand", "PUT /streams/{stream}/mode mode=on-demand",
                  "weirctl stream third-copy {stream} 5ms")
     yield change("weir_LimitStream AFFECTED=stream", "weirctl stream limits {stream} --write-records 8", "PUT /streams/{stream}/limits write_records=7",
-                 lookups="kinesis:ListShards", any_action=True)
+                 lookups="kinesis:ListShards")
     yield change("kinesis_UpdateMaxRecordSize stream", "weirctl stream record-size {stream} 2MiB", "PUT /streams/{stream}/record-size size=2MiB")
     yield change("kinesis_StartStreamEncryption plain", "weirctl stream encrypt {plain}", "PUT /streams/{plain}/encryption")
     yield change("kinesis_StopStreamEncryption stream", "weirctl stream decrypt {stream} --key {stream.key}",

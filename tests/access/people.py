@@ -1,6 +1,7 @@
 """Who may see and delete what, written down from the manual and not from the rules, and the marks that show it."""
 import base64
 import json
+import re
 
 from harness import ACCOUNT
 
@@ -74,7 +75,7 @@ def data_key(admin):
 def all_verbs(admin):
     """From the message about an unknown one."""
     said = admin.run("weirctl", "iam", "allow", "admin", "?", "x", check=False).stderr.partition("none of")[2].splitlines()[0]
-    return {word for word in said.replace(",", "").split() if word[0] != "(" and word not in ("and", "or")}
+    return set(re.sub(r"\(.*?\)|,", "", said).split()) - {"and", "or"}
 
 
 def create_people(admin):
