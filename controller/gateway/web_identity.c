@@ -22,7 +22,7 @@ static void refuse_unsigned(struct iam_call *call, const char *provider, bool is
 }
 
 /* False: it has replied BUSY, and the broker or libweir asks again. */
-static bool decide(struct controller *c, struct session_call *asker, struct iam_call *call)
+static bool try_token(struct controller *c, struct session_call *asker, struct iam_call *call)
 {
     struct iam_web_token token = {0};
     if (!iam_read_web_token(call, &token)) {
@@ -39,6 +39,33 @@ static bool decide(struct controller *c, struct session_call *asker, struct iam_
     }
     refuse_unsigned(call, token.provider->name, doubt == PROVIDER_IS_UNREACHED);
     return true;
+}
+
+/* No policy has judged a bad token. Its subject is known only if its signature was good. */
+static void audit_bad_token(const struct iam_call *call)
+{
+    struct rights_request request = call->by;
+    if (request.caller.kind != RIGHTS_WEB_IDENTITY) {
+        request.caller = (struct rights_caller){.kind = RIGHTS_WEB_IDENTITY, .name = ""};
+    }
+    request.action = "sts:" WEB_IDENTITY_ACTION;
+    request.resource = "*";
+    request.write_parameters = NULL; /* they have the token */
+    request.error_code = call->code;
+    request.error_text = bytes_of_string(call->text);
+    rights_note_refused(call->rights, &request);
+}
+
+/* As try_token(). */
+static bool decide(struct controller *c, struct session_call *asker, struct iam_call *call)
+{
+    bool is_decided = try_token(c, asker, call);
+    if (call->http != 0 && (strcmp(call->code, "InvalidIdentityToken") == 0 ||
+                            strcmp(call->code, "ExpiredTokenException") == 0 ||
+                            strcmp(call->code, "IDPCommunicationError") == 0)) {
+        audit_bad_token(call);
+    }
+    return is_decided;
 }
 
 void web_identity_requested(struct aws_request *r)

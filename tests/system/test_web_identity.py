@@ -214,6 +214,19 @@ def test_the_audit_log_names_the_subject(cluster, admin, provider):
     assert provider.name in said and token.split(".")[2] not in said
 
 
+@pytest.mark.main
+def test_the_audit_log_has_bad_tokens_but_not_their_text(cluster, admin, provider):
+    role, name = create_role(admin, provider.trust()), unique("late")
+    expired, forged = provider.token(sub=name, exp=1), Key(provider.folder).sign(provider.claims(sub="forged"))
+    assert [refusal(admin, role, token) for token in (expired, forged)] == ["ExpiredTokenException", INVALID]
+    said = wait_for("the record", 20, lambda: name in (text := cluster.run("weirctl", "audit", "--json", "-n", "1000").stdout) and text)
+    refused = {(event["userIdentity"].get("subject"), event.get("errorCode")) for event in map(json.loads, said.splitlines())}
+    assert {(name, "ExpiredTokenException"), (None, INVALID)} <= refused
+    assert not any(text in said for text in ("forged", expired.split(".")[2], forged.split(".")[2]))
+    cluster.run("weirctl", "audit")
+    cluster.run("weirctl", "iam", "denied")
+
+
 # ---- providers and their keys ----
 
 @pytest.mark.main

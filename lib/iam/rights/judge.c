@@ -477,9 +477,14 @@ void rights_note_unverified(struct rights *rights, struct rights_request request
     request.resource = "*";
     request.error_code = code;
     request.error_text = is_id ? text : bytes_of_string("The request names no access key.");
+    rights_note_refused(rights, &request);
+}
+
+void rights_note_refused(struct rights *rights, const struct rights_request *request)
+{
     const struct iam_decision decision = denied(IAM_MISSING);
     if (rights->note != NULL) {
-        rights->note(rights->context, &request, &decision);
+        rights->note(rights->context, request, &decision);
     }
 }
 

@@ -164,6 +164,8 @@ void rights_note_allowed(struct rights *rights, const struct rights_request *req
 void rights_note_unverified(struct rights *rights, struct rights_request request,
                             const char *service, struct bytes access_key, const char *code,
                             struct bytes text);
+/* The same of any other credential. `request` has its error_code and error_text. */
+void rights_note_refused(struct rights *rights, const struct rights_request *request);
 
 /* Never allows what it cannot judge. Decisions that last are remembered. Servers use lib/access. */
 struct iam_decision rights_decide(struct rights *rights, const struct rights_request *request);
