@@ -12,6 +12,7 @@ from old_programs import programs_of
 
 from harness import Cluster, wait_for
 from harness.base import FAKETIME, wait_until
+from harness.sql import lines, rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -402,6 +403,32 @@ def test_applications_of_1_0_are_named_if_newer_rules_correct_them(own_cluster):
     wait_for("their findings end", 60, lambda: named() == {"anti"})
     run("weirctl", "sql", "stop", "anti")
     assert described() == {"anti"}
+
+
+def test_the_clock_before_a_window_is_corrected_by_an_upgrade(own_cluster):
+    """Each record is an hour old when it arrives."""
+    run = own_cluster.run
+    own_cluster.create("e", 1)
+    for name, weirctl in ("old", f"{programs_of('4891400d')}/weirctl"), ("new", "weirctl"):
+        own_cluster.create(name, 1)
+        run(weirctl, "sql", "create", name, "-", stdin=f"""CREATE TABLE e (ts TIMESTAMP(3), WATERMARK FOR ts AS ts);
+            CREATE TABLE o WITH ('stream' = '{name}') AS SELECT MAX(TIMESTAMPDIFF(HOUR, ts, CURRENT_TIMESTAMP)) AS hours
+            FROM e GROUP BY TUMBLE(ts, INTERVAL '1' SECOND);""")
+        wait_for(f"{name} runs", 60, lambda name=name: own_cluster.json("weirctl", "sql", "describe", name)["state"] == "RUNNING")
+    first = int(time.time()) - 3700
+
+    def expect(second, old, new):
+        run("weir", "put", "e", stdin=lines([{"ts": first + second}]))
+        for name, hours in ("old", old), ("new", new):
+            wait_for(f"{name} gives {hours}", 60, lambda n=name, h=hours: [row[0] for row in rows_of(own_cluster, n)] == h)
+
+    expect(0, [], [])
+    expect(2, [0], [1])
+    assert [own_cluster.json("weirctl", "sql", "describe", name).get("old_rules") for name in ("old", "new")] == [True, None]
+    run("weirctl", "sql", "upgrade", "old")
+    wait_for("the upgrade has ended", 60, lambda: own_cluster.json("weirctl", "sql", "describe", "old")["state"] == "RUNNING")
+    expect(4, [0, 1], [1, 1])
+    assert not own_cluster.json("weirctl", "sql", "describe", "old").get("old_rules")
 
 
 class Readers:

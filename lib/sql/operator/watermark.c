@@ -400,6 +400,11 @@ static void watermark_describe(struct op *op, struct lineage *l)
         const struct watermark_side *side = &w->sources[i].side;
         if (!side->is_table) {
             lineage_store(l, i, side->types, side->width);
+            /* From here on ROWTIME is the event time: MAX(ROWTIME) is not MAX() of a PROCTIME() column. */
+            if (l->stored[i].columns) {
+                struct column_lineage *time = &l->in[i].columns[COLUMN_TIME];
+                time->hash = lineage_mix(time->hash, 1);
+            }
             lineage_forward(l, i, side->next, 0);
         }
     }
