@@ -227,6 +227,7 @@ int main(int argc, char **argv)
         remember_calls();
     } else if (argc == 2 && strcmp(argv[1], "bytes") == 0) {
         (void)printf("bytes-large %llu\n", (unsigned long long)percent_written(65536, 40));
+        (void)printf("bytes-medium %llu\n", (unsigned long long)percent_written(8192, 200));
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));
     } else {
         (void)fprintf(stderr, "usage: weir_bench_paths calls|read HOW|few|many|bytes\n");

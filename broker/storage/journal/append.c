@@ -10,6 +10,8 @@
 
 /* Framing that a record may cause besides itself: header, trailer, padding. */
 enum { BLOCK_OVERHEAD = 2 * BLOCK_UNIT };
+enum { BUSY_LOOKS = 3 };       /* one look may come right after another */
+enum { SMALL_CREDIT_MAX = 8 }; /* batches */
 
 static enum status shard_list_add(struct shard_list *list, uint64_t id)
 {
@@ -62,11 +64,45 @@ static bool next_is_bulk(const struct journal *j)
 /* What is written lately decides about the files that come. */
 static void note_load(struct journal *j, uint32_t bytes)
 {
+    j->look_bytes += bytes;
+    if (j->look_bytes >= j->options.busy_bytes / (j->busy_looks > 0 ? 4 : 1)) {
+        j->busy_looks = BUSY_LOOKS;
+    }
     j->recent_bytes += bytes;
     if (j->recent_bytes >= j->options.file_bytes / 16) {
-        j->bulk_load = j->options.bulk_bytes > 0 && 2 * j->recent_large >= j->recent_bytes;
-        j->recent_bytes = j->recent_large = 0;
+        /* Large batches must be half of the load. What lies between medium ones is too short to be
+         * given back, so they must be four fifths, and three quarters to go on. */
+        uint64_t medium = j->bulk_load ? j->recent_medium * 4 / 3 : j->recent_medium * 5 / 4;
+        j->bulk_load = j->options.bulk_bytes > 0 && 2 * j->recent_large + medium >= j->recent_bytes;
+        j->recent_bytes = j->recent_large = j->recent_medium = 0;
     }
+}
+
+/* Counts a batch for note_load(). True: it may stay in a bulk file.
+ *
+ * A copy of a small batch between two that stay would take a block of the segment for itself. So
+ * each 4 KiB of a medium batch lets a small one of its shard stay too: after ten messages of a queue,
+ * the records of their receipt and of their deletion. */
+static bool note_batch(struct journal *j, struct journal_shard *shard, size_t bytes)
+{
+    const struct journal_options *o = &j->options;
+    if (o->bulk_bytes > 0 && bytes >= o->bulk_bytes) {
+        j->recent_large += bytes;
+        return true;
+    }
+    if (j->busy_looks == 0 || o->bulk_bytes == 0 || o->busy_bulk_bytes == 0) {
+        return false;
+    }
+    if (bytes >= o->busy_bulk_bytes) {
+        shard->small_credit =
+            (uint32_t)min_u64(shard->small_credit + bytes / o->busy_bulk_bytes, SMALL_CREDIT_MAX);
+    } else if (shard->small_credit > 0) {
+        shard->small_credit--;
+    } else {
+        return false;
+    }
+    j->recent_medium += bytes;
+    return true;
 }
 
 static uint64_t file_rest(const struct journal *j)
@@ -402,8 +438,7 @@ enum status journal_append_data(struct journal *j, struct journal_shard *shard,
     block_note(j, shard, frame, journal_record_covered(JOURNAL_DATA, body), padded);
     j->open.eager = j->open.data = true;
     j->idle_looks = 0;
-    bool large = j->options.bulk_bytes > 0 && body >= j->options.bulk_bytes;
-    j->recent_large += large ? body : 0;
+    bool large = note_batch(j, shard, body);
     uint32_t number = j->order[j->order_count - 1];
     uint64_t offset = j->file_used + (position - j->open.position) + RECORD_FRAME_BYTES;
     *out = (struct journal_span){.lsn = j->lsn,

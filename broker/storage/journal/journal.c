@@ -120,6 +120,8 @@ void journal_look(struct journal *j)
 {
     uint64_t scarcity = journal_scarcity(j);
     j->idle_looks++;
+    j->busy_looks -= j->busy_looks > 0 ? 1 : 0;
+    j->look_bytes = 0;
     if (j->gathers && ++j->looks >= scarcity * scarcity) {
         j->looks = 0;
         flush(j, true);

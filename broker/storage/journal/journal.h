@@ -81,6 +81,7 @@ struct journal_record {
 struct journal_shard {
     uint64_t id;
     uint64_t block; /* the journal's: the newest block that names it */
+    uint32_t small_credit; /* ditto: so many more small batches may stay in a bulk file */
 };
 
 enum journal_backend {
@@ -106,9 +107,11 @@ struct journal_options {
     /* Appends a STATE record of every shard with journal_append_state(): a new file begins. */
     enum status (*write_state)(void *context, struct journal *journal);
     uint64_t (*state_bytes)(void *context); /* an upper bound of what write_state() will append */
-    /* Batches of at least so many bytes may stay where they are written, 0: none does. NULL, or
-     * whether somebody needs a file that the journal does not: see journal_left_file(). */
-    uint32_t bulk_bytes;
+    /* Batches of at least so many bytes may stay where they are written, 0: none does. While the
+     * journal is busy, so may those of `busy_bulk_bytes`, unless that is 0. It becomes busy when it
+     * takes `busy_bytes` between two calls of journal_look(), and stays so with a quarter of that. */
+    uint32_t bulk_bytes, busy_bulk_bytes, busy_bytes;
+    /* NULL, or whether somebody needs a file that the journal does not: see journal_left_file(). */
     bool (*file_is_needed)(void *context, uint32_t number, uint64_t first_block);
     void *context;
 };

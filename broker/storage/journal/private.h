@@ -59,7 +59,9 @@ struct journal {
     uint32_t order_count;
     uint64_t file_used; /* of the current file */
     /* Which kind of load this is: of the blocks lately closed, and of the large batches in them. */
-    uint64_t recent_bytes, recent_large;
+    uint64_t recent_bytes, recent_large, recent_medium;
+    uint64_t look_bytes; /* of the blocks closed since the last journal_look() */
+    uint32_t busy_looks; /* it counts as busy for so many more */
     bool bulk_load;
     uint64_t idle_looks; /* calls of journal_look() since the last batch */
     int64_t room;        /* see journal_set_room() */

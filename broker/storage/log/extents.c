@@ -143,15 +143,28 @@ static int x_close(void *context, int fd)
     return x->under->close(x->under->context, fd);
 }
 
+/* The extent up to which a reader of `index` asks ahead. Of small extents it needs more to keep the
+ * disk busy, but one that wants a single batch must not pay for them. */
+static uint32_t ahead_end(const struct view *view, uint32_t index)
+{
+    uint32_t end = index + EXTENTS_AHEAD + view->extents_read;
+    uint32_t small_end = view_find(view, view->item[index].extent.at + EXTENTS_AHEAD_BYTES);
+    end = end < small_end ? end : small_end;
+    end = end > index + EXTENTS_AHEAD ? end : index + EXTENTS_AHEAD;
+    return end < view->count ? end : view->count;
+}
+
 /* Other shards' batches lie between those of one, so the kernel does not see what comes next. This
  * goes on into the next bulk files: while one read waits for the disk, all others wait behind it. */
 static void read_ahead(struct extents *x, struct view *view, uint32_t index)
 {
-    if (!x->under->is_os || index + EXTENTS_AHEAD / 2 < view->ahead) {
+    uint32_t end = ahead_end(view, index);
+    view->extents_read++;
+    if (!x->under->is_os || (index + end) / 2 < view->ahead) {
         return;
     }
     uint32_t at = view->ahead > index ? view->ahead : index + 1;
-    view->ahead = index + EXTENTS_AHEAD < view->count ? index + EXTENTS_AHEAD : view->count;
+    view->ahead = end;
     while (at < view->ahead) {
         uint64_t serial = view->item[at].extent.serial;
         int fd = bulk_open(x, serial, O_RDONLY);

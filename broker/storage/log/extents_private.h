@@ -9,6 +9,7 @@
 #include "broker/storage/log/segment.h"
 
 enum { EXTENT_SLOT_BYTES = 32, EXTENTS_UNIT = 4096, EXTENTS_AHEAD = 32, PUNCHES_PER_STEP = 8 };
+enum { EXTENTS_AHEAD_BYTES = 1024 * 1024 };
 
 struct bulk_range {
     uint32_t offset, bytes;
@@ -73,6 +74,7 @@ struct view {
     bool strays;    /* it has slots that count for nothing, left by a crash or by damage */
     int bulk_fd;    /* the file that was read last, -1: none */
     uint64_t bulk_serial;
+    uint32_t extents_read;
     uint32_t ahead;    /* extents before this one were asked for */
     atomic_bool stale; /* compaction has changed the file since it was read */
 };

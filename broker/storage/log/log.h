@@ -64,6 +64,9 @@ struct store_options {
     /* Batches of at least so many bytes are written once, when most of the load is of that kind; 0:
      * none is. */
     uint32_t bulk_bytes;
+    /* From `busy_bytes` a second on, so are those of `busy_bulk_bytes`; 0: no others are. A quiet disk
+     * has time for a second write, and its syncs are faster without bulk files. */
+    uint32_t busy_bulk_bytes, busy_bytes;
     uint64_t cache_bytes; /* of memory for leaders' copies of them; 0: none */
 };
 

@@ -18,6 +18,8 @@
 #include "broker/storage/log/recover.h"
 
 enum { DIR_BYTES_MAX = 200, RESERVE_PART = 50 };
+/* Every read opens its segment's list of extents, which would be too long in a larger one. */
+enum { SMALL_EXTENTS_SEGMENT_MAX = 256 * 1024 * 1024 };
 #define RESERVE_BYTES ((uint64_t)4 * 1024 * 1024 * 1024)
 
 void store_options_init(struct store_options *options)
@@ -30,6 +32,8 @@ void store_options_init(struct store_options *options)
         .reserve_bytes = UINT64_MAX,
         .direct_bytes = 64 * 1024,
         .bulk_bytes = 32 * 1024,
+        .busy_bulk_bytes = 4 * 1024,
+        .busy_bytes = 4 * 1024 * 1024,
     };
 }
 
@@ -343,6 +347,9 @@ enum status store_new(const struct store_options *options, struct store **out, s
         .write_state = store_write_state,
         .state_bytes = store_state_bytes,
         .bulk_bytes = options->journal_file_bytes <= UINT32_MAX ? options->bulk_bytes : 0,
+        .busy_bulk_bytes =
+            options->segment_bytes <= SMALL_EXTENTS_SEGMENT_MAX ? options->busy_bulk_bytes : 0,
+        .busy_bytes = options->busy_bytes,
         .file_is_needed = file_is_needed,
         .context = store,
     };

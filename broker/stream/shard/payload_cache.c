@@ -21,7 +21,7 @@ void kept_forget(struct kept_batch *batch)
 {
     struct kept *kept = batch->kept;
     if (kept != NULL) {
-        kept->count--;
+        idmap_remove(&kept->by_token, &batch->by_token);
         kept->bytes -= batch->buf.size;
         list_remove(&batch->node);
         batch->kept = NULL;
@@ -36,9 +36,15 @@ static struct kept_batch *oldest(const struct kept *kept)
 
 void kept_release(struct kept *kept)
 {
-    while (kept->count > 0) {
+    while (kept->by_token.count > 0) {
         kept_forget(oldest(kept));
     }
+    idmap_clear(&kept->by_token);
+}
+
+static uint64_t key_of(const struct batch_header *h)
+{
+    return get_u64(h->dedup_token) ^ h->payload_crc;
 }
 
 struct kept_batch *kept_new(struct buf *batch)
@@ -79,27 +85,30 @@ void kept_abandon(struct kept_batch *batch)
 
 void kept_insert(struct kept *kept, struct kept_batch *batch)
 {
-    if (batch->kept != NULL || batch->is_abandoned) {
+    struct batch_header h;
+    if (batch->kept != NULL || batch->is_abandoned ||
+        batch_header_decode(bytes_of(batch->header, sizeof(batch->header)), &h) != STATUS_OK) {
         return;
     }
     LIST_FOR_EACH_SAFE (node, &kept->batches) {
         struct kept_batch *old = CONTAINER_OF(node, struct kept_batch, node);
-        if (old->is_abandoned || kept->count == KEPT_BATCHES_MAX ||
-            kept->bytes + batch->buf.size > KEPT_BYTES_MAX) {
-            kept_forget(old);
+        if (!old->is_abandoned && kept->bytes + batch->buf.size <= KEPT_BYTES_MAX) {
+            break;
         }
+        kept_forget(old);
     }
     batch->holders++;
     batch->kept = kept;
     list_push(&kept->batches, &batch->node);
-    kept->count++;
+    batch->by_token.key = key_of(&h);
+    idmap_insert(&kept->by_token, &batch->by_token);
     kept->bytes += batch->buf.size;
 }
 
 struct kept_batch *kept_find(const struct kept *kept, const struct batch_header *h)
 {
-    LIST_FOR_EACH (node, &kept->batches) {
-        struct kept_batch *b = CONTAINER_OF(node, struct kept_batch, node);
+    IDMAP_FOR_KEY (node, &kept->by_token, key_of(h)) {
+        struct kept_batch *b = CONTAINER_OF(node, struct kept_batch, by_token);
         struct batch_header own;
         if (b->buf.size == batch_bytes(h) &&
             batch_header_decode(buf_bytes(&b->buf), &own) == STATUS_OK &&

@@ -7,25 +7,26 @@
  * belongs to the thread of its shards; the sender of a batch may run on another. */
 #pragma once
 
+#include "base/idmap.h"
 #include "base/list.h"
 #include "proto/wire/batch.h"
 
 enum {
     KEPT_BYTES_MAX = 32 * 1024 * 1024,
-    KEPT_BATCHES_MAX = 256,
-    KEPT_PAYLOAD_MIN = 16 * 1024, /* below, a frame of its own costs more than the bytes */
+    KEPT_PAYLOAD_MIN = 4 * 1024, /* below, a frame of its own costs more than the bytes */
 };
 
 struct kept {
     struct list batches; /* oldest first */
-    uint32_t count;
+    struct idmap by_token;
     size_t bytes;
 };
 
 /* Counts its holders: the table, and its sender. */
 struct kept_batch {
     struct list node; /* in the table, or nowhere */
-    struct buf buf;   /* header and payload */
+    struct idmap_node by_token;
+    struct buf buf; /* header and payload */
     _Atomic uint32_t holders;
     _Atomic bool is_abandoned;
     const struct kept *claimed;         /* the sender's: the only table that may get it */
@@ -46,7 +47,7 @@ struct kept_batch *kept_new(struct buf *batch);
 bool kept_claim(struct kept_batch *batch, const struct kept *kept);
 /* The batch as it was sent: buf.size bytes. */
 void kept_copy(const struct kept_batch *batch, uint8_t *out);
-/* It will not come back: the table drops it at its next insertion. */
+/* It will not come back: an insertion drops it when it is the oldest. */
 void kept_abandon(struct kept_batch *batch);
 void kept_let_go(struct kept_batch *batch);
 

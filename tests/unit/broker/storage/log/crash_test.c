@@ -127,7 +127,7 @@ static void one_life(struct world *w, uint64_t seed)
     check_recovered(w, synced, seed);
 }
 
-static void many_lives(bool is_slow)
+static void many_lives(bool is_slow, bool is_busy)
 {
     const char *from = getenv("CRASH_SEED");
     const char *count = getenv("CRASH_SEEDS");
@@ -149,6 +149,12 @@ static void many_lives(bool is_slow)
         w->f.options.journal_file_bytes = 512 * 1024;
         w->f.options.segment_bytes = 128 * 1024;
         w->f.options.journal_files = 4 + (uint32_t)(seed % 4);
+        if (is_busy) { /* most batches stay in the journal's files, the smallest among them */
+            w->m.large_payload = 30000;
+            w->f.options.busy_bytes = 0;
+            w->f.options.busy_bulk_bytes = 1000;
+            w->f.options.journal_files += 4;
+        }
         fixture_open(&w->f);
         for (int life = 0; life < 4; life++) {
             one_life(w, seed);
@@ -162,10 +168,15 @@ static void many_lives(bool is_slow)
 
 TEST(a_power_failure_loses_nothing_that_was_synced)
 {
-    many_lives(false);
+    many_lives(false, false);
+}
+
+TEST(nor_does_one_of_a_busy_journal)
+{
+    many_lives(false, true);
 }
 
 TEST(nor_when_segments_end_by_age)
 {
-    many_lives(true);
+    many_lives(true, false);
 }

@@ -53,6 +53,57 @@ TEST(small_batches_are_copied_and_leave_no_bulk_files)
     fixture_release(&f);
 }
 
+/* Each round is one sync of batches below `bulk_bytes`. The list of payloads ends with 0. Returns the
+ * bulk files. */
+static uint32_t write_medium(const size_t *payloads, bool is_quiet)
+{
+    enum { ROUNDS = 200 };
+    struct store_fixture f;
+    fixture_init(&f);
+    f.options.journal_file_bytes = 512 * 1024;
+    f.options.journal_files = 16;
+    f.options.busy_bytes = 128 * 1024;
+    fixture_open(&f);
+    struct shard_log *log = fixture_create(&f, 1);
+    uint64_t batches = 0, bytes = 0;
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        for (const size_t *payload = payloads; *payload > 0; payload++, batches++) {
+            (void)fixture_append(&f, log, 1, 2, *payload);
+            bytes += *payload;
+        }
+        assert_int_equal(store_sync(f.store, round % 4 == 0), STATUS_OK);
+        if (is_quiet) {
+            store_check_space(f.store);
+        }
+    }
+    settle(&f);
+    uint32_t files = fixture_files_in(&f, "bulk");
+    assert_true(files == 0 || space_of(&f, "shards/0-1") < bytes / 5);
+    assert_true(space_of(&f, "bulk") < bytes * 4 / 3);
+    reopen(&f);
+    assert_int_equal(fixture_check_log(&f, store_find_shard(f.store, 1)), 2 * batches);
+    fixture_release(&f);
+    return files;
+}
+
+TEST(a_busy_journal_keeps_batches_of_a_few_kib)
+{
+    static const size_t medium[] = {9000, 9000, 9000, 9000, 9000, 0};
+    assert_true(write_medium(medium, false) > 0);
+    assert_int_equal(write_medium(medium, true), 0);
+}
+
+TEST(small_batches_between_medium_ones_stay_too)
+{
+    assert_true(write_medium((const size_t[]){9000, 100, 100, 9000, 3000, 9000, 9000, 0}, false) > 0);
+}
+
+TEST(medium_batches_are_copied_if_their_file_would_waste_space)
+{
+    assert_int_equal(write_medium((const size_t[]){5000, 0}, false), 0); /* in blocks of 8 KiB */
+    assert_int_equal(write_medium((const size_t[]){4200, 3000, 3000, 3000, 0}, false), 0);
+}
+
 TEST(small_and_large_batches_follow_one_another)
 {
     struct store_fixture f;

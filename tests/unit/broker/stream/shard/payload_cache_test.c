@@ -67,7 +67,7 @@ TEST(a_batch_is_found_by_token_size_and_checksum)
     h = header_of(&other);
     assert_null(kept_find(&kept, &h));
     kept_forget(b);
-    assert_int_equal(kept.count, 0);
+    assert_int_equal(kept.by_token.count, 0);
     assert_int_equal(kept.bytes, 0);
     assert_int_equal(b->buf.data[0], 'W'); /* still ours */
     kept_forget(b);
@@ -97,6 +97,28 @@ TEST(the_oldest_go_first_and_what_is_held_stays)
     for (int i = 0; i < 40; i++) {
         kept_let_go(b[i]);
     }
+}
+
+TEST(thousands_of_small_batches_are_kept)
+{
+    enum { COUNT = 3000 };
+    static struct batch_header h[COUNT];
+    struct kept kept;
+    kept_init(&kept);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        struct buf batch = make((uint8_t)i, KEPT_PAYLOAD_MIN + i);
+        h[i] = header_of(&batch);
+        struct kept_batch *b = kept_add(&kept, &batch);
+        assert_non_null(b);
+        if (i == 0) {
+            kept_abandon(b);
+        }
+        kept_let_go(b);
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        assert_int_equal(kept_find(&kept, &h[i]) != NULL, i > 0);
+    }
+    kept_release(&kept);
 }
 
 /* Puts `batch` at broker 1 as broker 2 does it, and tells whether all replicas are the same. */
@@ -130,7 +152,7 @@ TEST(a_follower_takes_the_payload_that_it_has)
     struct kept_batch *held = kept_add(shards_kept(w.broker[2].shards), &mine);
     put_and_compare(&w, &batch);
     assert_int_equal(w.spared, 1);
-    assert_int_equal(shards_kept(w.broker[2].shards)->count, 0); /* used up */
+    assert_int_equal(shards_kept(w.broker[2].shards)->by_token.count, 0); /* used up */
     /* Whoever put it may have to try again, with the header as it was. */
     assert_true(bytes_equal(buf_bytes(&held->buf), buf_bytes(&original)));
     kept_let_go(held);
@@ -163,7 +185,7 @@ TEST(a_payload_that_was_damaged_is_sent_whole)
     mine.data[mine.size - 9] ^= 1;
     struct kept_batch *held = kept_add(shards_kept(w.broker[2].shards), &mine);
     put_and_compare(&w, &batch);
-    assert_int_equal(shards_kept(w.broker[2].shards)->count, 0);
+    assert_int_equal(shards_kept(w.broker[2].shards)->by_token.count, 0);
     kept_let_go(held);
     buf_release(&batch);
     world_close(&w);
