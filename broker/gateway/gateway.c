@@ -267,6 +267,7 @@ void gateway_free(struct gateway *g)
         return;
     }
     requests_free(g);
+    compressor_release(&g->compressor);
     FOR_EACH_OPEN_SERVICE(g)
     {
         if (entry->service->free != NULL) {

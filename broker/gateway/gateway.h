@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/metrics.h"
+#include "broker/gateway/compress.h"
 #include "broker/gateway/keys/iterator.h"
 #include "broker/gateway/verify.h"
 #include "broker/stream/api/api.h"
@@ -57,7 +58,8 @@ struct gateway_options {
     const struct token_keys *(*token_keys)(void *context);
     void *context;
 
-    bool deduplicate;              /* recognise SDKs' retries of puts by their invocation id */
+    bool deduplicate; /* recognise SDKs' retries of puts by their invocation id */
+    enum compress_scope compression;
     const char *operation_limits;  /* the configuration key limit-operations */
     const char *sqs_url_base;      /* the configuration key sqs-url-base */
     uint32_t client_metrics;       /* series of clients' metrics that are kept */

@@ -77,6 +77,15 @@ void leader_call_cancel(struct leader_call *call)
     routed_call_cancel(&call->routed);
 }
 
+bool gateway_compress(struct gateway_request *r, const struct route_stream *stream,
+                      struct bytes batch, struct buf *out)
+{
+    enum compress_scope scope = r->options->compression;
+    return (scope == COMPRESS_ALL ||
+            (scope == COMPRESS_UNENCRYPTED && !stream->attributes->encrypted)) &&
+           compressor_pack(&r->gateway->compressor, stream->id, batch, out);
+}
+
 /* ---- retried puts ---- */
 
 uint64_t gateway_put_began_ms(const struct gateway_request *r)

@@ -38,6 +38,10 @@ void leader_call_resolve(struct leader_call *call, Weir__Resolve *message, Weir_
 /* The status of the reply, or INTERNAL if it cannot be read. */
 NODISCARD enum status leader_reply_offset(const struct leader_reply *reply, uint64_t *out_offset);
 
+/* As compressor_pack(), if the configuration allows it for the stream. */
+bool gateway_compress(struct gateway_request *r, const struct route_stream *stream,
+                      struct bytes batch, struct buf *out);
+
 /* Since when another attempt of this put may have been stored, by the wall clock: the shards that were
  * closed since then must be asked before their children. UINT64_MAX: it has no invocation ID. */
 uint64_t gateway_put_began_ms(const struct gateway_request *r);

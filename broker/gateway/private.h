@@ -33,6 +33,7 @@ struct gateway {
     struct list waiting;          /* gateway_request.waiting */
     struct list controller_calls; /* controller_call.node: those between two attempts */
     struct router router;
+    struct compressor compressor;
     uint32_t forwarded; /* requests in flight at the active controller */
     bool draining, closing;
     void (*pass_on)(void *context, struct http_request *request); /* dev.h; may be NULL */

@@ -121,6 +121,9 @@ static const struct config_key keys[] = {
         "10.0.1.7"),
     KEY("kinesis-deduplicate", CONFIG_BOOL, kinesis_deduplicate, "true",
         "deduplicate puts that an AWS SDK retries within ten minutes"),
+    KEY("kinesis-compression", CONFIG_STRING, kinesis_compression, "all",
+        "streams whose records from the Kinesis and Firehose APIs are stored compressed: all, "
+        "unencrypted, none"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
         "clock skew allowed in request signatures, 1 to 15 minutes"),
     KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",
@@ -214,6 +217,17 @@ NODISCARD static enum status check_threads(const struct server_config *c, struct
     return STATUS_OK;
 }
 
+NODISCARD static enum status check_compression(const struct server_config *c, struct error *error)
+{
+    const char *scope = c->kinesis_compression;
+    if (strcmp(scope, "all") != 0 && strcmp(scope, "unencrypted") != 0 &&
+        strcmp(scope, "none") != 0) {
+        return error_set(error, STATUS_INVALID,
+                         "kinesis-compression: '%s' is not all, unencrypted or none", scope);
+    }
+    return STATUS_OK;
+}
+
 NODISCARD static enum status check_retentions(const struct server_config *c, struct error *error)
 {
     if (c->metrics_history_ms < HISTORY_MINUTE_MS ||
@@ -232,6 +246,7 @@ NODISCARD static enum status check(const void *config, struct error *error)
     enum status status = check_addresses(c, error);
     struct entrances entrances = {0};
     status = status == STATUS_OK ? check_threads(c, error) : status;
+    status = status == STATUS_OK ? check_compression(c, error) : status;
     status = status == STATUS_OK ? check_retentions(c, error) : status;
     status = status == STATUS_OK ? entrances_read(&entrances, c, error) : status;
     if (status != STATUS_OK) {

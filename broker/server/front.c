@@ -63,6 +63,13 @@ static const struct token_keys *token_keys(void *context)
 #include "lib/aws/services.def"
 #undef SERVICE
 
+static enum compress_scope compress_scope_of(const char *name)
+{
+    return strcmp(name, "all") == 0           ? COMPRESS_ALL
+           : strcmp(name, "unencrypted") == 0 ? COMPRESS_UNENCRYPTED
+                                              : COMPRESS_NONE;
+}
+
 NODISCARD static enum status open_gateway(struct server_loop *l, struct error *error)
 {
     const struct server *s = l->server;
@@ -100,6 +107,7 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
         .token_keys = token_keys,
         .context = l,
         .deduplicate = c->kinesis_deduplicate,
+        .compression = compress_scope_of(c->kinesis_compression),
         .operation_limits = c->limit_operations,
         .client_metrics = c->client_metrics,
         .source_connections = c->source_connections,

@@ -160,9 +160,10 @@ static void write_api(const struct measured *of, struct metrics *m)
     struct api_stats stats;
     api_stats(of->api, &stats);
     measured_write_commits(of->api, m);
-    metrics_one(m, "weir_put_received_bytes_total", METRIC_COUNTER,
-                "Bytes of batches in puts, including rejected and repeated ones.",
-                (double)stats.put_bytes);
+    metrics_one(
+        m, "weir_put_received_bytes_total", METRIC_COUNTER,
+        "Bytes of batches in puts, compressed or not, including rejected and repeated ones.",
+        (double)stats.put_bytes);
     metrics_one(m, "weir_puts_delayed_total", METRIC_COUNTER,
                 "Puts that had to wait for room in the journal.", (double)stats.puts_delayed);
     metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Segment reads in progress.", stats.reading);

@@ -37,6 +37,7 @@ struct server_config {
     char *kinesis_endpoints, *kinesis_endpoint_certs; /* base/door.h */
     char *endpoints, *proxy_protocol_from;
     bool kinesis_deduplicate;
+    char *kinesis_compression;
     uint64_t kinesis_clock_skew_ms;
     bool neighbours; /* AWS's other services */
     uint32_t client_metrics;

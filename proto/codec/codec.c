@@ -48,6 +48,13 @@ size_t codec_plain_bytes(const struct batch_header *h, struct bytes payload)
     return size <= BATCH_PAYLOAD_MAX ? size : 0;
 }
 
+size_t codec_batch_plain_bytes(const struct batch_header *h, struct bytes batch)
+{
+    struct bytes payload = bytes_of(batch.data + BATCH_HEADER_BYTES, h->payload_bytes);
+    bool is_encrypted = (h->flags & BATCH_ENCRYPTED) != 0;
+    return BATCH_HEADER_BYTES + (is_encrypted ? payload.size : codec_plain_bytes(h, payload));
+}
+
 NODISCARD static enum status zstd_open(struct coder *coder, struct bytes in, size_t size)
 {
     if (coder->zstd_in == NULL) {

@@ -46,6 +46,10 @@ NODISCARD enum status codec_open(struct coder *coder, const struct batch_header 
  */
 size_t codec_plain_bytes(const struct batch_header *h, struct bytes payload);
 
+/* The same for the whole batch at the start of `batch`, with its header. An encrypted one counts as it
+ * is stored. */
+size_t codec_batch_plain_bytes(const struct batch_header *h, struct bytes batch);
+
 /* Appends the compressed payload of these records to `out`.
  *
  * TOO_LARGE    it would not be smaller than `plain`; `out` is as before

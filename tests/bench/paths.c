@@ -4,6 +4,7 @@
  *        weir_bench_paths read HOW     a backlog of small records: json, cbor or fan-out
  *        weir_bench_paths few|many     the grouping of puts: 12 shards, or 200 among 6,000 streams
  *        weir_bench_paths bytes        what a store writes for a byte of payload, in percent */
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -212,6 +213,44 @@ static uint64_t percent_written(uint32_t payload, uint32_t rounds)
     return all * 100 / ((uint64_t)rounds * SHARDS * payload);
 }
 
+/* Click events of about 1 KiB. Returns the bytes of their data. */
+static uint64_t put_clicks(void)
+{
+    uint64_t bytes = 0;
+    uint32_t noise = 1;
+    char *body = make(RECORDS * 2 * RECORD_BYTES), *at = body;
+    add(&at, "{\"StreamName\":\"s\",\"Records\":[");
+    for (int i = 0; i < RECORDS; i++) {
+        char data[RECORD_BYTES + 128];
+        size_t size = 0;
+        while (size < RECORD_BYTES) {
+            noise = noise * 1664525 + 1013904223;
+            size += (size_t)snprintf(data + size, sizeof(data) - size,
+                                     "{\"user\":%u,\"page\":\"/catalog/%u\",\"clicked\":true}\n",
+                                     noise >> 12, noise >> 24);
+        }
+        add(&at, i > 0 ? "," : "");
+        add(&at, "{\"PartitionKey\":\"key\",\"Data\":\"");
+        at += EVP_EncodeBlock((uint8_t *)at, (const uint8_t *)data, (int)size);
+        add(&at, "\"}");
+        bytes += size;
+    }
+    add(&at, "]}");
+    assert_int_equal(testbed_call(&testbed, "PutRecords", "%s", body), 200);
+    free(body);
+    return bytes;
+}
+
+static void print_bytes_of_clicks(void)
+{
+    testbed_open_compressing(&testbed);
+    uint64_t plain = put_clicks();
+    const struct shard *shard = world_shard(&testbed.world, 1);
+    uint64_t stored = shard_log_bytes_between(shard->log, 0, shard->commit, NULL);
+    (void)printf("bytes-json %llu\n", (unsigned long long)(stored * 100 / plain));
+    testbed_close(&testbed);
+}
+
 int main(int argc, char **argv)
 {
     (void)setenv("TMPDIR", "/dev/shm", 0);
@@ -229,6 +268,7 @@ int main(int argc, char **argv)
         (void)printf("bytes-large %llu\n", (unsigned long long)percent_written(65536, 40));
         (void)printf("bytes-medium %llu\n", (unsigned long long)percent_written(8192, 200));
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));
+        print_bytes_of_clicks();
     } else {
         (void)fprintf(stderr, "usage: weir_bench_paths calls|read HOW|few|many|bytes\n");
         return 2;

@@ -71,7 +71,7 @@ def test_only_upgraded_brokers_share_requests(bin_dir):
 
 
 def test_a_leader_hangs_and_another_dies(bin_dir):
-    with Cluster(bin_dir, **OPTIONS) as cluster:
+    with Cluster(bin_dir, **OPTIONS | {"settings": (*OPTIONS["settings"], "kinesis-compression=none")}) as cluster:
         writer, load = Writer(cluster), Load()
         assert writer.put(0, size=200_000)  # more than one request holds
         for _ in range(3):

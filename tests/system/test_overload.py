@@ -60,8 +60,8 @@ def test_many_producers_flood_a_new_wide_stream(own_cluster):
 
 def flood(cluster, stream, broker):
     """Repeats one signed PutRecords, because boto3 is too slow to overload anything. Counts the records by error code; None: stored."""
-    data = base64.b64encode(bytes(RECORD_BYTES)).decode()
-    body = json.dumps({"StreamName": stream, "Records": [{"PartitionKey": str(i), "Data": data} for i in range(64)]}).encode()
+    records = [{"PartitionKey": str(i), "Data": base64.b64encode(os.urandom(RECORD_BYTES)).decode()} for i in range(64)]
+    body = json.dumps({"StreamName": stream, "Records": records}).encode()
     request = AWSRequest("POST", endpoint(cluster, broker), data=body,
                          headers={"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": "Kinesis_20131202.PutRecords"})
     SigV4Auth(Credentials(*administrator(cluster)), "kinesis", cluster.env["AWS_REGION"]).add_auth(request)

@@ -1,6 +1,7 @@
 """Teams, and their quotas on every protocol."""
 import functools
 import json
+import os
 import re
 import time
 
@@ -230,8 +231,8 @@ def test_streams_and_topics_count_as_stored_bytes(admin, lake):
     def stored(kind):
         return team.use()["stored_bytes"][kind] // (100 * KIB)
 
-    write["kinesis"]("x" * 100 * KIB)
-    write["firehose"]("x" * 100 * KIB)
+    write["kinesis"](os.urandom(100 * KIB))
+    write["firehose"](os.urandom(100 * KIB))
     wait_for("both streams count", 30, lambda: stored("streams") == 2)
     for kind in "sns", "fifo topic":  # they existed before the team, and move into its stream
         before = stored("topics")
@@ -291,7 +292,7 @@ def test_quotas_hold_through_failovers_and_without_controllers(own_admin):
     cluster.create(other, 1)
 
     def put(stream):
-        return rejection(kinesis.put_record, StreamName=stream, PartitionKey="k", Data="x" * 20 * KIB)
+        return rejection(kinesis.put_record, StreamName=stream, PartitionKey="k", Data=os.urandom(20 * KIB))
 
     def stays_full():
         expect_throughout(4, lambda: put(filled), "a full team has written")

@@ -144,6 +144,12 @@ static void send_put(struct put *put, const struct route_stream *stream,
                      const struct route_shard *shard)
 {
     struct gateway_request *r = put->call->r;
+    struct buf packed = {0};
+    if (put->leader.r == NULL && gateway_compress(r, stream, put->bytes, &packed)) { /* once */
+        buf_release(&put->batch.buf);
+        put->batch.buf = packed;
+        put->bytes = buf_bytes(&packed);
+    }
     weir__put__init(&put->message);
     if (put->kept == NULL && r->options->keeps_batches && !stream->attributes->encrypted &&
         route_is_follower(shard, r->options->broker)) {

@@ -247,8 +247,8 @@ static uint64_t number_before(const struct put *put, uint64_t shard)
 }
 
 /* *out is valid until the group is done. */
-NODISCARD static enum status build_batch(struct group *group, struct batch_builder *builder,
-                                         struct bytes *out)
+NODISCARD static enum status build_batch(struct group *group, const struct route_stream *stream,
+                                         struct batch_builder *builder, struct bytes *out)
 {
     struct put *put = group->put;
     batch_builder_reset(builder);
@@ -260,6 +260,10 @@ NODISCARD static enum status build_batch(struct group *group, struct batch_build
     if (status != STATUS_OK) {
         return status;
     }
+    if (gateway_compress(put->r, stream, *out, &group->batch)) {
+        *out = buf_bytes(&group->batch);
+        return STATUS_OK;
+    }
     if (put->count >= MANY_RECORDS && out->size <= SMALL_BATCH_BYTES) {
         *out = arena_copy(&put->batches, *out);
         return out->data != NULL ? STATUS_OK : STATUS_NO_MEMORY;
@@ -270,8 +274,8 @@ NODISCARD static enum status build_batch(struct group *group, struct batch_build
 }
 
 /* Sends the batch that begins with `first`. */
-NODISCARD static enum status send_group(struct put *put, struct put_entry *first,
-                                        struct batch_builder *builder)
+NODISCARD static enum status send_group(struct put *put, const struct route_stream *stream,
+                                        struct put_entry *first, struct batch_builder *builder)
 {
     struct gateway_request *r = put->r;
     struct group *group = arena_take(&r->arena, sizeof(*group));
@@ -281,7 +285,7 @@ NODISCARD static enum status send_group(struct put *put, struct put_entry *first
     group->first = first;
     group->put = put;
     struct bytes batch = {0};
-    enum status status = build_batch(group, builder, &batch);
+    enum status status = build_batch(group, stream, builder, &batch);
     if (status != STATUS_OK) {
         return status;
     }
@@ -322,7 +326,7 @@ static void send_all(struct put *put)
     put->calls++; /* until all are sent */
     for (uint32_t i = 0; i < put->count; i++) {
         if (put->entries[i].state == PUT_ROUTED) {
-            enum status status = send_group(put, &put->entries[i], &builder);
+            enum status status = send_group(put, stream, &put->entries[i], &builder);
             if (status != STATUS_OK) {
                 put_entries_settle(&put->entries[i], &(struct put_outcome){.status = status});
             }

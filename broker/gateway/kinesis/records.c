@@ -1,6 +1,7 @@
 /* From batches to the records of an answer. */
 #include "base/minmax.h"
 #include "broker/gateway/kinesis/internal.h"
+#include "proto/net/pace.h"
 
 _Static_assert(RECORD_PAGE_SEQUENCE_DIGITS == SEQNUM_DECIMAL_BYTES - 1, "a page copies them whole");
 
@@ -100,14 +101,17 @@ NODISCARD static enum status take_pieces(struct records *records, const struct b
     return STATUS_OK;
 }
 
-/* For the share of the read that is wanted. */
-static void reserve_page(struct records *records, const struct leader_reply *read, uint64_t end)
+/* For the share of the read that is wanted. Its first batch stands for how well all are compressed. */
+static void reserve_page(struct records *records, const struct leader_reply *read, uint64_t bytes,
+                         uint64_t end)
 {
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < read->piece_count; i++) {
-        bytes += read->pieces[i].size;
-    }
     if (bytes > 0 && end > records->offset) {
+        struct batch_header h;
+        if (batch_header_decode(read->pieces[0], &h) == STATUS_OK && h.codec != CODEC_NONE &&
+            batch_bytes(&h) <= read->pieces[0].size) {
+            bytes = min_u64(bytes * codec_batch_plain_bytes(&h, read->pieces[0]) / batch_bytes(&h),
+                            records->bytes_max);
+        }
         uint64_t offered = end - records->offset;
         uint64_t wanted = min_u64(offered, records->count_max - records->count);
         record_page_reserve(records->page, wanted, bytes * wanted / offered);
@@ -124,8 +128,15 @@ enum status records_take(struct gateway_request *r, struct records *records,
     if (status != STATUS_OK) {
         return status;
     }
-    reserve_page(records, read, end);
+    size_t stored = 0, before = records->bytes;
+    for (uint32_t i = 0; i < read->piece_count; i++) {
+        stored += read->pieces[i].size;
+    }
+    reserve_page(records, read, stored, end);
     status = take_pieces(records, read->pieces, read->piece_count, out_last_ms);
+    if (records->bytes - before > stored) { /* the turn was charged for the compressed bytes only */
+        pace_spend(r->options->loop, records->bytes - before - stored);
+    }
     return status == STATUS_OK ? status : error_set(error, status, "%s", status_text(status));
 }
 

@@ -135,6 +135,7 @@ NODISCARD static enum status apply_limits(struct api *api, struct shard *shard,
         return status == STATUS_CORRUPT ? STATUS_INVALID : status;
     }
     p->put.checked = true;
+    p->put.opened = payload;
     uint32_t taken = limits_judge(api->limits, rates, p->shard, net_now_ms(api->options.loop),
                                   payload, h.count, out_cost);
     refuse_from(p, taken, h.count);

@@ -382,16 +382,23 @@ static void cancelled(struct session_call *call)
     } /* else finish_read() or serve() answers */
 }
 
-static struct wish wish_of(const Weir__Read *request)
+static struct wish wish_of(const struct session_call *call, const struct shard *shard,
+                           const Weir__Read *request)
 {
-    return (struct wish){.offset = request->offset,
-                         .max_bytes = request->max_bytes,
-                         .max_records = request->max_records,
-                         .tip = request->tip,
-                         .uncounted = request->uncounted,
-                         .is_native =
-                             request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
-                         .limited = request->limit != WEIR__READ__LIMIT__NONE};
+    struct wish wish = {.is_fetch = call->method == RPC_ARCHIVE_FETCH,
+                        .offset = request->offset,
+                        .max_bytes = request->max_bytes,
+                        .max_records = request->max_records,
+                        .tip = request->tip,
+                        .uncounted = request->uncounted,
+                        .is_native =
+                            request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
+                        .limited = request->limit != WEIR__READ__LIMIT__NONE};
+    if (call->caller.role == RPC_ROLE_BROKER &&
+        !wish.is_fetch) { /* libweir decompresses by parts */
+        api_wish_plain(shard, &wish);
+    }
+    return wish;
 }
 
 static void wait_for_record(struct api *api, struct session_call *call, struct shard *shard,
@@ -403,7 +410,7 @@ static void wait_for_record(struct api *api, struct session_call *call, struct s
     }
     uint32_t wait_ms =
         request->wait_ms < API_WAIT_MS_MAX ? request->wait_ms : (uint32_t)API_WAIT_MS_MAX;
-    p->wish = wish_of(request);
+    p->wish = wish_of(call, shard, request);
     p->reader.offset = request->offset;
     p->reader.woken = woken;
     enum status status = shard_wait(shard, &p->reader);
@@ -469,8 +476,7 @@ static void read_records(struct api *api, struct session_call *call, struct shar
 static void read_request(struct api *api, struct session_call *call, struct shard *shard,
                          const Weir__Read *request)
 {
-    struct wish wish = wish_of(request);
-    wish.is_fetch = call->method == RPC_ARCHIVE_FETCH;
+    const struct wish wish = wish_of(call, shard, request);
     if (shard->role == REPLICA_HALTED) {
         api_refuse(api, call, shard->id, STATUS_CORRUPT, "this replica is halted");
     } else if (request->offset < shard->log_start) {
@@ -480,7 +486,7 @@ static void read_request(struct api *api, struct session_call *call, struct shar
         api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
                    "this broker's disk has failed; newer records are on other replicas");
     } else if (request->offset >= shard->commit && (request->wait_ms == 0 || shard->sealed)) {
-        reply_nothing(api, call, shard, wish_of(request));
+        reply_nothing(api, call, shard, wish);
     } else if (request->offset >= shard->commit) {
         wait_for_record(api, call, shard, request);
     } else {

@@ -21,7 +21,8 @@ static void take_of(struct bytes data, uint64_t offset, struct taken *taken)
         uint64_t count = skipped < h.count ? h.count - skipped : 0;
         uint64_t wanted = count < taken->left ? count : taken->left;
         if ((h.flags & BATCH_CONTROL) == 0) {
-            taken->bytes += h.payload_bytes * wanted / h.count;
+            size_t plain = codec_batch_plain_bytes(&h, data) - BATCH_HEADER_BYTES;
+            taken->bytes += plain * wanted / h.count;
             taken->records += wanted;
             taken->left -= wanted;
         }
@@ -56,6 +57,45 @@ static void spend(struct api *api, struct shard *shard, const struct wish *wish,
     shard->counters.iterator_age_ms =
         at_tip || now_ms < result->last_ms ? 0 : now_ms - result->last_ms;
     api_record_read(api, shard, taken.bytes, taken.records, wish->is_native);
+}
+
+void api_wish_plain(const struct shard *shard, struct wish *wish)
+{
+    wish->max_plain_bytes = wish->max_bytes;
+    wish->max_bytes -= (uint32_t)((uint64_t)wish->max_bytes * shard->saved_permille / 1000);
+}
+
+/* Cuts the result behind the last batch that fits `max_plain_bytes`, but keeps the first. Else
+ * GetRecords would be charged for records that do not fit its response. */
+static void fit_plain(struct api *api, struct shard *shard, const struct wish *wish,
+                      struct read_result *result)
+{
+    uint64_t stored = 0, plain = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < result->piece_count; i++) {
+        const struct bytes piece = result->pieces[i];
+        struct bytes rest = piece;
+        struct batch_header h;
+        while (batch_header_decode(rest, &h) == STATUS_OK && batch_bytes(&h) <= rest.size) {
+            plain += codec_batch_plain_bytes(&h, rest);
+            rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h));
+            if (stored == 0 || plain <= wish->max_plain_bytes) {
+                api->pieces[i] = bytes_of(piece.data, piece.size - rest.size);
+                count = i + 1;
+                result->next_offset = batch_end(&h);
+                result->last_ms = h.append_ms;
+            } else if (result->archived.end != 0) {
+                result->archived.bytes += batch_bytes(&h);
+                result->archived.gaps += (h.flags & BATCH_CONTROL) != 0 ? h.count : 0;
+            }
+            stored += batch_bytes(&h);
+        }
+    }
+    result->pieces = api->pieces;
+    result->piece_count = count;
+    if (result->next_offset < shard->commit && plain > 0) {
+        shard->saved_permille = (uint32_t)((plain - min_u64(stored, plain)) * 1000 / plain);
+    }
 }
 
 bool api_knows_tip(const struct api *api, const struct shard *shard)
@@ -173,6 +213,9 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
                    status == STATUS_CORRUPT ? "the encrypted records there have been tampered with"
                                             : status_text(status));
         return;
+    }
+    if (wish->max_plain_bytes != 0) {
+        fit_plain(api, shard, wish, &plain);
     }
     spend(api, shard, wish, &plain);
     api_reply_read(api, call, shard, &plain);

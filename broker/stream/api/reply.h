@@ -7,6 +7,7 @@
 struct wish {
     uint64_t offset;
     uint32_t max_bytes, max_records;
+    uint32_t max_plain_bytes; /* of the batches once they are decompressed; 0: no limit */
     bool limited, tip, uncounted;
     bool is_native; /* not for GetRecords or SubscribeToShard */
     bool is_fetch;  /* ARCHIVE_FETCH */
@@ -26,6 +27,9 @@ struct read_result {
         uint64_t gaps;       /* offsets without records from next_offset to the log start */
     } archived;              /* zero unless it came from there */
 };
+
+/* Makes `max_bytes` count decompressed bytes, and reads only as many stored ones as that should take. */
+void api_wish_plain(const struct shard *shard, struct wish *wish);
 
 /* Whether what is committed here is what is newest, as of a second ago at most. */
 bool api_knows_tip(const struct api *api, const struct shard *shard);

@@ -103,11 +103,11 @@ NODISCARD static enum status check_header(struct bytes batch, struct batch_heade
 
 /* Readers trust every batch that is in the log: what cannot be read must not come in. */
 NODISCARD static enum status check_payload(struct coder *coder, const struct batch_header *h,
-                                           struct bytes payload, bool checked, struct bytes *out,
+                                           struct bytes payload, struct shard_put *put,
                                            struct error *error)
 {
-    if (checked && h->codec == CODEC_NONE) {
-        *out = payload;
+    if (put->checked) {
+        put->records = h->codec == CODEC_NONE ? payload : put->opened;
         return STATUS_OK;
     }
     if (crc32c(0, payload.data, payload.size) != h->payload_crc) {
@@ -128,7 +128,7 @@ NODISCARD static enum status check_payload(struct coder *coder, const struct bat
     }
     status = batch_check_records(h, records, error);
     if (status == STATUS_OK) {
-        *out = records;
+        put->records = records;
     }
     return status;
 }
@@ -375,7 +375,7 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
     }
     struct bytes payload =
         bytes_of(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
-    status = check_payload(&shard->set->coder, &h, payload, put->checked, &put->records, error);
+    status = check_payload(&shard->set->coder, &h, payload, put, error);
     return status == STATUS_OK ? append(shard, &slot, batch, put, error) : status;
 }
 

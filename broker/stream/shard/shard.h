@@ -187,6 +187,7 @@ struct shard {
     bool dropped, quarantined;
     struct shard_peer peers[SHARD_PEERS_MAX];
 
+    uint32_t saved_permille;         /* by compression, in the last backlog that a broker read */
     struct shard_counters counters;  /* broker/stream/api's */
     struct shard_observer *observer; /* broker/queue/leader's; NULL for the shards of streams */
 
@@ -401,6 +402,7 @@ struct shard_put {
     struct bytes records;       /* decompressed, in clear: until the next put anywhere */
     bool encrypt;               /* in: the stream is encrypted, whatever the metadata here say */
     bool checked;               /* in: the caller has checked payload and records of this batch */
+    struct bytes opened;        /* in: ... which are these, if the batch is compressed */
     uint32_t keeper;            /* in: a broker that has the batch in struct kept; 0: none */
     uint32_t third_ms;          /* in: once committed it waits so long at most for its last copy */
     uint32_t pace_ms;           /* once done: the producer should send nothing for so long */

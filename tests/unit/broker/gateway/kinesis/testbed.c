@@ -291,12 +291,7 @@ void testbed_shards(struct testbed *f, const struct testbed_shard *shards, uint3
 
 /* ---- life ---- */
 
-void testbed_open(struct testbed *f)
-{
-    testbed_open_limited(f, (struct api_limits){0});
-}
-
-void testbed_open_limited(struct testbed *f, struct api_limits limits)
+static void open_with(struct testbed *f, struct api_limits limits, enum compress_scope compression)
 {
     static const uint8_t cluster[CLUSTER_ID_BYTES];
     *f = (struct testbed){.stream = (uint32_t)(SHARD_ID >> 32),
@@ -337,10 +332,26 @@ void testbed_open_limited(struct testbed *f, struct api_limits limits)
                                                            .context = f},
                                             .token_keys = token_keys,
                                             .operation_limits = "off",
+                                            .compression = compression,
                                             .context = f};
     struct error error;
     assert_int_equal(gateway_open(&options, &f->gateway, &error), STATUS_OK);
     world_elect(&f->world, LEADER, 1);
+}
+
+void testbed_open(struct testbed *f)
+{
+    open_with(f, (struct api_limits){0}, COMPRESS_NONE);
+}
+
+void testbed_open_limited(struct testbed *f, struct api_limits limits)
+{
+    open_with(f, limits, COMPRESS_NONE);
+}
+
+void testbed_open_compressing(struct testbed *f)
+{
+    open_with(f, (struct api_limits){0}, COMPRESS_ALL);
 }
 
 void testbed_close(struct testbed *f)

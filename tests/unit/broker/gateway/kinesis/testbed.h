@@ -47,6 +47,7 @@ struct testbed_shard {
 
 void testbed_open(struct testbed *f);
 void testbed_open_limited(struct testbed *f, struct api_limits limits);
+void testbed_open_compressing(struct testbed *f);
 void testbed_close(struct testbed *f);
 
 /* The stream's shards are these from now on, numbered from 0. */
