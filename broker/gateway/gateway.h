@@ -44,6 +44,7 @@ struct gateway_options {
     struct quotas *quotas;   /* of teams; may be NULL */
     struct front *front;     /* their data path */
     bool keeps_batches;      /* that go to leaders which we follow (payload_cache.h) */
+    bool reads_own_replicas; /* where their leaders refer to them (kinesis/shard_read.h) */
     struct verify_source signatures;
 
     /* As struct router_options has it. */

@@ -290,3 +290,16 @@ void follower_repaired(struct replica *r, struct replica_effects *out)
         acknowledge(r, out);
     }
 }
+
+/* R11, as in learn(). What lies behind `verified`, or was matched in another epoch, may be another
+ * leader's. */
+uint64_t replica_readable_end(const struct replica *r, uint32_t epoch, uint64_t commit)
+{
+    if (r->role != REPLICA_FOLLOWING) {
+        return 0;
+    }
+    if (MUTANT(REFERRAL_UNVERIFIED)) {
+        return min_u64(commit, r->last.end);
+    }
+    return r->epoch == epoch ? min_u64(commit, r->verified) : 0;
+}

@@ -39,6 +39,7 @@ enum replica_mutant {
     MUTANT_ACK_OVER_HOLE = 53,      /* R9: acknowledges what it knows to be damaged here */
     MUTANT_TOLD_BEFORE_COMMIT = 46, /* producers are told what the leader has written */
     MUTANT_THIRD_COPY_AWAITED_FOR_EVER = 56, /* nothing ends the wait for the last copy */
+    MUTANT_REFERRAL_UNVERIFIED = 69,         /* R11: serves its own log up to a leader's commit */
     MUTANT_TIP_OF_PROMISED = 71,             /* who has promised more says that it follows */
 };
 

@@ -300,6 +300,10 @@ uint64_t replica_deadline(const struct replica *r);
  * leader is told that makes sure of its leadership (broker/replica/confirm_leader.h). */
 bool replica_follows(const struct replica *r, uint32_t epoch);
 
+/* Up to where this log may be read, when the leader of `epoch` has said that it has committed `commit`
+ * (docs/internals/replication.md, "Referred reads"). 0: it does not follow that leader. */
+uint64_t replica_readable_end(const struct replica *r, uint32_t epoch, uint64_t commit);
+
 /* For readers, status pages and invariants. */
 struct replica_member_view {
     struct replica_id id;

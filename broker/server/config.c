@@ -124,6 +124,8 @@ static const struct config_key keys[] = {
     KEY("kinesis-compression", CONFIG_STRING, kinesis_compression, "all",
         "streams whose records from the Kinesis and Firehose APIs are stored compressed: all, "
         "unencrypted, none"),
+    KEY("kinesis-local-reads", CONFIG_BOOL, kinesis_local_reads, "true",
+        "serve large GetRecords and fan-out reads from this broker's replica instead of the leader's"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
         "clock skew allowed in request signatures, 1 to 15 minutes"),
     KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",

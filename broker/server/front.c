@@ -93,6 +93,7 @@ NODISCARD static enum status open_gateway(struct server_loop *l, struct error *e
         .sqs_url_base = s->config->sqs_url_base,
         .front = l->front,
         .keeps_batches = true,
+        .reads_own_replicas = c->kinesis_local_reads,
         .signatures = {.wall_ms = wall_ms,
                        .signing_key = signing_key,
                        .knows_metadata = knows_metadata,

@@ -164,6 +164,9 @@ static void write_api(const struct measured *of, struct metrics *m)
         m, "weir_put_received_bytes_total", METRIC_COUNTER,
         "Bytes of batches in puts, compressed or not, including rejected and repeated ones.",
         (double)stats.put_bytes);
+    metrics_one(m, "weir_referred_reads_total", METRIC_COUNTER,
+                "Reads that a leader referred to this broker's own replica, and that it served.",
+                (double)stats.referred_reads);
     metrics_one(m, "weir_puts_delayed_total", METRIC_COUNTER,
                 "Puts that had to wait for room in the journal.", (double)stats.puts_delayed);
     metrics_one(m, "weir_segment_reads", METRIC_GAUGE, "Segment reads in progress.", stats.reading);

@@ -36,7 +36,7 @@ struct server_config {
     uint16_t kinesis_listen_port, kinesis_cleartext_port;
     char *kinesis_endpoints, *kinesis_endpoint_certs; /* base/door.h */
     char *endpoints, *proxy_protocol_from;
-    bool kinesis_deduplicate;
+    bool kinesis_deduplicate, kinesis_local_reads;
     char *kinesis_compression;
     uint64_t kinesis_clock_skew_ms;
     bool neighbours; /* AWS's other services */

@@ -14,6 +14,7 @@
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/gateway/kinesis/testbed.h"
+#include "tests/unit/broker/stream/api/fake_net.h"
 
 enum { CALLS = 30, RECORDS = 100, RECORD_BYTES = 1024, SMALL_RECORD_BYTES = 200, SHARDS = 12 };
 
@@ -241,13 +242,33 @@ static uint64_t put_clicks(void)
     return bytes;
 }
 
+/* What the leader sends to a follower that has a GetRecords for all of it. */
+static uint64_t bytes_to_follower(void)
+{
+    Weir__Read read = WEIR__READ__INIT;
+    read.shard = SHARD_ID;
+    read.may_refer = true;
+    struct fake_call call;
+    fake_call_init(&call, RPC_READ, &read.base, (struct bytes){0});
+    call.call.caller.role = RPC_ROLE_BROKER;
+    call.call.caller.id = 2;
+    assert_true(api_called(testbed.api, &call.call) && call.over && call.status == STATUS_OK);
+    uint64_t bytes = call.body.size + call.attachment.size;
+    fake_call_release(&call);
+    return bytes;
+}
+
 static void print_bytes_of_clicks(void)
 {
     testbed_open_compressing(&testbed);
-    uint64_t plain = put_clicks();
+    uint64_t plain = 0;
+    for (int i = 0; i < CALLS; i++) {
+        plain += put_clicks();
+    }
     const struct shard *shard = world_shard(&testbed.world, 1);
     uint64_t stored = shard_log_bytes_between(shard->log, 0, shard->commit, NULL);
     (void)printf("bytes-json %llu\n", (unsigned long long)(stored * 100 / plain));
+    (void)printf("bytes-forwarded-read %llu\n", (unsigned long long)(bytes_to_follower() * 100 / plain));
     testbed_close(&testbed);
 }
 

@@ -33,7 +33,11 @@ struct client {
     uint32_t closed; /* bit s: it was told that shard s takes none any more */
     struct put_op op[CLIENT_OPS_MAX];
     uint64_t position[CLIENT_SHARDS]; /* a reader's */
-    uint32_t ended;                   /* bit s: it has read shard s to its end */
+    struct referral {
+        uint32_t epoch;
+        uint64_t commit;
+    } referral[CLIENT_SHARDS]; /* of the last leader that it has read */
+    uint32_t ended;            /* bit s: it has read shard s to its end */
 };
 
 /* What became of an id that may be in the log once at most (I11). */

@@ -29,6 +29,43 @@ static void check_read(struct world *w, const struct broker *b, uint32_t shard,
     }
 }
 
+/* What any follower would serve for the client's last referral, however old it is by now. Logs that
+ * agree on a batch agree on all before it (I2), so the last one decides. */
+static void check_referral(struct world *w, const struct broker *b, uint32_t shard,
+                           struct referral referral)
+{
+    const struct replica_shell *r = &b->replica[shard];
+    struct replica_view view;
+    replica_view(r->core, &view);
+    uint64_t end = replica_readable_end(r->core, referral.epoch, referral.commit);
+    SEEN_IF(w, READ_REFERRED, end > r->commit);
+    SEEN_IF(w, READ_REFERRAL_STALE,
+            view.role == REPLICA_FOLLOWING && end < referral.commit && log_end(&r->live) > end &&
+                log_end(&r->live) > r->commit);
+    if (end > referral.commit || end > log_end(&r->live)) {
+        violated(w, "I9: broker %u would serve shard %u up to %llu, beyond its referral or its log",
+                 b->id, shard, (unsigned long long)end);
+    }
+    const struct batch *last = end > view.log_start ? log_batch_ending(&r->live, end) : NULL;
+    if (last != NULL) {
+        check_read(w, b, shard, last);
+    }
+}
+
+static void refer(struct world *w, struct client *c, const struct broker *asked, uint32_t shard)
+{
+    struct replica_view view;
+    replica_view(asked->replica[shard].core, &view);
+    if (view.role == REPLICA_LEADING && view.open) {
+        c->referral[shard] = (struct referral){view.epoch, asked->replica[shard].commit};
+    }
+    for (uint32_t id = 1; id <= w->plan.brokers; id++) {
+        if (w->broker[id].up && w->broker[id].replica[shard].core != NULL) {
+            check_referral(w, &w->broker[id], shard, c->referral[shard]);
+        }
+    }
+}
+
 static void read_from(struct world *w, struct client *c, struct broker *b, uint32_t shard)
 {
     struct replica_shell *r = &b->replica[shard];
@@ -69,6 +106,7 @@ void reader_turn(struct world *w, struct client *c)
     if (b->up && !b->paused && b->replica[shard].core != NULL && may_begin(w, c, shard) &&
         (c->ended >> shard & 1) == 0 && !w->link[CLIENTS][b->id].blocked) {
         tip_ask(w, b, shard);
+        refer(w, c, b, shard);
         read_from(w, c, b, shard);
     }
 }

@@ -20,7 +20,7 @@ SETTINGS = ["limit-operations=off", "limit-write-bytes=0", "limit-read-bytes=0",
 MB = 1_000_000
 SMALL_CALLS = 10
 
-pytestmark = pytest.mark.site(settings=SETTINGS)
+pytestmark = pytest.mark.site(settings=[*SETTINGS, "kinesis-local-reads=false"])  # reads are to cross the links
 
 
 def create_at(site, stream, leader):

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/shard_read.h"
 
 enum {
     READS_MAX = 10,               /* of the leader, for one answer */
@@ -18,6 +19,7 @@ enum {
 struct get {
     struct records records;
     struct record_page page;
+    struct shard_read read;
     struct value *output; /* the members that follow the records */
     uint32_t stream, reads;
     uint64_t last_ms; /* append time of the last batch that was read */
@@ -257,7 +259,7 @@ static void read_more(struct gateway_request *r, struct get *get)
                                  .any_replica = true,
                                  .done = was_read,
                                  .owner = get};
-    gateway_call_leader(call, &message->base, (struct bytes){0});
+    shard_read_start(&get->read, call, message);
 }
 
 /* ---- the request ---- */

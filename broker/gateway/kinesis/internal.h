@@ -41,6 +41,7 @@ struct kinesis {
     struct calls calls;    /* of operations, lately */
     uint64_t calls_ms;     /* the latest of the loops' clocks */
     uint64_t first_get_ms; /* by the wall clock; 0: no GetRecords yet */
+    uint64_t own_reads_ms; /* before this time no read is referred here (shard_read.c) */
     struct coder coder;    /* of compressed batches that are read */
     struct stats stats;
     struct channel_count channels;

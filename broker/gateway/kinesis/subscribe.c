@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "base/trace.h"
 #include "broker/gateway/kinesis/internal.h"
+#include "broker/gateway/kinesis/shard_read.h"
 #include "lib/aws/event_stream.h"
 
 enum {
@@ -37,6 +38,7 @@ struct subscription {
 
     struct arena arena; /* of one read and its event */
     struct leader_call call;
+    struct shard_read shard_read;
     Weir__Read read;
     Weir__Resolve resolve;
     struct buf piece; /* what the client has no room for */
@@ -494,7 +496,7 @@ static void read_next(struct subscription *s)
         .deadline_ms =
             gateway_now_ms(r->gateway) + (s->begun ? (uint64_t)FAILURE_MS : GATEWAY_REQUEST_MS),
     };
-    gateway_call_leader(&s->call, &s->read.base, (struct bytes){0});
+    shard_read_start(&s->shard_read, &s->call, &s->read);
 }
 
 /* ---- the request ---- */

@@ -94,6 +94,14 @@ uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, 
     return count;
 }
 
+bool shard_log_cache_spares_disk(struct shard_log *log, uint64_t offset)
+{
+    const struct journal *journal = log->store->journal;
+    tail_prune(&log->cached, cache_low(log->store));
+    return journal_synced_position(journal) < journal_next_position(journal) &&
+           offset < shard_log_tail_start(log) && tail_find(&log->cached, offset) != UINT32_MAX;
+}
+
 void log_cache_release(struct store *store)
 {
     if (store->cache.memory != NULL) {

@@ -326,6 +326,9 @@ uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, si
 /* The same from the cache, which has what a leader wrote once for longer than the ring. */
 uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
                           struct log_batch *out, uint32_t capacity);
+/* Whether the cache has that offset and the ring has not, while the journal is writing: a replica
+ * without the copy would then probably read it from a disk that has other work. */
+bool shard_log_cache_spares_disk(struct shard_log *log, uint64_t offset);
 /* That broker has the payload of the newest batch, which begins at `base`. Not stored. */
 void shard_log_tail_kept(struct shard_log *log, uint64_t base, uint32_t broker);
 uint64_t shard_log_tail_start(struct shard_log *log); /* the log's end when the tail is empty */

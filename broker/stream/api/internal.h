@@ -57,6 +57,7 @@ struct api {
     struct pending_put *free_puts; /* used again: no allocation per put */
     struct pending_read *free_reads;
 
+    uint64_t referred_reads;  /* for api_stats */
     uint32_t reading;         /* reads that the store has */
     struct list reads_queued; /* pending_read.queued */
     struct list reads_paced;  /* pending_read.paced */

@@ -117,6 +117,7 @@ void api_stats(const struct api *api, struct api_stats *out)
     *out = (struct api_stats){.committed = api->committed,
                               .put_bytes = api->admission.received_bytes,
                               .puts_delayed = api->admission.delayed,
+                              .referred_reads = api->referred_reads,
                               .reading = api->reading,
                               .subscriptions = api->subscription_count,
                               .archive_workers = api->workers.attached_count,

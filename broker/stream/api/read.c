@@ -8,6 +8,8 @@
 #include "lib/archive/local.h"
 #include "proto/net/pace.h"
 
+#define NOT_REFERABLE "this replica lacks what its leader has referred to"
+
 /* A READ that could not be answered at once. */
 struct pending_read {
     struct api *api;
@@ -52,6 +54,9 @@ static void reply_nothing(struct api *api, struct session_call *call, struct sha
 
 static uint64_t end_of(const struct shard *shard, const struct wish *wish)
 {
+    if (wish->is_referred) {
+        return api_referred_end(shard, wish);
+    }
     return wish->is_fetch ? archive_fetch_end(shard->commit, shard->end) : shard->commit;
 }
 
@@ -265,7 +270,8 @@ static void reply_from_segments(struct pending_read *p, struct shard *shard)
 /* False: the damage there is not given up. The archive takes only batches that are stored. */
 static bool reply_gap(struct pending_read *p, const struct shard *shard)
 {
-    uint64_t end = shard == NULL || p->wish.is_fetch ? 0 : shard_skipped_end(shard, p->wish.offset);
+    bool is_own = shard != NULL && !p->wish.is_fetch && !p->wish.is_referred;
+    uint64_t end = !is_own ? 0 : shard_skipped_end(shard, p->wish.offset);
     if (end == 0 || end > shard->commit) {
         return false;
     }
@@ -291,6 +297,8 @@ static void finish_read(struct pending_read *p)
         refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
     } else if (shard != NULL && !api_grant_holds(api, &p->grant, p->call, p->shard)) {
         refuse(p, STATUS_BUSY, API_GRANT_ENDED);
+    } else if (shard != NULL && p->wish.is_referred && read->next > end_of(shard, &p->wish)) {
+        refuse(p, STATUS_STALE, NOT_REFERABLE);
     } else if (read->status == STATUS_OK && shard != NULL) {
         reply_from_segments(p, shard);
     } else if (read->status == STATUS_NOT_FOUND && shard != NULL && p->retries++ < 3) {
@@ -338,16 +346,19 @@ static void serve(struct pending_read *p)
         refuse(p, STATUS_CANCELLED, status_text(STATUS_CANCELLED));
     } else if (!api_grant_holds(api, &p->grant, call, p->shard)) {
         refuse(p, STATUS_BUSY, API_GRANT_ENDED);
+    } else if (p->wish.is_referred && p->wish.offset >= end_of(shard, &p->wish)) {
+        refuse(p, STATUS_STALE, NOT_REFERABLE);
     } else if (p->wish.offset < shard->log_start) {
         call->cancelled = NULL;
         const struct wish wish = p->wish;
         recycle(p);
         api_read_trimmed(api, call, shard, &wish);
-    } else if (p->wish.offset >= shard->commit) {
+    } else if (p->wish.offset >= shard->commit && !p->wish.is_referred) {
         call->cancelled = NULL;
         reply_nothing(api, call, shard, p->wish);
         recycle(p);
-    } else if (reply_from_memory(api, call, shard, &p->wish)) {
+    } else if (api_refer(api, call, shard, &p->wish) ||
+               reply_from_memory(api, call, shard, &p->wish)) {
         recycle(p);
     } else {
         queue_read(p, shard);
@@ -382,25 +393,6 @@ static void cancelled(struct session_call *call)
     } /* else finish_read() or serve() answers */
 }
 
-static struct wish wish_of(const struct session_call *call, const struct shard *shard,
-                           const Weir__Read *request)
-{
-    struct wish wish = {.is_fetch = call->method == RPC_ARCHIVE_FETCH,
-                        .offset = request->offset,
-                        .max_bytes = request->max_bytes,
-                        .max_records = request->max_records,
-                        .tip = request->tip,
-                        .uncounted = request->uncounted,
-                        .is_native =
-                            request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
-                        .limited = request->limit != WEIR__READ__LIMIT__NONE};
-    if (call->caller.role == RPC_ROLE_BROKER &&
-        !wish.is_fetch) { /* libweir decompresses by parts */
-        api_wish_plain(shard, &wish);
-    }
-    return wish;
-}
-
 static void wait_for_record(struct api *api, struct session_call *call, struct shard *shard,
                             const Weir__Read *request)
 {
@@ -410,7 +402,7 @@ static void wait_for_record(struct api *api, struct session_call *call, struct s
     }
     uint32_t wait_ms =
         request->wait_ms < API_WAIT_MS_MAX ? request->wait_ms : (uint32_t)API_WAIT_MS_MAX;
-    p->wish = wish_of(call, shard, request);
+    p->wish = api_wish_of(call, shard, request);
     p->reader.offset = request->offset;
     p->reader.woken = woken;
     enum status status = shard_wait(shard, &p->reader);
@@ -453,8 +445,9 @@ static void read_records(struct api *api, struct session_call *call, struct shar
                          const struct wish *wish)
 {
     bool confirms = should_confirm_first(api, shard, wish);
-    if (!confirms && !must_wait_for_room(api, shard, wish) &&
-        reply_from_memory(api, call, shard, wish)) {
+    if (!confirms &&
+        (api_refer(api, call, shard, wish) ||
+         (!must_wait_for_room(api, shard, wish) && reply_from_memory(api, call, shard, wish)))) {
         return;
     }
     struct pending_read *p = pending_read(api, call, shard->id);
@@ -470,27 +463,6 @@ static void read_records(struct api *api, struct session_call *call, struct shar
         api->options.confirm(api->options.context, &p->tip);
     } else {
         resume_with_room(p, serve);
-    }
-}
-
-static void read_request(struct api *api, struct session_call *call, struct shard *shard,
-                         const Weir__Read *request)
-{
-    const struct wish wish = wish_of(call, shard, request);
-    if (shard->role == REPLICA_HALTED) {
-        api_refuse(api, call, shard->id, STATUS_CORRUPT, "this replica is halted");
-    } else if (request->offset < shard->log_start) {
-        api_read_trimmed(api, call, shard, &wish);
-    } else if (request->offset >= shard->commit && !shard->sealed &&
-               shards_are_out(api->options.shards)) {
-        api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
-                   "this broker's disk has failed; newer records are on other replicas");
-    } else if (request->offset >= shard->commit && (request->wait_ms == 0 || shard->sealed)) {
-        reply_nothing(api, call, shard, wish);
-    } else if (request->offset >= shard->commit) {
-        wait_for_record(api, call, shard, request);
-    } else {
-        read_records(api, call, shard, &wish);
     }
 }
 
@@ -540,6 +512,39 @@ static bool may_read(struct api *api, struct session_call *call, struct shard *s
     return true;
 }
 
+static void read_request(struct api *api, struct session_call *call, struct shard *shard,
+                         const Weir__Read *request)
+{
+    const struct wish wish = api_wish_of(call, shard, request);
+    if (wish.is_referred) {
+        read_records(api, call, shard, &wish);
+        return;
+    }
+    if (request->taken != NULL && call->caller.role == RPC_ROLE_BROKER) {
+        api_count_read(api, shard, &wish, request->taken);
+        reply_empty(api, call, shard, shard->commit, false);
+        return;
+    }
+    if (!wish.is_fetch && !may_read(api, call, shard, request)) {
+        return;
+    }
+    if (shard->role == REPLICA_HALTED) {
+        api_refuse(api, call, shard->id, STATUS_CORRUPT, "this replica is halted");
+    } else if (request->offset < shard->log_start) {
+        api_read_trimmed(api, call, shard, &wish);
+    } else if (request->offset >= shard->commit && !shard->sealed &&
+               shards_are_out(api->options.shards)) {
+        api_refuse(api, call, shard->id, STATUS_NOT_LEADER,
+                   "this broker's disk has failed; newer records are on other replicas");
+    } else if (request->offset >= shard->commit && (request->wait_ms == 0 || shard->sealed)) {
+        reply_nothing(api, call, shard, wish);
+    } else if (request->offset >= shard->commit) {
+        wait_for_record(api, call, shard, request);
+    } else {
+        read_records(api, call, shard, &wish);
+    }
+}
+
 void api_read(struct api *api, struct session_call *call)
 {
     Weir__Read *request = weir__read__unpack(NULL, call->body.size, call->body.data);
@@ -564,7 +569,7 @@ void api_read(struct api *api, struct session_call *call)
                             "the client has not read earlier responses yet");
     } else {
         struct shard *shard = api_shard(api, call, request->shard);
-        if (shard != NULL && (is_fetch || may_read(api, call, shard, request))) {
+        if (shard != NULL) {
             read_request(api, call, shard, request);
         }
     }

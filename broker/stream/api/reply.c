@@ -30,9 +30,7 @@ static void take_of(struct bytes data, uint64_t offset, struct taken *taken)
     }
 }
 
-/* Spends what a limit counts, and counts for the shard's metrics. */
-static void spend(struct api *api, struct shard *shard, const struct wish *wish,
-                  const struct read_result *result)
+static Weir__ReadTaken taken_of(const struct wish *wish, const struct read_result *result)
 {
     /* Who has a limit asks for one more than it takes, to know whether there is more. */
     struct taken taken = {
@@ -40,29 +38,59 @@ static void spend(struct api *api, struct shard *shard, const struct wish *wish,
     for (uint32_t i = 0; i < result->piece_count; i++) {
         take_of(result->pieces[i], wish->offset, &taken);
     }
+    Weir__ReadTaken all = WEIR__READ_TAKEN__INIT;
+    all.bytes = taken.bytes;
+    all.records = taken.records;
+    all.next_offset = result->next_offset;
+    all.last_ms = result->last_ms;
+    return all;
+}
+
+void api_count_read(struct api *api, struct shard *shard, const struct wish *wish,
+                    const Weir__ReadTaken *taken)
+{
     if (wish->limited) {
         const struct api_limits rates = api_limits_of(api, shard->id);
         limits_spend_read(api->limits, &rates, shard->id, net_now_ms(api->options.loop),
-                          taken.bytes);
-        loads_note_read(api->loads, shard->id, taken.bytes);
+                          taken->bytes);
+        loads_note_read(api->loads, shard->id, taken->bytes);
     }
     if (wish->uncounted && !wish->limited) {
         return;
     }
-    shard->counters.out_bytes += taken.bytes;
-    shard->counters.out_records += taken.records;
+    shard->counters.out_bytes += taken->bytes;
+    shard->counters.out_records += taken->records;
     shard_touch(shard);
     uint64_t now_ms = net_wall_ms();
-    bool at_tip = result->next_offset >= shard->commit;
+    bool at_tip = taken->next_offset >= shard->commit;
     shard->counters.iterator_age_ms =
-        at_tip || now_ms < result->last_ms ? 0 : now_ms - result->last_ms;
-    api_record_read(api, shard, taken.bytes, taken.records, wish->is_native);
+        at_tip || now_ms < taken->last_ms ? 0 : now_ms - taken->last_ms;
+    api_record_read(api, shard, taken->bytes, taken->records, wish->is_native);
 }
 
-void api_wish_plain(const struct shard *shard, struct wish *wish)
+struct wish api_wish_of(const struct session_call *call, const struct shard *shard,
+                        const Weir__Read *request)
 {
-    wish->max_plain_bytes = wish->max_bytes;
-    wish->max_bytes -= (uint32_t)((uint64_t)wish->max_bytes * shard->saved_permille / 1000);
+    struct wish wish = {.offset = request->offset,
+                        .max_bytes = request->max_bytes,
+                        .max_records = request->max_records,
+                        .tip = request->tip,
+                        .uncounted = request->uncounted,
+                        .is_fetch = call->method == RPC_ARCHIVE_FETCH,
+                        .is_native =
+                            request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
+                        .limited = request->limit != WEIR__READ__LIMIT__NONE};
+    if (call->caller.role != RPC_ROLE_BROKER || wish.is_fetch) {
+        return wish;
+    }
+    wish.max_plain_bytes = wish.max_bytes;
+    wish.max_bytes -= (uint32_t)((uint64_t)wish.max_bytes * shard->saved_permille / 1000);
+    wish.may_refer = request->may_refer;
+    if (request->referral != NULL) {
+        wish.is_referred = true;
+        wish.referral = *request->referral;
+    }
+    return wish;
 }
 
 /* Cuts the result behind the last batch that fits `max_plain_bytes`, but keeps the first. Else
@@ -124,6 +152,17 @@ static void measure_rest(const struct shard *shard, const struct read_result *re
                        shard_count_records(shard, from, shard->commit);
 }
 
+void api_send_read(const struct api *api, struct session_call *call, const Weir__ReadReply *message,
+                   const struct read_result *result)
+{
+    for (uint32_t i = 0; i < result->piece_count; i++) {
+        pace_spend(api->options.loop, result->pieces[i].size);
+    }
+    session_reply(call, (struct session_payload){.body = &message->base,
+                                                 .pieces = result->pieces,
+                                                 .piece_count = result->piece_count});
+}
+
 void api_reply_read(const struct api *api, struct session_call *call, const struct shard *shard,
                     const struct read_result *result)
 {
@@ -145,12 +184,7 @@ void api_reply_read(const struct api *api, struct session_call *call, const stru
         message.behind_ms = message.behind_bytes = 0;
         message.tip = true;
     }
-    for (uint32_t i = 0; i < result->piece_count; i++) {
-        pace_spend(api->options.loop, result->pieces[i].size);
-    }
-    session_reply(call, (struct session_payload){.body = &message.base,
-                                                 .pieces = result->pieces,
-                                                 .piece_count = result->piece_count});
+    api_send_read(api, call, &message, result);
 }
 
 static bool has_plaintext(const struct read_result *result)
@@ -217,6 +251,11 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
     if (wish->max_plain_bytes != 0) {
         fit_plain(api, shard, wish, &plain);
     }
-    spend(api, shard, wish, &plain);
+    Weir__ReadTaken taken = taken_of(wish, &plain);
+    if (wish->is_referred) {
+        api_reply_referred(api, call, wish, &plain, &taken);
+        return;
+    }
+    api_count_read(api, shard, wish, &taken);
     api_reply_read(api, call, shard, &plain);
 }

@@ -14,6 +14,8 @@ struct wish {
     /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
      * undo that: the reply still has all that was committed then. */
     bool is_confirmed;
+    bool may_refer, is_referred;
+    Weir__ReadReferral referral; /* if it is; only the numbers are valid */
 };
 
 struct read_result {
@@ -28,11 +30,19 @@ struct read_result {
     } archived;              /* zero unless it came from there */
 };
 
-/* Makes `max_bytes` count decompressed bytes, and reads only as many stored ones as that should take. */
-void api_wish_plain(const struct shard *shard, struct wish *wish);
+/* A broker's `max_bytes` counts decompressed bytes: only as many stored ones are read as that should
+ * take. libweir decompresses a reply by parts. */
+struct wish api_wish_of(const struct session_call *call, const struct shard *shard,
+                        const Weir__Read *request);
 
 /* Whether what is committed here is what is newest, as of a second ago at most. */
 bool api_knows_tip(const struct api *api, const struct shard *shard);
+
+void api_send_read(const struct api *api, struct session_call *call, const Weir__ReadReply *message,
+                   const struct read_result *result);
+/* Spends what a limit counts, and counts for the shard's metrics. */
+void api_count_read(struct api *api, struct shard *shard, const struct wish *wish,
+                    const Weir__ReadTaken *taken);
 
 /* Replies with the result as it is. */
 void api_reply_read(const struct api *api, struct session_call *call, const struct shard *shard,
@@ -46,3 +56,11 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
 /* archived.c: answers a read below the log start, now or later. */
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,
                       const struct wish *wish);
+
+/* referral.c, at the leader. False: it sends the records itself, and the call is untouched. */
+bool api_refer(struct api *api, struct session_call *call, const struct shard *shard,
+               const struct wish *wish);
+/* At the follower: up to where it may serve the read; 0: not at all. */
+uint64_t api_referred_end(const struct shard *shard, const struct wish *wish);
+void api_reply_referred(struct api *api, struct session_call *call, const struct wish *wish,
+                        const struct read_result *result, Weir__ReadTaken *taken);

@@ -63,6 +63,21 @@ TEST(the_newest_batches_are_there_when_the_ring_has_lost_them)
     fixture_release(&f);
 }
 
+TEST(the_cache_spares_a_disk_only_while_it_writes)
+{
+    struct store_fixture f;
+    struct shard_log *log = begin(&f, CACHE_BYTES);
+    fill(&f, log, 1, 400);
+    const uint64_t offset = shard_log_tail_start(log) - 20;
+    assert_false(shard_log_cache_spares_disk(log, offset));
+    (void)fixture_append(&f, log, 1, 2, PAYLOAD);
+    store_flush(f.store);
+    assert_true(shard_log_cache_spares_disk(log, offset));
+    assert_false(shard_log_cache_spares_disk(log, 798)); /* every replica has its ring */
+    assert_false(shard_log_cache_spares_disk(log, 0));   /* the leader would read its own disk */
+    fixture_release(&f);
+}
+
 TEST(a_read_ends_at_its_limits_and_where_a_batch_is_missing)
 {
     struct store_fixture f;
