@@ -268,7 +268,8 @@ static void print_bytes_of_clicks(void)
     const struct shard *shard = world_shard(&testbed.world, 1);
     uint64_t stored = shard_log_bytes_between(shard->log, 0, shard->commit, NULL);
     (void)printf("bytes-json %llu\n", (unsigned long long)(stored * 100 / plain));
-    (void)printf("bytes-forwarded-read %llu\n", (unsigned long long)(bytes_to_follower() * 100 / plain));
+    (void)printf("bytes-forwarded-read %llu\n",
+                 (unsigned long long)(bytes_to_follower() * 100 / plain));
     testbed_close(&testbed);
 }
 

@@ -175,8 +175,9 @@
     X(PRODUCERS_FROM_SNAPSHOT, 2000, "the producers' table was built from a snapshot")             \
     X(READ_OF_FOLLOWER, 130000, "a follower was read")                                             \
     X(READ_OF_DEPOSED, 4100, "a leader that was no longer the newest was read")                    \
-    X(READ_REFERRED, 15000, "a follower could serve a referral beyond the commit that it knew")        \
-    X(READ_REFERRAL_STALE, 100000, "a follower had records below a referral that it had not matched")   \
+    X(READ_REFERRED, 15000, "a follower could serve a referral beyond the commit that it knew")    \
+    X(READ_REFERRAL_STALE, 100000,                                                                 \
+      "a follower had records below a referral that it had not matched")                           \
     X(READ_BEHIND, 46000, "a reader was ahead of the replica that it asked")                       \
     X(READ_TRIMMED, 28, "a reader came too late: what it wanted was dropped")                      \
     X(READ_TO_THE_END, 330, "a reader read a closed shard to its end")                             \

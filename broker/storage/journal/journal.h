@@ -80,7 +80,7 @@ struct journal_record {
 /* Embedded in whatever the owner keeps per shard. */
 struct journal_shard {
     uint64_t id;
-    uint64_t block; /* the journal's: the newest block that names it */
+    uint64_t block;        /* the journal's: the newest block that names it */
     uint32_t small_credit; /* ditto: so many more small batches may stay in a bulk file */
 };
 

@@ -95,7 +95,8 @@ TEST(a_busy_journal_keeps_batches_of_a_few_kib)
 
 TEST(small_batches_between_medium_ones_stay_too)
 {
-    assert_true(write_medium((const size_t[]){9000, 100, 100, 9000, 3000, 9000, 9000, 0}, false) > 0);
+    assert_true(write_medium((const size_t[]){9000, 100, 100, 9000, 3000, 9000, 9000, 0}, false) >
+                0);
 }
 
 TEST(medium_batches_are_copied_if_their_file_would_waste_space)
