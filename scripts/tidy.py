@@ -140,7 +140,7 @@ PARTS = {
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "apps/analytics/snapshots lib/function lib/record client/consumer client/handle client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "lib/objects lib/process lib/topics proto/net lib/gzip lib/record",
+                    "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema",

@@ -18,7 +18,7 @@ UNREACHED_NEEDS = {
     "weir_DecryptMessage OWN [ST]*": "tests/system/test_keys.py has the former keys of streams and topics",
 }
 ROUTES_OF_EVERY_USER = {"POST /session", "GET /session", "DELETE /session", "POST /links", "POST /may", "POST /sql/check", "GET /live",
-                        "DELETE /live/:live/watches/:watch"}
+                        "DELETE /live/:live/watches/:watch", "GET /sso", "POST /sso"}
 METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY", "WEB_IDENTITY"}
 # The methods without one fixed rule, and the start of a call that sends each.
 SENDERS = {

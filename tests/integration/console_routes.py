@@ -290,7 +290,11 @@ def tour_end(world, t):
     t("DELETE /apps/:app", app="payroll-app")
     t("DELETE /streams/:stream", **S)
     t("GET /session", lambda r: r["features"] == {"queues": True, "topics": True}, ann=200)
-    for name in ("POST /session", "POST /links", "DELETE /session"):
+    stranger = Browser(world.console.url)
+    same(stranger("GET /sso")["issuer"], None, "the provider")
+    stranger("POST /sso", 404)
+    stranger("POST /session", 404, flow="a", state="b", code="c")
+    for name in ("POST /session", "GET /sso", "POST /sso", "POST /links", "DELETE /session"):
         t.guards(name)
 
 

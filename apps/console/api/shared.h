@@ -66,6 +66,14 @@ const char *iam_find_arn(struct call *call, struct weir_client *client, const ch
 /* "" if there is no such member. */
 const char *member_text(struct call *call, const struct node *object, const char *name);
 
+/* ---- signing in ---- */
+
+/* `role` is an ARN, NAME or PATH/NAME. */
+const char *role_arn(struct call *call, const char *account, const char *role);
+/* STS's Credentials for the provider's code, and when the session ends, in Unix time. The collector
+ * must know the account. */
+const struct node *sso_credentials(struct call *call, uint64_t *out_expires_ms);
+
 /* ---- lists of the controllers, page by page; errors are left in call->error ---- */
 
 enum weir_status queues_each(struct call *call,

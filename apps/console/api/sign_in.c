@@ -93,17 +93,25 @@ static const struct node *request_role(struct call *call, const struct user_sess
     return node_get(iam_request(call, user->client, &form), "Credentials");
 }
 
-/* `role` is an ARN, NAME or PATH/NAME. The path is looked up only after a denial, because few users may
- * call GetRole. NULL: the call has failed. */
+static const char *role_name(const char *role)
+{
+    return role + (strncmp(role, "role/", 5) == 0 ? 5 : strspn(role, "/"));
+}
+
+const char *role_arn(struct call *call, const char *account, const char *role)
+{
+    return strncmp(role, "arn:", 4) == 0
+               ? role
+               : arn_new(&call->arena, (struct arn_scope){"", account}, ARN_ROLE, role_name(role));
+}
+
+/* A role's path is looked up only after a denial, because few users may call GetRole. NULL: the call
+ * has failed. */
 static const struct node *role_credentials(struct call *call, const struct user_session *user,
                                            const char *role)
 {
-    if (strncmp(role, "arn:", 4) == 0) {
-        return request_role(call, user, role);
-    }
-    role += strncmp(role, "role/", 5) == 0 ? 5 : strspn(role, "/");
-    const char *arn =
-        arn_new(&call->arena, (struct arn_scope){"", user->identity->account}, ARN_ROLE, role);
+    const char *arn = role_arn(call, user->identity->account, role);
+    role = role_name(role);
     const struct node *given = request_role(call, user, arn);
     if (call->fault != FAULT_DENIED || strchr(role, '/') != NULL) {
         return given;
@@ -119,21 +127,37 @@ static const struct node *role_credentials(struct call *call, const struct user_
     return NULL;
 }
 
+/* `given` is STS's Credentials, or NULL if the call has failed. */
+static struct user_session *open_role(struct call *call, const struct node *given,
+                                      uint64_t expires_ms)
+{
+    AUTO(credentials_wipe) struct user_credentials credentials = {.expires_ms = expires_ms};
+    if (given == NULL || !credentials_set(&credentials, member_text(call, given, "AccessKeyId"),
+                                          member_text(call, given, "SecretAccessKey"),
+                                          member_text(call, given, "SessionToken"))) {
+        call_fail(call, FAULT_FAILED, "STS gave no usable credentials");
+        return NULL;
+    }
+    return prove(call, &credentials);
+}
+
 /* For an hour, which every role allows. */
 static struct user_session *assume_role(struct call *call, const struct user_session *user,
                                         const char *role)
 {
-    AUTO(credentials_wipe)
-    struct user_credentials credentials = {
-        .expires_ms = min_u64(user->credentials.expires_ms, clock_unix_ms() + HOUR_MS)};
-    const struct node *given = role_credentials(call, user, role);
-    if (given == NULL || !credentials_set(&credentials, member_text(call, given, "AccessKeyId"),
-                                          member_text(call, given, "SecretAccessKey"),
-                                          member_text(call, given, "SessionToken"))) {
-        call_fail(call, FAULT_FAILED, "AssumeRole gave no usable credentials");
-        return NULL;
+    uint64_t expires_ms = min_u64(user->credentials.expires_ms, clock_unix_ms() + HOUR_MS);
+    return open_role(call, role_credentials(call, user, role), expires_ms);
+}
+
+static struct user_session *open_by_provider(struct call *call)
+{
+    uint64_t expires_ms = 0;
+    const struct node *given = region_of(call) != NULL ? sso_credentials(call, &expires_ms) : NULL;
+    struct user_session *session = open_role(call, given, expires_ms);
+    if (session != NULL) {
+        user_session_mark_personal(session);
     }
-    return prove(call, &credentials);
+    return session;
 }
 
 static struct user_session *open_session(struct call *call)
@@ -171,7 +195,11 @@ static struct user_session *authenticate(struct call *call)
                   "too many failed sign-ins from this address: wait a minute");
         return NULL;
     }
-    struct user_session *session = open_session(call);
+    bool is_by_provider = params_bytes(&call->params, "flow").size > 0;
+    struct user_session *session = is_by_provider ? open_by_provider(call) : open_session(call);
+    if (is_by_provider && session == NULL) {
+        trace(TRACE_WARNING, "console", "single sign-on from %s: %s", call->source, call->message);
+    }
     if (call->fault == FAULT_UNAUTHENTICATED) {
         trace(TRACE_WARNING, "console", "a sign-in from %s failed", call->source);
     } else {
@@ -254,6 +282,8 @@ void handle_session(struct call *call)
     json_bool(json, "read_only", call->console->config.read_only);
     json_string(json, "version", WEIR_VERSION);
     json_nonempty(json, "endpoint", call->console->config.api_endpoint);
+    json_nonempty(json, "sign_out_url",
+                  session->is_from_provider ? call->console->config.oidc_sign_out_url : "");
     LOCKED(&call->collector->lock);
     features_write(call->collector, json);
 }

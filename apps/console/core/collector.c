@@ -173,6 +173,7 @@ static void collect_region(struct collector *c)
         weir_identity_get(c->options.client, NULL, 0, COLLECT_MS, &identity, NULL) == WEIR_OK) {
         LOCKED(&c->lock);
         (void)snprintf(c->region, sizeof(c->region), "%s", identity->region);
+        (void)snprintf(c->account, sizeof(c->account), "%s", identity->account);
     }
     weir_identity_free(identity);
 }

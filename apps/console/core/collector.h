@@ -79,7 +79,8 @@ struct collector {
     _Atomic uint64_t round_trip_ms; /* of a recent request to the active controller, or 0 */
     atomic_bool has_controller, is_degraded; /* degraded: a process does not respond */
 
-    char region[64]; /* "": no status yet, and nobody can sign in */
+    char region[64];  /* "": no status yet, and nobody can sign in */
+    char account[16]; /* set with it, once */
     bool has_queues, has_topics;
     uint64_t as_of_ms, status_ms, no_controller_since_ms; /* Unix */
     /* .cluster is the last status that a controller gave, or NULL; the answers are always current. */

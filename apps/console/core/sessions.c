@@ -95,6 +95,14 @@ enum weir_status user_session_open(const struct weir_options *connection,
     return status;
 }
 
+void user_session_mark_personal(struct user_session *session)
+{
+    const char *name = strrchr(session->identity->arn, '/');
+    CHECK(name != NULL);
+    session->owner = crc32c(0, name, strlen(name));
+    session->is_from_provider = true;
+}
+
 void user_session_free(struct user_session *session)
 {
     if (session == NULL) {

@@ -44,7 +44,8 @@ struct user_session {
     struct user_credentials credentials;
     struct weir_client *client;
     struct weir_identity *identity;
-    uint32_t owner; /* the same for all sessions of a user, or of a role */
+    uint32_t owner; /* the same for all sessions of a user, a role, or a person of the provider */
+    bool is_from_provider;
 
     atomic_bool has_ended, sees_cluster, sees_all_apps;
     atomic_uint calls; /* it is not freed while there are any */
@@ -102,6 +103,8 @@ NODISCARD enum weir_status user_session_open(const struct weir_options *connecti
                                              const struct user_credentials *credentials,
                                              const char *source, const char *brokers,
                                              struct user_session **out, struct weir_error *error);
+/* Before it is added: the provider has named the session, so it shares no limits with its role. */
+void user_session_mark_personal(struct user_session *session);
 /* For one that was not added. Blocks; NULL is fine. */
 void user_session_free(struct user_session *session);
 /* Asks the cluster again, unless it has just done so. Blocks. False: the session has ended. */

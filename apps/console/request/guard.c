@@ -55,7 +55,7 @@ enum status site_parse(const char *url, struct site *out, struct error *error)
     return STATUS_OK;
 }
 
-static struct bytes trim(struct bytes text)
+struct bytes guard_trim(struct bytes text)
 {
     while (text.size > 0 && text.data[0] == ' ') {
         text = bytes_of(text.data + 1, text.size - 1);
@@ -96,7 +96,7 @@ const char *guard_cross_site(const struct site *site, const struct http_request 
         bytes_are(relation, "cross-site") || bytes_are(relation, "same-site")) {
         return "the request does not come from the console's own origin";
     }
-    if (!is_get && !equals_any_case(trim(bytes_split(&type, ';')), "application/json")) {
+    if (!is_get && !equals_any_case(guard_trim(bytes_split(&type, ';')), "application/json")) {
         return "the Content-Type must be application/json";
     }
     return NULL;
@@ -107,7 +107,7 @@ struct bytes guard_cookie(const struct site *site, const struct http_request *re
     for (uint32_t i = 0; i < request->header_count; i++) {
         struct bytes rest = request->headers[i].value;
         while (bytes_are(request->headers[i].name, "cookie") && rest.size > 0) {
-            struct bytes pair = trim(bytes_split(&rest, ';'));
+            struct bytes pair = guard_trim(bytes_split(&rest, ';'));
             if (bytes_are(bytes_split(&pair, '='), site->cookie)) {
                 return pair;
             }
@@ -125,7 +125,7 @@ void guard_source(const struct networks *proxies, const struct http_request *req
         while (bytes_are(request->headers[i].name, "x-forwarded-for") && rest.size > 0) {
             const uint8_t *comma = memrchr(rest.data, ',', rest.size);
             size_t start = comma == NULL ? 0 : (size_t)(comma - rest.data) + 1;
-            struct bytes last = trim(bytes_of(rest.data + start, rest.size - start));
+            struct bytes last = guard_trim(bytes_of(rest.data + start, rest.size - start));
             struct network parsed;
             if (!networks_have(proxies, out) || memchr(last.data, '/', last.size) != NULL ||
                 !network_parse(last, &parsed)) {

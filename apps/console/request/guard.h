@@ -20,6 +20,8 @@ struct bytes guard_header(const struct http_request *request, const char *name);
 bool guard_host_matches(const struct site *site, const struct http_request *request);
 /* Why another site may have caused this API request, or NULL. */
 const char *guard_cross_site(const struct site *site, const struct http_request *request);
+/* Without the spaces at its ends. */
+struct bytes guard_trim(struct bytes text);
 /* The value of the session cookie, or "". */
 struct bytes guard_cookie(const struct site *site, const struct http_request *request);
 /* The browser's address. X-Forwarded-For is believed as far as trusted proxies wrote it. */

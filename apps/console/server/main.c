@@ -4,6 +4,9 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include <curl/curl.h>
+
+#include "apps/console/core/provider.h"
 #include "apps/console/server/front.h"
 #include "base/clock.h"
 #include "base/trace.h"
@@ -33,6 +36,22 @@ static const struct config_key keys[] = {
         "URL of the cluster's AWS APIs, for the examples that pages show"),
     KEY("api-ca-file", CONFIG_STRING, api_ca_file, "",
         "obsolete: the console no longer connects to api-endpoint"),
+    KEY("oidc-issuer", CONFIG_STRING, oidc_issuer, "",
+        "URL of the OpenID Connect provider at which people sign in; empty: only access keys"),
+    KEY("oidc-client-id", CONFIG_STRING, oidc_client_id, "",
+        "the console's client ID at that provider"),
+    KEY("oidc-client-secret-file", CONFIG_STRING, oidc_client_secret_file, "",
+        "file with that client's secret; empty: a public client"),
+    KEY("oidc-ca-file", CONFIG_STRING, oidc_ca_file, "",
+        "CAs that verify the provider (PEM); empty: the system's"),
+    KEY("oidc-roles", CONFIG_STRING, oidc_roles, "",
+        "GROUP=ROLE or ROLE, separated by commas; a person gets the first that trusts them"),
+    KEY("oidc-groups-claim", CONFIG_STRING, oidc_groups_claim, "groups",
+        "claim of the ID token that lists a person's groups"),
+    KEY("oidc-scopes", CONFIG_STRING, oidc_scopes, "openid profile email",
+        "scopes to ask the provider for, separated by spaces"),
+    KEY("oidc-sign-out-url", CONFIG_STRING, oidc_sign_out_url, "",
+        "where signing out leads, to end the provider's session too"),
     KEY("session-idle", CONFIG_DURATION, session_idle_ms, "1h",
         "a session ends after this long without a visible tab"),
     KEY("session-life", CONFIG_DURATION, session_life_ms, "12h",
@@ -50,6 +69,31 @@ static const struct config_spec spec = {
     .key_count = sizeof(keys) / sizeof(keys[0]),
 };
 
+static enum status check_provider(const struct console_config *c, struct error *error)
+{
+    struct sso_roles roles;
+    bool has_issuer = c->oidc_issuer[0] != '\0';
+    if (has_issuer != (c->oidc_client_id[0] != '\0') || has_issuer != (c->oidc_roles[0] != '\0')) {
+        return error_set(error, STATUS_INVALID,
+                         "set oidc-issuer, oidc-client-id and oidc-roles together");
+    }
+    if ((has_issuer && strncmp(c->oidc_issuer, "https://", 8) != 0) ||
+        (c->oidc_sign_out_url[0] != '\0' && strncmp(c->oidc_sign_out_url, "https://", 8) != 0)) {
+        return error_set(error, STATUS_INVALID,
+                         "oidc-issuer and oidc-sign-out-url must begin with https://");
+    }
+    if (strstr(c->oidc_scopes, "openid") == NULL) {
+        return error_set(error, STATUS_INVALID, "oidc-scopes must include openid");
+    }
+    if (strcmp(c->oidc_groups_claim, "groups") != 0 && c->oidc_client_secret_file[0] == '\0') {
+        return error_set(
+            error, STATUS_INVALID,
+            "oidc-groups-claim needs oidc-client-secret-file: trust policies see only the claim 'groups', "
+            "so only the console may obtain tokens");
+    }
+    return sso_roles_parse(c->oidc_roles, &roles, error);
+}
+
 static enum status check(const void *config, struct error *error)
 {
     const struct console_config *c = config;
@@ -62,7 +106,9 @@ static enum status check(const void *config, struct error *error)
         return error_set(error, STATUS_INVALID,
                          "set both console-cert-file and console-key-file, or neither");
     }
-    return process_config_check(0, c->log_level, c->log_format, error);
+    enum status status = check_provider(c, error);
+    return status == STATUS_OK ? process_config_check(0, c->log_level, c->log_format, error)
+                               : status;
 }
 
 struct program {
@@ -99,6 +145,24 @@ static enum status check_role(const struct console_config *config, struct error 
                                   config->cert_file);
 }
 
+static enum status open_provider_files(const struct console_config *c, struct error *error)
+{
+    char secret[PROVIDER_SECRET_BYTES];
+    if (c->oidc_ca_file[0] != '\0' && access(c->oidc_ca_file, R_OK) != 0) {
+        return error_set(error, STATUS_INVALID, "oidc-ca-file: cannot read %s", c->oidc_ca_file);
+    }
+    return provider_read_secret(c, secret, error);
+}
+
+static enum status open_provider(struct console *console, struct error *error)
+{
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) != 0) {
+        return error_set(error, STATUS_NO_MEMORY, "cannot start libcurl");
+    }
+    enum status status = sso_roles_parse(console->config.oidc_roles, &console->sso_roles, error);
+    return status == STATUS_OK ? open_provider_files(&console->config, error) : status;
+}
+
 static enum status open_files(const void *config, struct error *error)
 {
     const struct console_config *c = config;
@@ -108,7 +172,7 @@ static enum status open_files(const void *config, struct error *error)
         status = net_tls_open_public(c->console_cert_file, c->console_key_file, &tls, error);
     }
     net_tls_close(tls);
-    return status;
+    return status == STATUS_OK ? open_provider_files(c, error) : status;
 }
 
 static struct process_config loader = {.spec = &spec,
@@ -139,6 +203,7 @@ static enum status open_all(struct program *p, struct error *error)
     sessions_init(&console->sessions, config->session_idle_ms);
     (void)unsetenv("WEIR_ACCESS_KEY_ID"); /* or the console's own handle would be that user's */
     enum status status = check_role(config, error);
+    status = status == STATUS_OK ? open_provider(console, error) : status;
     if (status == STATUS_OK &&
         weir_client_open(&console->connection, &p->client, &why) != WEIR_OK) {
         status = error_set(error, (enum status)why.status, "%s", why.text);

@@ -37,7 +37,7 @@ struct weir_web_identity_request {
     const char *token; /* of an OpenID Connect provider */
     const char *
         source_address; /* of whoever has brought the token; only for the role `console`, or NULL */
-    uint32_t duration_s; /* 0: an hour */
+    uint32_t duration_s; /* 0: an hour. For `console`, a role's lower maximum is no error */
 };
 
 /* STS's AssumeRoleWithWebIdentity, answered as by weir_rights(). Only the token decides, not the

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/minmax.h"
 #include "controller/gateway/iam/internal.h"
 
 enum {
@@ -200,6 +201,10 @@ static bool read_seconds(struct iam_call *call, const Weir__RightsRow *role, uin
     if (!number_parameter(call, "DurationSeconds", DURATION_MIN, DURATION_MAX, DURATION_DEFAULT,
                           out)) {
         return false;
+    }
+    if (call->by.caller.kind == RIGHTS_WEB_IDENTITY && call->by.console != NULL &&
+        call->by.console[0] != '\0') {
+        *out = min_u64(*out, most); /* before a person is signed in, it cannot read the role */
     }
     if (*out > most) {
         return refuse(call, 400, "ValidationError",

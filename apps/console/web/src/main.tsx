@@ -6,19 +6,26 @@ import "@/styles/data.css";
 import "@/styles/editor.css";
 import { createRoot } from "react-dom/client";
 import { beginSession, call, resumeSession } from "@/api/client";
+import { CALLBACK, returnFromProvider } from "@/api/sso";
 import { navigate } from "@/lib/router";
 import { App } from "@/shell/App";
 
 const root = createRoot(document.getElementById("root") as HTMLElement);
 
-/** Trades the code of a sign-in link for a session, and removes it from the address. */
-async function start() {
+/** Trades the code of a sign-in link or of the provider for a session, and removes it from the address. */
+function redeem() {
+  if (location.pathname === CALLBACK) return returnFromProvider();
   const code = new URLSearchParams(location.hash.slice(1)).get("login");
-  if (code) navigate(location.pathname + location.search, { replace: true });
-  const byLink = code ? await call("POST /session", { code }) : undefined;
-  if (byLink?.data) beginSession(byLink.data);
+  if (!code) return undefined;
+  navigate(location.pathname + location.search, { replace: true });
+  return call("POST /session", { code });
+}
+
+async function start() {
+  const byCode = await redeem();
+  if (byCode?.data) beginSession(byCode.data);
   else await resumeSession();
-  root.render(<App linkError={byLink?.error} />);
+  root.render(<App codeError={byCode?.error} />);
 }
 
 addEventListener("hashchange", start);

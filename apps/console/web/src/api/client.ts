@@ -45,7 +45,8 @@ export async function call<R extends Route>(route: R, args: Args<R>): Promise<Re
   const { method, url, body } = prepare(route, args);
   const sentIn = session.get();
   const headers = body ? { "Content-Type": "application/json", "X-Weir-Csrf": sentIn?.csrf ?? "" } : undefined;
-  const noReply = { error: method === "GET" || route === "POST /session" ? UNREACHABLE : LOST };
+  const changesNothing = method === "GET" || route === "POST /session" || route === "POST /sso";
+  const noReply = { error: changesNothing ? UNREACHABLE : LOST };
   try {
     const response = await fetch(url, { method, headers, body });
     if (response.status === 413) return { error: TOO_LARGE };

@@ -6,7 +6,9 @@ export type Permission = { action: string; /** an ARN, `*`, or `KIND/NAME` of a 
 export type Empty = Record<never, never>;
 export type Paged = { total: number; /** of the next page */ cursor: string | null };
 export type Done = { /** the same change for a shell, without secrets */ command: string; /** what the command prints with `--json`, or null */ result: unknown; /** what it prints otherwise */ output: string };
-export type Session = { user: string; arn: string; account: string; region: string; /** for the header `X-Weir-Csrf` */ csrf: string; expires_ms: number; read_only: boolean; version: string; /** of the AWS APIs */ endpoint: string | null; features: Features };
+export type Session = { user: string; arn: string; account: string; region: string; /** for the header `X-Weir-Csrf` */ csrf: string; expires_ms: number; read_only: boolean; version: string; /** of the AWS APIs */ endpoint: string | null; /** where to go after signing out */ sign_out_url: string | null; features: Features };
+export type Provider = { issuer: string | null };
+export type ProviderVisit = { url: string; /** a secret to keep until the browser returns */ flow: string };
 export type Features = { queues: boolean; /** whether the cluster has any */ topics: boolean };
 export type Link = { url: string; expires_ms: number };
 export type Decisions = { /** in the order of the checks */ allowed: (boolean | null)[] };
@@ -116,7 +118,9 @@ export type KeyWithSecret = Key & { secret_access_key: string };
 
 /** `params` go into the query of a GET, and into the JSON body of other methods. */
 export interface Routes {
-  "POST /session": { path: Record<never, never>; params: { access_key_id?: string; secret_access_key?: string; session_token?: string; role?: string; code?: string }; reply: Envelope & Session };
+  "POST /session": { path: Record<never, never>; params: { access_key_id?: string; secret_access_key?: string; session_token?: string; role?: string; code?: string; flow?: string; state?: string }; reply: Envelope & Session };
+  "GET /sso": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Provider };
+  "POST /sso": { path: Record<never, never>; params: { ask_again?: boolean }; reply: Envelope & ProviderVisit };
   "GET /session": { path: Record<never, never>; params: { optional?: boolean }; reply: Envelope & Session };
   "DELETE /session": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Empty };
   "POST /links": { path: Record<never, never>; params: { access_key_id?: string; secret_access_key?: string; session_token?: string; role?: string }; reply: Envelope & Link };

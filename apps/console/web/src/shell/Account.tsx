@@ -23,7 +23,7 @@ export function Account({ current }: { current: Session }) {
     const reply = await call("DELETE /session", {});
     if (reply.error && reply.error.code !== "unauthenticated") return setError(reply.error);
     beginDraft("");
-    location.assign("/");
+    location.assign(current.sign_out_url ?? "/");
   };
   return (
     <>

@@ -16,7 +16,7 @@ import { Bands, Freshness, Toast, VerdictBadge } from "./Signals";
 import { SignIn } from "./SignIn";
 import "./shell.css";
 
-export function App({ linkError }: { linkError?: ApiError }) {
+export function App({ codeError }: { codeError?: ApiError }) {
   const current = useStore(session);
   if (current) return <Frame key={current.arn} current={current} />;
   return (
@@ -24,7 +24,7 @@ export function App({ linkError }: { linkError?: ApiError }) {
       <Brand />
       <div className="card card-body stack">
         <h1>Sign in</h1>
-        <SignIn linkError={linkError} />
+        <SignIn codeError={codeError} />
       </div>
     </main>
   );
