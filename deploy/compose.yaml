@@ -218,6 +218,15 @@ services:
       WEIR_TRUSTED_PROXIES: 172.30.73.1,192.168.65.1 # where the host's connections come from: Linux, Docker Desktop
       WEIR_API_ENDPOINT: https://${WEIR_HOST:-172.30.73.21}:7441
       WEIR_METRICS_LISTEN: 0.0.0.0:9341
+      # Single sign-on (docs/operating/single-sign-on.md). A client's secret and a private CA are files that you must mount.
+      WEIR_OIDC_ISSUER: ${WEIR_OIDC_ISSUER:-}
+      WEIR_OIDC_CLIENT_ID: ${WEIR_OIDC_CLIENT_ID:-}
+      WEIR_OIDC_CLIENT_SECRET_FILE: ${WEIR_OIDC_CLIENT_SECRET_FILE:-}
+      WEIR_OIDC_CA_FILE: ${WEIR_OIDC_CA_FILE:-}
+      WEIR_OIDC_ROLES: ${WEIR_OIDC_ROLES:-}
+      WEIR_OIDC_GROUPS_CLAIM: ${WEIR_OIDC_GROUPS_CLAIM:-}
+      WEIR_OIDC_SCOPES: ${WEIR_OIDC_SCOPES:-}
+      WEIR_OIDC_SIGN_OUT_URL: ${WEIR_OIDC_SIGN_OUT_URL:-}
     ports: ["127.0.0.1:7380:7380"]
     networks: [weir]
     volumes: ["console-certificates:/etc/weir/certs:ro"]

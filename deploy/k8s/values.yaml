@@ -113,6 +113,10 @@ console:
   replicas: 1 # more need sticky sessions
   service: {} # as above
   ingress: {enabled: false} # as above; the backend speaks HTTP
+  # Single sign-on (docs/operating/single-sign-on.md). A Secret has the key "client-secret", and a ConfigMap the key "ca.crt";
+  # both are optional. The other oidc- keys go into config.
+  #   {issuer: "https://login.example", clientId: weir-console, roles: [platform=admin], secretName: weir-oidc, caConfigMap: login-ca}
+  oidc: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 1Gi}

@@ -173,6 +173,7 @@
   {{- if and ($root.Values.audit).stdout (eq $object.kind "StatefulSet") }}
     {{- include "weir.env" (list $container (dict "audit-stdout" true)) }}
   {{- end }}
+  {{- with $values.oidc }}{{ include "weir.oidc" (list . $pod.spec) }}{{ end }}
   {{- if ($values.ingress).enabled }}
     {{- $_ := or (get $values.config "trusted-proxies") (get $values.config "console-cert-file")
           | required "console.ingress needs console.config.trusted-proxies: the addresses of the Ingress controller" }}
@@ -231,4 +232,26 @@
   {{- include "weir.upsert" (list $pod "volumes" (list (dict "name" "stores" "projected" (dict "defaultMode" 0440 "sources" $sources)))) }}
   {{- include "weir.upsert" (list (first $pod.containers) "volumeMounts" (list (dict "name" "stores" "mountPath" "/etc/weir/stores" "readOnly" true))) }}
   {{- include "weir.env" (list (first $pod.containers) (dict "credentials-file" "/etc/weir/stores/targets")) }}
+{{- end }}
+
+{{- /* (console.oidc, pod's spec) */}}
+{{- define "weir.oidc" }}
+  {{- $oidc := first . }}
+  {{- $pod := last . }}
+  {{- $container := first $pod.containers }}
+  {{- $settings := dict "oidc-issuer" $oidc.issuer "oidc-client-id" $oidc.clientId "oidc-roles" (join "," $oidc.roles) }}
+  {{- $sources := list }}
+  {{- with $oidc.secretName }}
+    {{- $sources = append $sources (dict "secret" (dict "name" . "items" (list (dict "key" "client-secret" "path" "client-secret")))) }}
+    {{- $_ := set $settings "oidc-client-secret-file" "/etc/weir/oidc/client-secret" }}
+  {{- end }}
+  {{- with $oidc.caConfigMap }}
+    {{- $sources = append $sources (dict "configMap" (dict "name" . "items" (list (dict "key" "ca.crt" "path" "ca.crt")))) }}
+    {{- $_ := set $settings "oidc-ca-file" "/etc/weir/oidc/ca.crt" }}
+  {{- end }}
+  {{- with $sources }}
+    {{- include "weir.upsert" (list $pod "volumes" (list (dict "name" "oidc" "projected" (dict "defaultMode" 0440 "sources" .)))) }}
+    {{- include "weir.upsert" (list $container "volumeMounts" (list (dict "name" "oidc" "mountPath" "/etc/weir/oidc" "readOnly" true))) }}
+  {{- end }}
+  {{- include "weir.env" (list $container $settings) }}
 {{- end }}
