@@ -119,8 +119,7 @@ def test_an_output_that_returns_with_earlier_times_is_written(own_cluster, query
     (WATERMARKED + output("s", MINUTES % "v"), WATERMARKED.replace("'5'", "'59'") + output("s", MINUTES % "v")),
     (IN_ORDER + output("s", ROW_MINUTES % "v"), IN_ORDER.replace("FROM f", "FROM f WHERE k = 1") + output("s", ROW_MINUTES % "v")),
     (TABLE + output("s", ARRIVED), SORTED + output("s", "SELECT k, v FROM t")),
-    (WATERMARKED + output("s", SESSIONS % "v"), WATERMARKED + output("s", SESSIONS.replace("'12'", "'50'") % "v")),
-    (WATERMARKED + output("s", MINUTES % "v"), WATERMARKED + output("s", MINUTES % "v * w"))], ids=["delay", "filter", "sort", "gap", "column"])
+    (WATERMARKED + output("s", SESSIONS % "v"), WATERMARKED + output("s", SESSIONS.replace("'12'", "'50'") % "v"))], ids=["delay", "filter", "sort", "gap"])
 def test_an_output_that_would_return_behind_its_results_takes_two_updates(own_cluster, first, then):
     app = Application(own_cluster, first, *ROWS)
     app.update(TABLE + output("u", ARRIVED), row(101, k=5))
@@ -130,6 +129,15 @@ def test_an_output_that_would_return_behind_its_results_takes_two_updates(own_cl
     app.update(first, row(101, k=5))
     app.update(then, row(300, v=0), *END)
     assert sum(app.sums()) == 7
+
+
+@pytest.mark.parametrize(("old", "new"), [("(v)", "(v * w)"), ("GROUP", "WHERE w > 0 GROUP")], ids=["column", "filter"])
+def test_an_output_returns_at_once_with_a_further_column_or_a_filter(own_cluster, old, new):
+    sql = WATERMARKED + output("s", MINUTES % "v")
+    app = Application(own_cluster, sql, *ROWS)
+    app.update(TABLE + output("u", ARRIVED), row(101, k=5))
+    app.update(sql.replace(old, new), *END)
+    assert app.sums() == [4, 3]
 
 
 @pytest.mark.parametrize(("old", "new"), [("'5'", "'59'"), ("BY k", "BY k, v"), ("'12'", "'50'")], ids=["standstill", "drain", "gap"])

@@ -23,7 +23,7 @@ static uint32_t retired_sum(struct bytes text)
     return crc32c(0, text.data, text.size) | 1;
 }
 
-/* Of the columns that are read from the output's inputs. Others could reject a record that closed a window. */
+/* Of the columns that are read from the output's inputs. Release 1.1 has added it to the clocks. */
 static uint32_t retired_columns(struct plan *plan, size_t output)
 {
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
@@ -40,7 +40,7 @@ static uint32_t retired_columns(struct plan *plan, size_t output)
 
 /* Of all that decides when its results close, but for a single delay and aligned windows; 0: arrival time
  * alone does. Lineages would not do, since they differ between processes. */
-static uint32_t retired_clock(struct plan *plan, size_t output, const struct shape *shape)
+static uint32_t retired_clock(const struct shape *shape, uint32_t columns)
 {
     bool depends_on_rows = shape->has_gates || shape->has_rising_term || shape->has_join;
     if (!shape->clock && !depends_on_rows) {
@@ -54,7 +54,7 @@ static uint32_t retired_clock(struct plan *plan, size_t output, const struct sha
         sum = crc32c(input->time_sum, limits, sizeof(limits));
     }
     sum += depends_on_rows ? shape->gates + shape->holders : 0;
-    return (sum + shape->front + retired_columns(plan, output)) | 1;
+    return (sum + shape->front + columns) | 1;
 }
 
 static uint32_t retired_delay_ms(const struct shape *shape)
@@ -137,8 +137,10 @@ bool retired_is_behind(const struct comparison *c, const struct plan_diff *diff,
     }
     const uint32_t clock = handover_generation(list, at + RETIRED_CLOCK);
     bool holds_written = p->b.delays_rows || (clock != 0 && p->b.windows > 0);
+    bool has_same_clock = clock == retired_clock(&p->b, 0) ||
+                          clock == retired_clock(&p->b, retired_columns(plan, output));
     return holds_written &&
-           (clock != retired_clock(plan, output, &p->b) ||
+           (!has_same_clock ||
             retired_delay_ms(&p->b) > handover_generation(list, at + RETIRED_DELAY_MS));
 }
 
@@ -153,7 +155,7 @@ struct bytes retired_update(const struct comparison *c, const struct handover *o
     for (size_t i = 0; i < before->output_count; i++) {
         if (!(staying >> i & 1)) {
             const struct shape shape = shape_of(&c->before, &before->outputs[i]);
-            const uint32_t clock = retired_clock(before, i, &shape);
+            const uint32_t clock = retired_clock(&shape, 0);
             bool has_history = c->update->follows_drain || (c->update->has_history && clock != 0);
             has_history &= !(c->update->spared >> i & 1);
             list = arena_format(&c->after.plan->arena, "%u,%u,%u,%u,%u,%.*s",
