@@ -255,6 +255,20 @@ static bool find_transition(const struct comparison *c, struct transition *out)
     return is_traced;
 }
 
+/* Whether a new tumbling or hopping window may begin before the old version's last row: from 10 to 30
+ * seconds it may, but not from 30 to 10. */
+static bool recounts(const struct plan *old, const struct output_pair *p)
+{
+    const struct shape *a = &p->a, *b = &p->b;
+    if (p->old == SIZE_MAX || old->streams[old->outputs[p->old].stream].is_updating ||
+        p->has_moved || a->holders == b->holders || b->windows != 1 ||
+        b->keyed_count + b->delayers > 0 || b->window_ms == 0) {
+        return false;
+    }
+    return a->window_ms == 0 || a->window_ms % b->window_ms != 0 ||
+           (a->first_end_ms - b->first_end_ms) % b->window_ms != 0;
+}
+
 static void warn(const struct comparison *c, const struct output_pair *p, bool is_drained,
                  bool repeats, struct place place, struct sql_errors *warnings)
 {
@@ -276,6 +290,10 @@ static void warn(const struct comparison *c, const struct output_pair *p, bool i
                       "warning: the update may change this output's times or windows; to lose no "
                       "record, %s may be in rows of both versions",
                       is_unbounded ? "any that the input retains" : "the most recent ones");
+    } else if (recounts(c->update->before, p)) {
+        sql_error_add(
+            warnings, place, "to avoid that, write the new version to a new stream",
+            "warning: the first new window is whole, so it may count again the records of rows that are already written");
     }
     if (p->timeline == TIMELINE_WIDER && !pair_survives_fallback(p)) {
         sql_error_add(
