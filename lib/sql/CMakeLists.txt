@@ -37,7 +37,7 @@ weir_library(sql_plan
             plan/cast.c plan/differences.c plan/own.c plan/rules.c plan/clock.c
             plan/statements.c plan/connector.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
-            plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/settle.c plan/temporal.c
+            plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/carry.c plan/settle.c plan/temporal.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
     LINK sql_text sql_record sql_operator)
 

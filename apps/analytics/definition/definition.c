@@ -16,6 +16,45 @@ static void write_sql(const struct definition_body *body, struct json *out)
     arena_release(&arena);
 }
 
+void partial_totals_write(const struct partial_totals list[PARTIAL_TOTALS_MAX], struct json *out)
+{
+    if (list[0].version == 0) {
+        return;
+    }
+    json_array_begin(out, "partial_totals");
+    for (size_t i = 0; i < PARTIAL_TOTALS_MAX && list[i].version != 0; i++) {
+        json_object_begin(out, NULL);
+        json_signed(out, "version", list[i].version);
+        json_signed(out, "since_ms", list[i].since_ms);
+        json_object_end(out);
+    }
+    json_array_end(out);
+}
+
+static void write_handover(const struct handover *handover, struct json *out)
+{
+    if (handover->generations.size > 0) {
+        json_signed(out, "reread_ms", handover->reread_ms);
+        json_signed(out, "rewind_ms", handover->rewind_ms);
+        json_signed(out, "held_ms", handover->held_ms);
+        json_number(out, "holds_open", handover->holds_open);
+        json_text(out, "generations", handover->generations);
+    }
+    if (handover->state_from_ms != 0) {
+        json_signed(out, "state_from_ms", handover->state_from_ms);
+    }
+    if (handover->mixed_ms != 0) {
+        json_signed(out, "mixed_ms", handover->mixed_ms);
+    }
+    if (handover->retired.size > 0) {
+        json_text(out, "retired", handover->retired);
+    }
+    if (handover->expired != 0) {
+        json_number(out, "expired", handover->expired);
+    }
+    partial_totals_write(handover->partial, out);
+}
+
 void definition_write(const struct definition_body *body, struct json *out)
 {
     json_object_begin(out, NULL);
@@ -25,22 +64,7 @@ void definition_write(const struct definition_body *body, struct json *out)
     json_signed(out, "since_ms", body->since_ms);
     json_number(out, "by_shard", body->by_shard);
     json_number(out, "revision", body->revision);
-    if (body->handover.generations.size > 0) {
-        json_signed(out, "reread_ms", body->handover.reread_ms);
-        json_signed(out, "rewind_ms", body->handover.rewind_ms);
-        json_signed(out, "held_ms", body->handover.held_ms);
-        json_number(out, "holds_open", body->handover.holds_open);
-        json_text(out, "generations", body->handover.generations);
-    }
-    if (body->handover.state_from_ms != 0) {
-        json_signed(out, "state_from_ms", body->handover.state_from_ms);
-    }
-    if (body->handover.mixed_ms != 0) {
-        json_signed(out, "mixed_ms", body->handover.mixed_ms);
-    }
-    if (body->handover.retired.size > 0) {
-        json_text(out, "retired", body->handover.retired);
-    }
+    write_handover(&body->handover, out);
     if (body->reads.size > 0 || body->writes.size > 0) {
         json_text(out, "reads", body->reads);
         json_text(out, "writes", body->writes);
@@ -151,6 +175,17 @@ static enum status read_table(struct json_reader *json, void *context)
                                   : read_stored(json, &out->stored[i]);
 }
 
+static enum status read_partial_totals(struct json_reader *json, void *context)
+{
+    struct partial_totals *list = context, *out = list;
+    while (out < list + PARTIAL_TOTALS_MAX - 1 && out->version != 0) {
+        out++;
+    }
+    const struct member members[] = {{.name = "version", .number = &out->version},
+                                     {.name = "since_ms", .number = &out->since_ms}};
+    return read_object(json, members, 2);
+}
+
 /* Members that nobody knows are those of a newer version. */
 static enum status read_object(struct json_reader *json, const struct member *members, size_t count)
 {
@@ -185,7 +220,7 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     struct bytes from = {0};
     int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
     int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
-    int64_t lossy_update = 0;
+    int64_t lossy_update = 0, expired = 0;
     const struct member members[] = {
         {.name = "sql", .text = &out->sql},
         {.name = "api", .text = &out->api},
@@ -209,12 +244,17 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
         {.name = "tasks", .number = &tasks},
         {.name = "compute_tasks", .number = &compute},
         {.name = "tables", .element = read_table, .context = out},
+        {.name = "expired", .number = &expired},
+        {.name = "partial_totals",
+         .element = read_partial_totals,
+         .context = out->handover.partial},
         {.name = "retired", .text = &out->handover.retired},
         {.name = "generations", .text = &out->handover.generations}};
     *out = (struct definition_body){0};
     enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
     out->parallelism = (struct parallelism){(uint32_t)tasks, (uint32_t)compute};
     out->handover.holds_open = holds_open != 0;
+    out->handover.expired = (uint32_t)expired;
     bool has_fence = sql_without_fence(out->sql).size < out->sql.size;
     out->sql = sql_without_fence(out->sql);
     /* weirctl of 557dabd writes a body back without its revision. */

@@ -39,6 +39,13 @@ enum { FROM_MS_DRAINED = 2 };
 /* As checkpoint.from_ms of the old version, unless that is FROM_MS_DRAINED: its drain may have begun. */
 enum { FROM_MS_DRAINING = FROM_MS_DRAINED + 1 };
 
+/* Totals that an update has added or changed after their input had begun to expire. */
+enum { PARTIAL_TOTALS_MAX = 8 };
+struct partial_totals {
+    int64_t version;  /* 0 ends the list */
+    int64_t since_ms; /* they count the records that arrived from then on */
+};
+
 /* What updates leave for the workers: see live/handover.h. All zero: nothing. */
 struct handover {
     int64_t state_from_ms; /* as definition_report.from_ms, at the last update */
@@ -50,6 +57,8 @@ struct handover {
     bool holds_open;          /* and from the position's from_ms on */
     struct bytes generations; /* for each output a number and a comma */
     struct bytes retired;     /* in the same form: see live/retired.h */
+    uint32_t expired;         /* as diff_side.expired, at the last update */
+    struct partial_totals partial[PARTIAL_TOTALS_MAX]; /* for reports; the newest first */
 };
 
 /* How many tasks the user wants. All zero: as many as the load needs. */
@@ -93,6 +102,8 @@ static inline uint32_t definition_table_sum(const struct definition_body *body, 
                : crc32c(0, body->tables[i].data, body->tables[i].size);
 }
 
+/* As the member "partial_totals", unless there are none. */
+void partial_totals_write(const struct partial_totals list[PARTIAL_TOTALS_MAX], struct json *out);
 void definition_write(const struct definition_body *body, struct json *out);
 /* CORRUPT: no such body. Texts are borrowed, or in the arena. */
 NODISCARD enum status definition_read(struct bytes text, struct arena *arena,

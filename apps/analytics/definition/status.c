@@ -55,6 +55,7 @@ void application_status(const struct weir_definitions *list, const struct weir_d
     if (row->body_size > 0 &&
         definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {
         out->loss_version = body.loss_version;
+        memcpy(out->partial, body.handover.partial, sizeof(out->partial));
         out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_USUAL;
     }
     out->has_old_rules |= is_current && report->lacks_correction;
@@ -96,6 +97,7 @@ void application_status_write(const struct application_status *status, struct js
     if (status->loss_version > 0) {
         json_number(json, "state_lost_in_version", status->loss_version);
     }
+    partial_totals_write(status->partial, json);
     if (status->has_old_rules) {
         json_bool(json, "old_rules", true);
     }

@@ -9,7 +9,8 @@ struct application_status {
     const char *state; /* "STARTING", "RUNNING", "BLOCKED" or "STOPPED" */
     bool is_finishing; /* it is STOPPED, but several compute tasks still run to a common time */
     uint32_t version;
-    uint32_t loss_version;           /* as in its body; 0 if the row has none */
+    uint32_t loss_version;                             /* as in its body; 0 if the row has none */
+    struct partial_totals partial[PARTIAL_TOTALS_MAX]; /* likewise */
     bool has_old_rules;              /* by its body, if the row has one, or by its report */
     struct definition_report report; /* the sums, and the tasks */
     uint64_t behind_s;

@@ -119,6 +119,7 @@ struct plan_diff comparison_diff(const struct comparison *c)
     struct plan_diff diff = {.before.plan = c->before.plan, .after.plan = c->after.plan};
     memcpy(diff.before.tables, c->before.tables, sizeof(diff.before.tables));
     memcpy(diff.after.tables, c->after.tables, sizeof(diff.after.tables));
+    diff.after.expired = c->update->body_after ? c->update->body_after->handover.expired : 0;
     return diff;
 }
 

@@ -8,6 +8,7 @@
 #include "apps/analytics/prepare/internal.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
+#include "lib/sql/operator/lineage.h"
 #include "lib/sql/plan/partition.h"
 #include "lib/sql/task/task.h"
 
@@ -16,7 +17,8 @@ struct outlook {
     const struct plan_diff *diff;
     struct definition_report report;
     struct retention retention; /* of the old version */
-    bool has_snapshots, is_running;
+    bool has_snapshots, is_running, is_stopped;
+    bool leaves_age_to_worker; /* it is stopped, so no task reports that of its windows */
 };
 
 /* ---- the cluster ---- */
@@ -34,6 +36,7 @@ static enum weir_status fetch_report(struct outlook *o, struct weir_error *error
         application_status(list, list->definitions, (uint64_t)o->p->now_ms, &seen);
         o->report = seen.report;
         o->is_running = strcmp(seen.state, "RUNNING") == 0;
+        o->is_stopped = list->definitions->paused;
         if (seen.report.time_ms == 0) {
             o->report.time_ms = (int64_t)list->definitions->changed_ms;
         }
@@ -82,7 +85,9 @@ static int64_t state_from_ms(const struct outlook *o)
     if (o->report.from_ms != FROM_MS_DRAINED) {
         return o->report.from_ms;
     }
-    return o->report.is_undrained ? last->state_from_ms : last->reread_ms;
+    return o->report.is_undrained
+               ? last->state_from_ms
+               : (int64_t)max_u64((uint64_t)last->reread_ms, (uint64_t)last->rewind_ms);
 }
 
 /* A window in event time stays open while its input is quiet or slow. Only its task knows since when. */
@@ -95,7 +100,7 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     if (o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
-    return !(old->op->own_time || old->op->sets_time) || state_from_ms(o) >= r->from_ms;
+    return !old->may_be_older || o->leaves_age_to_worker || state_from_ms(o) >= r->from_ms;
 }
 
 static bool is_lost(const struct outlook *o, const struct op_diff *old)
@@ -109,8 +114,8 @@ static bool is_lost(const struct outlook *o, const struct op_diff *old)
 
 static bool is_lost_in_update(const struct outlook *o, const struct op_diff *old)
 {
-    return !old->op->kind->takes_any_order && !op_diff_continues(old) && !old->op->table &&
-           is_lost(o, old);
+    return !old->op->kind->takes_any_order && !old->op->table &&
+           (!op_diff_continues(old) || old->drops_aggregates) && is_lost(o, old);
 }
 
 static void add_fate(const struct outlook *o, struct forecast *out, enum fate fate,
@@ -144,6 +149,18 @@ static const struct retained *find_expired(const struct outlook *o, const struct
         }
     }
     return NULL;
+}
+
+/* As diff_side.expired. None while that is in doubt, or for workers of 1.1, which carry no state. */
+static uint32_t expired_inputs(const struct outlook *o)
+{
+    const struct plan *plan = o->diff->after.plan;
+    const bool counts = o->p->worker_rules >= SQL_RULES_5 && o->retention.doubt.status == WEIR_OK;
+    uint32_t bits = 0;
+    for (size_t i = 0; counts && i < plan->input_count; i++) {
+        bits |= (uint32_t)(find_expired(o, &plan->inputs[i]) != NULL) << i;
+    }
+    return bits;
 }
 
 /* Of a table that the new version holds, and that needs records which the old one has read. */
@@ -186,6 +203,36 @@ static void warn_of_long_window(const struct outlook *o, const struct op_diff *o
     }
 }
 
+/* Of running state that has changed, and whose input has expired in part. */
+static void warn_of_partial_totals(const struct outlook *o, const struct op_diff *own,
+                                   struct forecast *out)
+{
+    const struct plan *plan = o->diff->after.plan;
+    const bool is_filled = own->op->kind->carry && (!own->other || own->rereads);
+    struct place place = {0};
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct retained *r = own->inputs >> i & 1 ? find_expired(o, &plan->inputs[i]) : NULL;
+        place = r ? plan->inputs[i].source_place : place;
+        if (r && is_filled && r->created_ms != 0 && r->from_ms > out->totals_since_ms) {
+            out->totals_since_ms = r->from_ms;
+        }
+    }
+    out->trusts_worker |= own->is_carried;
+    if (own->is_carried && !shape_have_same_rows(&o->diff->before.lineages[own->other->number],
+                                                 &o->diff->after.lineages[own->op->number])) {
+        sql_error_add(
+            &out->warnings, place, "to rebuild it from the retained records, rename its query",
+            "warning: records have expired, so the %s of line %u keeps its state, and its new filter applies only to later records",
+            own->op->kind->name, own->op->line);
+    }
+    if (own->is_carried && own->rereads) {
+        sql_error_add(
+            &out->warnings, place, "weirctl sql describe says since when",
+            "warning: records have expired, so the new aggregates of line %u count only the retained ones; the others keep their totals",
+            own->op->line);
+    }
+}
+
 /* Only an operator that keeps its state knows the keys that an output has. */
 static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast *out)
 {
@@ -221,7 +268,9 @@ static void list_fates(const struct outlook *o, struct forecast *out)
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);
         warn_of_long_window(o, own, out);
-        if (op_diff_continues(own) && !own->rereads && (o->has_snapshots || !own->has_new_table)) {
+        warn_of_partial_totals(o, own, out);
+        if (own->is_carried || (op_diff_continues(own) && !own->rereads &&
+                                (o->has_snapshots || !own->has_new_table))) {
             add_fate(o, out, FATE_KEPT, own->op);
         } else if (!own->op->kind->takes_any_order && !replaces_lost(out, own->op)) {
             add_fate(o, out, FATE_REBUILT, own->op);
@@ -253,6 +302,9 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     if (!o.has_snapshots && may_keep && diff->before.plan->has_state) {
         (void)fetch_inputs(&o, &(struct weir_error){0}); /* only for warnings */
     }
+    diff->after.expired = expired_inputs(&o);
+    o.leaves_age_to_worker = diff->after.expired != 0 && o.is_stopped && o.report.from_ms == 0;
+    out->trusts_worker = o.leaves_age_to_worker;
     out->is_running = o.is_running;
     out->waits_for_loss = strstr(o.report.trouble, LOSS_CAUSE) != NULL;
     out->state_from_ms = state_from_ms(&o);
@@ -322,7 +374,7 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
     static const char shares[] =
         "the update could write results again, because an output shares state that cannot be drained: write it to a new stream, or confirm with weirctl sql update --accept-repeats";
     static const char reopens[] =
-        "an output is added again and could reopen its written windows: write it to a new stream, or confirm with weirctl sql update --accept-repeats; if its SQL or the columns that are read differ, first return to the former SQL";
+        "an output is added again and could reopen its written windows: write it to a new stream, or confirm with weirctl sql update --accept-repeats; if its SQL differs, first return to the former SQL";
     if (check_quiet(p, forecast->repeats, forecast->repeats_from_ms, shares, error) != WEIR_OK ||
         check_quiet(p, forecast->reopening, 0, reopens, error) != WEIR_OK) {
         return error->status;

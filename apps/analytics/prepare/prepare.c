@@ -46,7 +46,7 @@ static enum weir_status count_pairs(const struct preparation *p, uint64_t *out_p
 
 struct diff_side definition_diff_side(const struct definition_body *body, struct plan *plan)
 {
-    struct diff_side side = {.plan = plan};
+    struct diff_side side = {.plan = plan, .expired = body->handover.expired};
     for (size_t i = 0; i < body->table_count; i++) {
         side.tables[i] = definition_table_sum(body, i);
     }
@@ -163,6 +163,17 @@ static bool foresee_repeats(struct handover_update update, struct transition tra
     return true;
 }
 
+static void note_totals(const struct preparation *p, const struct plan_diff *diff,
+                        const struct forecast *forecast, struct handover *handover)
+{
+    struct partial_totals *list = handover->partial;
+    handover->expired = diff->after.expired;
+    if (forecast->totals_since_ms != 0) {
+        memmove(list + 1, list, (PARTIAL_TOTALS_MAX - 1) * sizeof(*list));
+        list[0] = (struct partial_totals){p->version, forecast->totals_since_ms};
+    }
+}
+
 /* `after`: the new text under some rules. */
 static enum weir_status replace_old(const struct preparation *p, struct plan *after,
                                     struct definition_body *body, struct forecast *out,
@@ -182,6 +193,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
     enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
     status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
     if (status == WEIR_OK && before && !p->starts_over) {
+        note_totals(p, &diff, out, &body->handover);
         const struct handover_update update = {.before = before,
                                                .after = after,
                                                .now_ms = p->now_ms,
@@ -328,8 +340,10 @@ static void set_consents(const struct preparation *p, const struct forecast *for
     const bool loses =
         forecast->lost > 0 || (forecast->waits_for_loss && !p->rejects_loss && !inherits);
     body->repeats_version = p->accepts_repeats ? p->version : 0;
+    /* After a check that is long ago, a worker checks again. One of 1.1 then waits. */
+    const int64_t checked_ms = forecast->trusts_worker ? 1 : p->now_ms;
     body->lossless_ms = inherits                                  ? p->old->lossless_ms
-                        : p->rejects_loss && p->old->sql.size > 0 ? p->now_ms
+                        : p->rejects_loss && p->old->sql.size > 0 ? checked_ms
                                                                   : 0;
     body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
     body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;

@@ -37,10 +37,12 @@ struct forecast {
     size_t count, lost;
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
-    bool changes_state;     /* it rebuilds or drops some */
-    bool waits_for_loss;    /* the version before it waits for consent to one */
-    bool is_running;        /* the old version is; else workers may continue from an earlier one */
-    bool leaves_stale_rows; /* an output with deletions forgets the keys that it has written */
+    bool changes_state;      /* it rebuilds or drops some */
+    bool trusts_worker;      /* to know the windows' age, or to carry state; else that must wait */
+    int64_t totals_since_ms; /* as in partial_totals; 0: it adds none */
+    bool waits_for_loss;     /* the version before it waits for consent to one */
+    bool is_running;         /* the old version is; else workers may continue from an earlier one */
+    bool leaves_stale_rows;  /* an output with deletions forgets the keys that it has written */
     uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
     int64_t repeats_from_ms; /* as forecast_repeats_from() */
     uint32_t reopening;      /* as in struct transition */

@@ -61,6 +61,13 @@ static void print_tasks(const struct application_status *status, struct parallel
         (void)printf("-- version %u has lost state whose input had expired\n",
                      status->loss_version);
     }
+    for (size_t i = 0; i < PARTIAL_TOTALS_MAX && status->partial[i].version != 0; i++) {
+        char since[TEXT_TIME_BYTES];
+        text_time((uint64_t)status->partial[i].since_ms, since);
+        (void)printf("-- the totals that version %" PRId64
+                     " has added count the records since %s\n",
+                     status->partial[i].version, since);
+    }
     if (status->has_old_rules) {
         (void)printf(
             "-- it has the SQL rules of an earlier release, under which some results are wrong\n"

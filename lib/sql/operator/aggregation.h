@@ -104,6 +104,9 @@ bool members_update(struct aggregation *g, const struct group *group, size_t i, 
                     int weight);
 /* Whether the i-th aggregate, which is DISTINCT, has the value. */
 bool members_have(struct aggregation *g, const struct group *group, size_t i, union cell value);
+/* Copies those of the i-th aggregate to the k-th of the group `id` in `to`, which may be their own map. */
+void members_carry(struct aggregation *g, const struct group *group, size_t i, struct map *to,
+                   int64_t id, size_t k);
 /* Counts a row that was left out, or with a `weight` of -1 its retraction. False: none was. */
 bool members_leave_out(struct aggregation *g, const struct group *group, size_t row, int weight);
 /* Some rows before that one is added to its group among `groups`. */

@@ -102,6 +102,7 @@ static struct column_lineage evaluate(const struct lineage *l, const struct row_
 static void sign(struct lineage *l, uint64_t hash)
 {
     l->signature = lineage_mix(l->signature, hash);
+    l->own = lineage_mix(l->own, hash);
 }
 
 void lineage_number(struct lineage *l, int64_t number)
@@ -160,12 +161,17 @@ void lineage_sort_terms(struct lineage *l, const struct sort_term *terms, size_t
 
 void lineage_aggregates(struct lineage *l, const struct aggregate *aggregates, size_t count)
 {
-    for (size_t i = 0; i < count; i++) {
+    l->aggregates = arena_take(l->plan->arena, (count + 1) * sizeof(*l->aggregates));
+    l->aggregate_count = l->aggregates ? count : 0;
+    for (size_t i = 0; i < l->aggregate_count; i++) {
         const struct aggregate *a = &aggregates[i];
-        lineage_expressions(l, 0, (struct expression *[]){a->argument, a->otherwise}, 2);
-        sign(l, lineage_mix_type((uint64_t)a->parameter, a->type));
-        lineage_number(l, (union cell){.number = a->fraction}.integer);
-        sign(l, lineage_mix_text(4U * a->kind + 2U * a->distinct + a->ignores_nulls, a->separator));
+        uint64_t hash =
+            lineage_mix_text(4U * a->kind + 2U * a->distinct + a->ignores_nulls, a->separator);
+        hash = lineage_mix(hash, evaluate(l, &l->in[0], a->argument).hash);
+        hash = lineage_mix(hash, evaluate(l, &l->in[0], a->otherwise).hash);
+        hash = lineage_mix(hash, lineage_mix_type((uint64_t)a->parameter, a->type));
+        l->aggregates[i] = lineage_mix(hash, (uint64_t)(union cell){.number = a->fraction}.integer);
+        sign(l, l->aggregates[i]);
     }
 }
 
@@ -326,6 +332,7 @@ static void add_rows(struct arena *arena, struct row_lineage *to, const struct r
                                .selection.source = to->hash + rows->hash,
                                .parts = parts,
                                .has_retractions = to->has_retractions || rows->has_retractions,
+                               .is_partial = to->is_partial || rows->is_partial,
                                .columns = columns,
                                .count = count};
 }
@@ -386,6 +393,7 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
     for (const struct row_lineage *in = l->in; in < l->in + WATERMARK_SIDES_MAX; in++) {
         l->out.tables += in->tables;
         l->out.ttls += in->ttls;
+        l->out.is_partial |= in->is_partial;
         if (has_state) {
             sign(l,
                  lineage_mix_text(in->hash + in->has_retractions, bytes_of_string(op->kind->name)));
@@ -394,6 +402,7 @@ void lineage_trace(const struct lineage_plan *plan, struct op *op)
     for (const struct expiry *expiry = op->expiries; expiry; expiry = expiry->next) {
         l->out.ttls = lineage_mix(l->out.ttls, (uint64_t)expiry->ttl_ms);
     }
+    l->own = 0;
     if (op->kind->describe) {
         op->kind->describe(op, l);
     } else {

@@ -45,6 +45,7 @@ struct row_lineage {
     uint64_t ttls;   /* of the TTLs of the operators that they have passed */
     struct selection selection;
     bool has_retractions;
+    bool is_partial; /* some of their records have expired, so a rebuild lacks those */
     struct column_lineage *columns; /* further ones are results of the operator with hash `maker` */
     size_t count;
     uint64_t maker;
@@ -87,7 +88,10 @@ struct lineage {
     struct row_lineage in[WATERMARK_SIDES_MAX], out;
     size_t capacity; /* of out.columns */
     uint64_t signature;
-    uint64_t state; /* the same, unless the kind sets it because its state depends on less */
+    uint64_t state;       /* the same, unless the kind sets it because its state depends on less */
+    uint64_t own;         /* the part of `signature` that its kind describes, without its input */
+    uint64_t *aggregates; /* of the last lineage_aggregates(), each by itself */
+    size_t aggregate_count;
     uint64_t terms, times[WATERMARK_SIDES_MAX]; /* of lineage_terms() and lineage_clock() alone */
     struct column_lineage filter;               /* its WHERE */
     struct stored_rows stored[WATERMARK_SIDES_MAX];

@@ -128,6 +128,22 @@ bool members_have(struct aggregation *g, const struct group *group, size_t i, un
     return map_get(&g->members);
 }
 
+void members_carry(struct aggregation *g, const struct group *group, size_t i, struct map *to,
+                   int64_t id, size_t k)
+{
+    struct map *from = &g->members;
+    for (int is_content = 0; g->has_members && is_content < 2; is_content++) {
+        const size_t prefix = begin_key(from, group, i, is_content);
+        for (bool has_more = map_scan(from); has_more; has_more = map_next(from)) {
+            (void)begin_key(to, &(struct group){.id = id}, k, is_content);
+            raw_encode(&to->key,
+                       bytes_of(from->tree.key.data + prefix, from->tree.key.size - prefix));
+            raw_encode(map_value(to), from->tree.value);
+            map_put(to);
+        }
+    }
+}
+
 bool members_leave_out(struct aggregation *g, const struct group *group, size_t row, int weight)
 {
     struct map *map = &g->members;

@@ -119,6 +119,12 @@ int64_t operator_since(struct op *op, struct progress *progress)
     return low == INT64_MIN ? low : time_before(low, operator_reach(op, low));
 }
 
+bool operator_is_endless(const struct op *op)
+{
+    return op->is_open_ended && !op->has_moving_ends &&
+           (op->expiries || op->kind->since == since_the_start);
+}
+
 int64_t operator_holds_back(struct op *op, struct progress *progress)
 {
     int64_t next = op->kind->next_time(op);

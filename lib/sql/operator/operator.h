@@ -168,6 +168,9 @@ struct operator_kind {
     void (*describe)(struct op *op, struct lineage *l);
     /* Rewrites the rows of lineage_store(). Afterwards it can only be saved. NULL: it cannot. */
     void (*recode)(struct op *op, const struct recoding *sides);
+    /* Gives its groups the aggregates of `heir`, which has the same keys. `places` has, for each of those,
+     * its own that continues, or SIZE_MAX for the state in `heir`. Afterwards it can only be saved. */
+    void (*carry)(struct op *op, struct op *heir, const size_t *places);
     /* If its results are updated: emits the current ones, in the order of their keys. */
     void (*restate)(struct op *op, int64_t time);
     /* With op.held: lists the table's rows by key and time; adds one that it lacks, as the context. */
@@ -274,6 +277,8 @@ int64_t operator_reach(struct op *op, int64_t time);
  * earlier rows lack or are added. INT64_MIN: it needs all; TIME_NEVER: none. `progress` is that of its
  * input, and becomes that of its output. Only between two records. */
 int64_t operator_since(struct op *op, struct progress *progress);
+/* Whether no window ends its state, as with totals, tables and joins without a bound. */
+bool operator_is_endless(const struct op *op);
 void operator_release(struct op *op);
 /* Calls `visit` with each operator that gets its rows. */
 void operator_each_reader(struct op *op, void (*visit)(struct op *reader, void *context),

@@ -355,6 +355,11 @@ static const struct operator_kind session_kind = {.name = "session window",
                                                   .compare = sessions_compare,
                                                   .release = sessions_release};
 
+int64_t stagger_length(const struct op *op)
+{
+    return op->kind == &stagger_kind ? ((const struct sessions *)op)->length_ms : 0;
+}
+
 struct op *stagger_new(struct arena *arena, const struct terms *keys, int64_t length_ms,
                        const struct aggregate *aggregates, size_t count)
 {

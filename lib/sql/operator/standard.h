@@ -110,6 +110,8 @@ struct op *session_new(struct arena *arena, const struct terms *keys, int64_t ga
 int64_t session_oldest_start(struct op *op);
 /* With op.skips_held_rows: emits the open windows at the time of its last row. */
 void stagger_close_all(struct op *op);
+/* Of its windows, in milliseconds; 0: it is no stagger window. */
+int64_t stagger_length(const struct op *op);
 
 /* ---- results that are updated ---- */
 

@@ -167,6 +167,39 @@ static void totals_restate(struct op *op, int64_t time)
     map_rehash(&t->groups);
 }
 
+/* Each group gets a new id, so that its members can change places. */
+static void totals_carry(struct op *op, struct op *heir, const size_t *places)
+{
+    struct totals *t = CONTAINER_OF(op, struct totals, op);
+    struct totals *rebuilt = CONTAINER_OF(heir, struct totals, op);
+    struct aggregation *old = &t->aggregation, *g = &rebuilt->aggregation;
+    for (bool has_more = map_first(&t->groups); has_more; has_more = map_next(&t->groups)) {
+        group_decode(old, &t->groups.found);
+        raw_encode(map_key(&rebuilt->groups), t->groups.tree.key);
+        const bool is_rebuilt = map_get(&rebuilt->groups);
+        if (is_rebuilt) {
+            group_decode(g, &rebuilt->groups.found);
+        }
+        struct group group = old->group;
+        group.id = old->next_id++;
+        group.states = g->group.states;
+        for (size_t k = 0; k < g->count; k++) {
+            if (places[k] != SIZE_MAX) {
+                group.states[k] = old->group.states[places[k]];
+                members_carry(old, &old->group, places[k], &old->members, group.id, k);
+            } else if (is_rebuilt) {
+                members_carry(g, &g->group, k, &old->members, group.id, k);
+            } else {
+                memset(&group.states[k], 0, sizeof(group.states[k]));
+            }
+        }
+        group_forget(old, &old->group);
+        raw_encode(map_key(&t->groups), t->groups.tree.key);
+        group_encode(g, &group, map_value(&t->groups));
+        map_put(&t->groups);
+    }
+}
+
 static void totals_persist(struct op *op, struct archive *archive)
 {
     archive_integer(archive, &CONTAINER_OF(op, struct totals, op)->aggregation.next_id);
@@ -199,6 +232,7 @@ struct op *totals_new(struct arena *arena, const struct terms *keys,
                                               .since = since_the_start,
                                               .persist = totals_persist,
                                               .describe = totals_describe,
+                                              .carry = totals_carry,
                                               .restate = totals_restate,
                                               .release = totals_release};
     struct totals *t = arena_take(arena, sizeof(*t));

@@ -115,6 +115,7 @@ static void trace_sources(struct traced *t)
         lineage_of(t, stream->op)->in[0] =
             source_rows(t, lineage_mix_text(hash, format->row_delimiter), format, stream->columns,
                         stream->count);
+        lineage_of(t, stream->op)->in[0].is_partial = t->side->expired >> i & 1;
     }
     for (size_t i = 0; i < plan->table_count; i++) {
         const struct plan_table *table = &plan->tables[i];
@@ -127,6 +128,7 @@ static void trace_sources(struct traced *t)
         if (stream->kind == STREAM_ERRORS) {
             lineage_of(t, stream->op)->in[0] =
                 source_rows(t, 1, &(struct record_format){0}, stream->columns, stream->count);
+            lineage_of(t, stream->op)->in[0].is_partial = t->side->expired != 0;
         }
     }
 }
@@ -307,6 +309,20 @@ static bool match_all(const struct traced *before, const struct traced *after)
     return keeps_all;
 }
 
+/* The `states` of a new stream's rows, as the old plan would have them. */
+static uint64_t former_states(const struct traced *before, const struct traced *after,
+                              const struct op *stream)
+{
+    const uint64_t states = lineage_of(after, stream)->out.states;
+    for (size_t i = 0; i < after->count; i++) {
+        const struct op_diff *own = diff_of(after, after->order[i]);
+        if (own->is_carried && lineage_of(after, own->op)->out.states == states) {
+            return lineage_of(before, own->other)->out.states;
+        }
+    }
+    return states;
+}
+
 static void match_streams(struct plan_diff *diff, const struct traced *before,
                           const struct traced *after)
 {
@@ -314,10 +330,10 @@ static void match_streams(struct plan_diff *diff, const struct traced *before,
     for (size_t i = 0; i < plan->stream_count; i++) {
         diff->streams[i] = SIZE_MAX;
         bool may_keep = diff->kept > 0 && !diff->must_rebuild[plan->streams[i].op->number];
+        const uint64_t states = former_states(before, after, plan->streams[i].op);
         for (size_t k = 0; may_keep && k < old->stream_count; k++) {
             if (bytes_equal(old->streams[k].name, plan->streams[i].name) &&
-                lineage_of(before, old->streams[k].op)->out.states ==
-                    lineage_of(after, plan->streams[i].op)->out.states) {
+                lineage_of(before, old->streams[k].op)->out.states == states) {
                 diff->streams[i] = k;
             }
         }
@@ -372,16 +388,40 @@ static void find_restatements(const struct traced *t)
     }
 }
 
+/* What follows such a table of the old plan loses nothing by its input's expiry, since a rebuild inherits
+ * the table's rows. The new plan still reads all their retained versions. */
+static bool passes_on_table(const struct traced *t, const struct op_diff *own)
+{
+    return t->side == &t->diff->before && !t->diff->forbids_heirs &&
+           (own->op->held || own->op->table) && op_diff_continues(own);
+}
+
 static void pass_reach(struct op *reader, unsigned side, void *context)
 {
     const struct edge_walk *walk = context;
     struct op_diff *next = diff_of(walk->traced, reader);
+    const bool fills_table = reader->held && side == lineage_of(walk->traced, reader)->held.side;
+    if (fills_table && passes_on_table(walk->traced, next)) {
+        return;
+    }
     next->reach_ms =
         walk->writer->reach_ms > next->reach_ms ? walk->writer->reach_ms : next->reach_ms;
     next->inputs |= walk->writer->inputs;
-    if (reader->held && side == lineage_of(walk->traced, reader)->held.side) {
-        next->table_inputs |= walk->writer->inputs;
+    next->may_be_older |= walk->writer->may_be_older;
+    next->table_inputs |= fills_table ? walk->writer->inputs : 0;
+}
+
+/* How far back the records go that an operator adds to its input's. */
+static int64_t own_reach(const struct traced *t, const struct op_diff *own)
+{
+    struct op *op = own->op;
+    if (passes_on_table(t, own)) {
+        return 0;
     }
+    if (op->expiries || operator_is_endless(op)) {
+        return TIME_NEVER;
+    }
+    return stagger_length(op) > 0 ? stagger_length(op) : operator_reach(op, 0);
 }
 
 static void find_reaches(const struct traced *t)
@@ -400,10 +440,10 @@ static void find_reaches(const struct traced *t)
         struct op *op = t->order[i];
         struct op_diff *own = diff_of(t, op);
         if (own->reach_ms != REACH_NONE &&
-            ((op->is_open_ended && !op->sets_time) || op->expiries ||
-             __builtin_add_overflow(own->reach_ms, operator_reach(op, 0), &own->reach_ms))) {
+            __builtin_add_overflow(own->reach_ms, own_reach(t, own), &own->reach_ms)) {
             own->reach_ms = TIME_NEVER;
         }
+        own->may_be_older |= op->is_open_ended && !operator_is_endless(op);
         if (!op_diff_continues(own) || !lineage_of(t, op)->retracts) {
             operator_each_edge(op, pass_reach, &(struct edge_walk){t, own});
         }
@@ -438,14 +478,35 @@ bool plan_diff(struct plan_diff *diff, bool may_keep)
     if (may_keep && !diff->forbids_heirs) {
         plan_diff_find_heirs(diff);
     }
+    const size_t carried = may_keep ? plan_diff_carry(diff) : 0;
     diff->kept = count_states(&diff->after, true);
     diff->rebuilt = count_states(&diff->after, false);
-    diff->dropped = count_states(&diff->before, false);
+    diff->dropped = count_states(&diff->before, false) + carried;
     match_streams(diff, &before, &after);
     find_restatements(&after);
     find_reaches(&before);
     find_reaches(&after);
     return !diff->arena.failed;
+}
+
+bool plan_diff_needs_all_input(const struct plan_diff *diff, bool writes)
+{
+    bool needs = false;
+    for (size_t i = 0; diff->after.operators && i < diff->after.plan->operator_count; i++) {
+        const struct op_diff *own = &diff->after.operators[i];
+        needs |= own->reach_ms == TIME_NEVER && has_state(own->op) &&
+                 (writes || own->rereads || !op_diff_continues(own));
+    }
+    return needs;
+}
+
+void op_diff_convert(const struct op_diff *own)
+{
+    if (own->other && own->recoding) {
+        own->other->kind->recode(own->other, own->recoding);
+    } else if (own->other && own->places) {
+        own->other->kind->carry(own->other, own->op, own->places);
+    }
 }
 
 void plan_diff_isolate(const struct plan_diff *diff)

@@ -480,9 +480,7 @@ bool task_migrate(struct task *task, const struct task_migration *migration, str
         if (own->is_inherited) {
             table_adopt(own->op);
         }
-        if (own->other && own->recoding) {
-            own->other->kind->recode(own->other, own->recoding);
-        }
+        op_diff_convert(own);
     }
     if (migration->old) {
         errors_copy_deferred(migration->old->errors, task->errors);

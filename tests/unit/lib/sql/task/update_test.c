@@ -86,14 +86,14 @@ static bool read_bytes(void *context, void *out, size_t size)
 }
 
 /* The first two records have expired by the update, and the table changes with it. */
-static void check_update(const char *before, const char *after, const char *rows)
+static void check_diff(const char *before, const char *after, uint32_t expired, const char *rows)
 {
     struct run old, next;
     struct buf snapshot = {0}, extra = {0};
     start(&old, before, "a,x\nb,x\n");
     start(&next, after, "a,x\nb,y\n");
     struct plan_diff diff = {.before = {.plan = old.plan, .tables = {1}},
-                             .after = {.plan = next.plan, .tables = {2}}};
+                             .after = {.plan = next.plan, .tables = {2}, .expired = expired}};
     assert_true(plan_diff(&diff, true));
     plan_diff_isolate(&diff);
     put(&old, 1, "a", 100);
@@ -119,6 +119,17 @@ static void check_update(const char *before, const char *after, const char *rows
     arena_release(&diff.arena);
     buf_release(&snapshot);
     buf_release(&extra);
+}
+
+/* The update does not know that, so it rebuilds what has changed. */
+static void check_update(const char *before, const char *after, const char *rows)
+{
+    check_diff(before, after, 0, rows);
+}
+
+static void check_carry(const char *before, const char *after, const char *rows)
+{
+    check_diff(before, after, 1, rows);
 }
 
 TEST(state_is_kept_however_its_operator_is_written)
@@ -147,6 +158,40 @@ TEST(state_that_would_mean_something_else_is_rebuilt)
     check_update(E O "SUM(v) FROM e WHERE v > 1", E O "SUM(v) FROM e WHERE v > 2", "20 23");
     check_update(E O PAIRS, E O "b.w, " PAIRS, "9,3,20");
     check_update(E O "SUM(v)" MINUTES, INPUT("", 0) O "COUNT(v)" MINUTES, "2");
+}
+
+#define BY_KEY " FROM e GROUP BY k"
+#define LIST   "LISTAGG(CAST(v AS STRING), '+')"
+
+TEST(a_total_whose_input_has_expired_survives_a_filter_and_other_aggregates)
+{
+    check_carry(E O "SUM(v) FROM e", E O "SUM(v) FROM e WHERE v < 3", "127 128");
+    check_carry(E O SUMS, E O "k, COUNT(*), SUM(v)" BY_KEY, "a,1,120 b,0,7 a,2,123 b,1,8");
+    check_carry(E O "MAX(v), SUM(v)" BY_KEY, E O "SUM(v)" BY_KEY, "120 7 123 8");
+    check_carry(E O "COUNT(DISTINCT k), " LIST " FROM e",
+                E O LIST ", COUNT(DISTINCT k || 'x'), COUNT(DISTINCT k) FROM e",
+                "100+7+20,1,2 100+7+20+3,1,2 100+7+20+3+1,2,2");
+    check_carry(E O SUMS, E O "COUNT(DISTINCT v / 100), SUM(v)" BY_KEY, "1,120 0,7 1,123 1,8");
+    check_carry(E TTL O SUMS, E TTL O "SUM(v), MIN(v)" BY_KEY, "120,20 7,- 3,3 1,1");
+    check_carry(E O "MAX(s) FROM (SELECT " SUMS ")",
+                E O "MAX(s) FROM (SELECT k, SUM(v) AS s FROM e WHERE v < 9 GROUP BY k)", "120 123");
+    check_carry(
+        E O "k" FIRSTS,
+        E O
+        "k FROM e WHERE v < 9 QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY PROCTIME()) = 1",
+        "");
+}
+
+TEST(a_total_is_not_carried_into_one_that_means_something_else)
+{
+    check_carry(E O SUMS, E O "k, SUM(v * 2)" BY_KEY, "a,40 a,46 b,2");
+    check_carry(E O SUMS, E O "SUM(v) FROM e GROUP BY UPPER(k)", "20 23 1");
+    check_carry(E O "SUM(v) FROM e", E OUT(p) "SUM(v) FROM e WHERE v > 1", "23");
+    check_carry(
+        E O "v" TOPS "1",
+        E O
+        "v FROM (SELECT v, ROW_NUMBER() OVER (PARTITION BY k ORDER BY v DESC) AS n FROM e WHERE v < 50) WHERE n <= 1",
+        "20 1");
 }
 
 #define BOTH(first, second)                                                              \
@@ -267,4 +312,40 @@ TEST(a_ttl_that_cannot_apply_is_reported)
         assert_non_null(strstr((plan ? &plan->warnings : &errors)->list[0].text, cases[i][1]));
         plan_free(plan);
     }
+}
+
+/* What a WHERE needs to rebuild the last state of a query, which has "%s" in its place. */
+static void check_reach(const char *query, int64_t reach_ms, bool may_be_older)
+{
+    char sql[2][1024];
+    struct run old, next;
+    for (size_t i = 0; i < 2; i++) {
+        const char *gap = strstr(query, "%s");
+        (void)snprintf(sql[i], sizeof(sql[i]), "%.*s%s%s", (int)(gap - query), query,
+                       i ? "WHERE v > 1" : "", gap + 2);
+    }
+    start(&old, sql[0], "");
+    start(&next, sql[1], "");
+    struct plan_diff diff = {.before.plan = old.plan, .after.plan = next.plan};
+    assert_true(plan_diff(&diff, true));
+    const struct op *output = old.plan->streams[old.plan->outputs[0].stream].op;
+    const struct op_diff *last = &diff.before.operators[output->number];
+    assert_int_equal(last->reach_ms, reach_ms);
+    assert_int_equal(last->may_be_older, may_be_older);
+    assert_int_equal(last->inputs, 1);
+    stop(&old);
+    stop(&next);
+    arena_release(&diff.arena);
+}
+
+TEST(state_that_a_window_ends_needs_only_recent_records)
+{
+    check_reach(E O "SUM(v) FROM e %s", TIME_NEVER, false);
+    check_reach(E O "SUM(v) FROM e %s GROUP BY TUMBLE(PROCTIME(), INTERVAL '9' SECOND)", 9000,
+                false);
+    check_reach(E O "SUM(v) FROM e %s GROUP BY SESSION(t, INTERVAL '9' SECOND)", 14000, true);
+    check_reach(E "CREATE TABLE n (k STRING PRIMARY KEY, name STRING);" O
+                  "MAX(name) FROM e JOIN n FOR SYSTEM_TIME AS OF PROCTIME() ON e.k = n.k %s"
+                  " GROUP BY TUMBLE(t, INTERVAL '9' SECOND)",
+                14000, true);
 }
