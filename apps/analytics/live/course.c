@@ -119,7 +119,7 @@ bool course_init(struct course *course, const struct course_options *options)
     course->task = task_new(options->plan, &options->limits, on_rows, course);
     course->last_marks = calloc(options->plan->stream_count + 1, sizeof(*course->last_marks));
     bool needs_trail = !options->sender && trail_is_needed(options->plan);
-    course->trail = needs_trail ? trail_new(options->plan, TRAIL_ALL_STATE) : NULL;
+    course->trail = needs_trail ? trail_new(options->plan, TRAIL_WINDOWS) : NULL;
     course->follows_drain = options->from_ms == FROM_MS_DRAINED;
     if (needs_trail && course->follows_drain) {
         course->drain_trail = trail_new(options->plan, TRAIL_AFTER_DRAIN);
@@ -149,7 +149,8 @@ void course_release(struct course *course)
 static int64_t traced_reach(const struct course *course)
 {
     const struct course_options *options = &course->options;
-    if (options->from_ms == 0) {
+    if (options->from_ms == 0 ||
+        (course->closed.time_ms == 0 && !trail_covers_all(options->plan))) {
         return INT64_MAX;
     }
     int64_t needed = options->resume_ms - options->from_ms;
@@ -414,8 +415,8 @@ static void pass_update(struct course *course)
 /* Between the records of two milliseconds. `has_record`: one of the later is about to be put. */
 static void sample(struct course *course, bool has_record)
 {
-    if (course->trail && course->last > course->newest && (has_record || course->has_news) &&
-        trail_is_due(course->trail, course->last)) {
+    if (course->trail && course->last > course->newest &&
+        trail_is_due(course->trail, course->last, has_record || course->has_news)) {
         take_sample(course, course->last);
     }
     course->has_news |= has_record;

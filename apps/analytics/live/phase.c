@@ -21,8 +21,11 @@ struct position update_position(const struct update_facts *f, const struct hando
     if (f->diff->kept == 0 || f->diff->rebuilt + f->diff->dropped > 0 || f->planned->reroutes) {
         position = handover_position(handover, position);
     }
-    if (f->diff->rebuilt > 0 && checkpoint->lacks_rows && position.from_ms != FROM_MS_DRAINED) {
-        position.from_ms = 0; /* those rows may be older than all that the old version holds */
+    /* Rows that it lacks may be older than all that the old version holds. */
+    bool needs_all = (f->diff->rebuilt > 0 && checkpoint->lacks_rows) ||
+                     plan_diff_needs_all_input(f->diff, position.time_ms < checkpoint->time_ms);
+    if (needs_all && position.from_ms != FROM_MS_DRAINED) {
+        position.from_ms = 0;
     }
     return position;
 }

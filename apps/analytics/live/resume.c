@@ -13,6 +13,9 @@ struct position handover_position(const struct handover *handover, struct positi
     if (handover->rewind_ms != 0 && stored.time_ms < handover->rewind_ms + NOTICE_MS) {
         int64_t held = (handover->holds_open ? stored.from_ms : stored.time_ms) - handover->held_ms;
         position.time_ms = held > TRAIL_BEGINNING ? held : TRAIL_BEGINNING;
+        /* The windows of that moment need about as much input as the present ones. */
+        position.from_ms -= stored.time_ms - position.time_ms;
+        position.from_ms = position.from_ms > FROM_MS_DRAINING ? position.from_ms : 0;
     }
     if (handover->reread_ms != 0 && stored.time_ms < handover->reread_ms + NOTICE_MS) {
         position.from_ms = 0;

@@ -440,6 +440,15 @@ bool shape_regroups(const struct shape *a, const struct shape *b)
             (a->windows > 1 || b->windows > 1 || a->has_sort || a->has_rising_term));
 }
 
+/* Whether one clock, which no filter moves, closes all its windows. Another version's open windows then
+ * begin about as long ago, and a rebuild notices if it has read too little. */
+static bool is_paced(const struct shape *s)
+{
+    bool has_watermark = s->clock_count == 1 && watermark_side_at(s->clock, 0) && s->held_ms == 0;
+    return (has_watermark || (!s->clock && s->windows == 1)) && !s->has_row_driven &&
+           !s->has_rising_term && !s->has_stagger;
+}
+
 struct shape_change shape_change_of(const struct shape *a, const struct shape *b,
                                     bool has_new_mapping, bool rekeys)
 {
@@ -461,8 +470,9 @@ struct shape_change shape_change_of(const struct shape *a, const struct shape *b
     struct shape_change change = {.has_new_front = front && !clocks,
                                   .adds_late_rows =
                                       clocks || front || withins || b->within_ms < a->within_ms};
-    change.rereads = goes_back || change.adds_late_rows || holders || gates || has_new_rows ||
-                     a->gates != b->gates || a->keepers != b->keepers;
+    bool has_new_state = holders || gates || a->gates != b->gates || a->keepers != b->keepers;
+    change.rereads = goes_back || change.adds_late_rows || has_new_rows ||
+                     (has_new_state && !(a->sources == b->sources && is_paced(a) && is_paced(b)));
     change.rewinds = (a->within_ms > 0 && change.adds_late_rows) ||
                      (a->windows > 0 &&
                       (goes_back || change.adds_late_rows || gates || (holders && !is_multiple)));

@@ -6,9 +6,8 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "lib/sql/operator/standard.h"
-#include "lib/sql/plan/partition.h"
 
-enum { SAMPLES_MAX = 256, SAMPLE_MS = 250 };
+enum { SAMPLES_MAX = 256, SAMPLE_MS = 250, QUIET_SAMPLE_MS = 10 * MS_SECOND };
 
 /* An operator. */
 struct stage {
@@ -20,7 +19,7 @@ struct stage {
     size_t place;       /* of its entry in a sample */
     struct progress in; /* while a sample is taken */
     int64_t from;       /* while an answer is found: the arrival from which it needs its input */
-    /* Of TRAIL_AFTER_DRAIN, in the time of its rows; INT64_MIN: not known yet. */
+    /* In the time of its rows; INT64_MIN: not known yet. */
     int64_t drained_until;            /* of a clock: no drained row is later */
     int64_t scanned_at, oldest_start; /* of sessions */
 };
@@ -45,7 +44,6 @@ struct trail {
     size_t sample_count;
     int64_t from;
     enum trail_scope scope;
-    bool is_keyed; /* the plan can be divided by key, so `reach` rebuilds each window exactly */
 };
 
 /* What a walk over the readers of an operator carries. */
@@ -62,6 +60,20 @@ static struct stage *stage_of(const struct walk *walk, const struct op *op)
 
 /* ---- the operators ---- */
 
+static bool is_extended(const struct op *op)
+{
+    return shape_is_session(op) && !shape_is_stagger(op);
+}
+
+static bool can_be_idle(const struct op *op)
+{
+    bool can = false;
+    for (unsigned i = 0; watermark_side_at(op, i); i++) {
+        can |= watermark_side_at(op, i)->idle_ms > 0;
+    }
+    return can;
+}
+
 bool trail_is_needed(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->operator_count; i++) {
@@ -70,6 +82,16 @@ bool trail_is_needed(const struct plan *plan)
         }
     }
     return false;
+}
+
+bool trail_covers_all(const struct plan *plan)
+{
+    bool covers = true;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        const struct op *op = plan->operators[i];
+        covers &= !operator_is_endless(op) && !is_extended(op) && !can_be_idle(op);
+    }
+    return covers;
 }
 
 static void count_writer(struct op *reader, void *context)
@@ -124,7 +146,6 @@ static size_t sort_stages(struct trail *trail)
 
 struct trail *trail_new(struct plan *plan, enum trail_scope scope)
 {
-    uint64_t keys[PLAN_INPUTS_MAX];
     struct trail *trail = calloc(1, sizeof(*trail));
     if (!trail) {
         return NULL;
@@ -132,7 +153,6 @@ struct trail *trail_new(struct plan *plan, enum trail_scope scope)
     trail->count = plan->operator_count;
     trail->from = TRAIL_BEGINNING;
     trail->scope = scope;
-    trail->is_keyed = !plan_joins_table(plan) && plan_find_partition(plan, keys);
     trail->stages = arena_take(&trail->arena, trail->count * sizeof(struct stage));
     trail->order = arena_take(&trail->arena, trail->count * sizeof(struct stage *));
     if (!trail->stages || !trail->order) {
@@ -182,31 +202,22 @@ static void keep_samples(struct trail *trail, size_t first, int64_t gap_ms)
     trail->sample_count = kept;
 }
 
-bool trail_is_due(const struct trail *trail, int64_t now_ms)
+bool trail_is_due(const struct trail *trail, int64_t now_ms, bool has_news)
 {
     size_t count = trail->sample_count;
-    return count == 0 || now_ms - trail->samples[count - 1].time >= SAMPLE_MS;
+    return count == 0 ||
+           now_ms - trail->samples[count - 1].time >= (has_news ? SAMPLE_MS : QUIET_SAMPLE_MS);
 }
 
 static void pass_progress(struct op *op, void *context)
 {
     const struct walk *walk = context;
     struct progress *in = &stage_of(walk, op)->in;
+    if (op->table == walk->stage->op && !walk->stage->has_own_times) {
+        return; /* the times at which a table changes are not those of the joined rows */
+    }
     in->low = walk->out.low < in->low ? walk->out.low : in->low;
     in->high = walk->out.high > in->high ? walk->out.high : in->high;
-}
-
-/* A task whose keys are quiet has empty windows, which cannot say what they need. But the watermark
- * has closed all that are older than their reach. */
-static int64_t since_of(const struct trail *trail, struct op *op, struct progress *progress)
-{
-    int64_t since = operator_since(op, progress), low = progress->low;
-    bool is_bounded = trail->scope == TRAIL_AFTER_DRAIN ? !op->is_open_ended : trail->is_keyed;
-    if (!is_bounded || !op->follows_watermark || low == INT64_MIN) {
-        return since;
-    }
-    int64_t closed = time_before(low, operator_reach(op, low) + 1);
-    return closed > since ? closed : since;
 }
 
 /* A drain also emits the buffered rows, which are ahead of their clock. */
@@ -238,22 +249,34 @@ static int64_t sessions_since(struct stage *stage, int64_t time)
     return time_before(stage->oldest_start, 2 * gap_ms);
 }
 
-/* Tables, running results and joins without a time bound need all input, but a drain leaves them whole. */
-static int64_t since_after_drain(const struct trail *trail, struct stage *stage,
-                                 struct progress *progress)
+/* As operator_since(), for the rows that it holds until a time. */
+static int64_t since_of(const struct trail *trail, struct stage *stage, struct progress *progress)
 {
     struct op *op = stage->op;
-    int64_t since = since_of(trail, op, progress);
-    if (op->sets_time && !has_passed_drained_rows(stage, progress->low)) {
+    const int64_t since = operator_since(op, progress), low = progress->low;
+    const bool follows_drain = trail->scope == TRAIL_AFTER_DRAIN;
+    if (follows_drain && op->sets_time && !has_passed_drained_rows(stage, low)) {
         return INT64_MIN;
+    }
+    /* An empty window cannot say what it needs, but the watermark has closed all older ones. */
+    if (!op->is_open_ended && op->follows_watermark && low != INT64_MIN) {
+        int64_t closed = time_before(low, operator_reach(op, low) + 1);
+        return closed > since ? closed : since;
+    }
+    if (op->table) { /* it only reads one */
+        return TIME_NEVER;
     }
     if (since != INT64_MIN || !op->is_open_ended) {
         return since;
     }
-    if (shape_is_session(op)) {
-        return sessions_since(stage, progress->low);
+    if (is_extended(op)) {
+        return sessions_since(stage, low);
     }
-    return !op->kind->finish || shape_is_join(op) || watermark_side_at(op, 0) ? TIME_NEVER : since;
+    if (can_be_idle(op)) {
+        return watermark_oldest_arrival(op);
+    }
+    bool stays_whole = follows_drain && (!op->kind->finish || shape_is_join(op));
+    return stays_whole || (operator_is_endless(op) && !op->awaits_partners) ? TIME_NEVER : since;
 }
 
 void trail_sample(struct trail *trail, int64_t now_ms)
@@ -275,9 +298,7 @@ void trail_sample(struct trail *trail, int64_t now_ms)
         if (stage->is_traced) {
             struct entry *entry = &sample->entries[stage->place];
             entry->high = walk.out.high;
-            entry->since = trail->scope == TRAIL_AFTER_DRAIN
-                               ? since_after_drain(trail, stage, &walk.out)
-                               : since_of(trail, stage->op, &walk.out);
+            entry->since = since_of(trail, stage, &walk.out);
         }
         operator_each_reader(stage->op, pass_progress, &walk);
     }

@@ -18,10 +18,13 @@ struct trail;
 
 /* Whether the plan has such an operator. */
 bool trail_is_needed(const struct plan *plan);
+/* Whether the answers also hold for a rebuild without a snapshot. They leave out state that no window ends,
+ * and they rely on an old version for the sessions that were closed and for the time of an idle watermark. */
+bool trail_covers_all(const struct plan *plan);
 
 enum trail_scope {
-    TRAIL_ALL_STATE,
-    /* Only the windows, which a drain (drain.h) has emptied before the first sample. The answer is the
+    TRAIL_WINDOWS,
+    /* The same for windows that a drain (drain.h) has emptied before the first sample. The answer is the
      * arrival of the oldest record that a rebuild could put into a window that has yet to close. */
     TRAIL_AFTER_DRAIN,
 };
@@ -30,8 +33,8 @@ enum trail_scope {
 struct trail *trail_new(struct plan *plan, enum trail_scope scope);
 void trail_free(struct trail *trail); /* NULL is fine */
 
-/* Whether a sample at this time of arrival would be of use. */
-bool trail_is_due(const struct trail *trail, int64_t now_ms);
+/* Whether a sample at this time of arrival would be of use. `has_news`: records came since the last. */
+bool trail_is_due(const struct trail *trail, int64_t now_ms, bool has_news);
 /* The task was settled at `now_ms`, and has had no record of then or later. Times rise. */
 void trail_sample(struct trail *trail, int64_t now_ms);
 

@@ -104,7 +104,7 @@ static void begin(struct worker *worker, struct world *w, unsigned attempts)
                                            .context = worker};
     assert_true(course_init(&worker->course, &options));
     int64_t from = w->position - course_reach(&worker->course);
-    if (w->is_tight && w->position != 0 && worker->course.trail) {
+    if (w->is_tight && w->position != 0 && worker->course.trail && trail_covers_all(worker->plan)) {
         from = w->from - trail_lead(worker->course.trail, w->position);
         int64_t plain = w->position - MS_SECOND;
         for (size_t i = 0; i < worker->plan->operator_count; i++) {
