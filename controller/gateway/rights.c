@@ -362,21 +362,6 @@ static struct under_way *under_way_new(struct controller *c, const struct rights
     return u;
 }
 
-/* Servers of 1.0.0 do not know settings. A broker that is down cannot register afterwards. */
-static bool all_know_settings(const struct controller *c)
-{
-    size_t count = 0;
-    const struct db_broker *brokers = watch_brokers(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct client *client = brokers_client(c, brokers[i].id);
-        if (client == NULL ? brokers[i].alive
-                           : session_commands(client->session) < COMMAND_VERSION_6) {
-            return false;
-        }
-    }
-    return watch_settings(c->watch)->command_version >= COMMAND_VERSION_6;
-}
-
 static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     if (call->answer.is_json) {
@@ -388,7 +373,7 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
         return;
     }
     if (call->row_count > 0 && call->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__SETTING &&
-        !call->rows[0]->gone && !all_know_settings(c)) {
+        !call->rows[0]->gone && !servers_have_reached(c, COMMAND_VERSION_6)) {
         refuse(
             ask->call, ask->id, 503, "ServiceUnavailable",
             "A broker or controller runs 1.0.0 or older, or has yet to report its version: see weirctl upgrade check.");
@@ -479,7 +464,7 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
                             .form = ask->form,
                             .keys = list.keys,
                             .key_count = list.count,
-                            .knows_key_uses = settings->command_version >= COMMAND_VERSION_7,
+                            .knows_key_uses = servers_have_reached(c, COMMAND_VERSION_7),
                             .each_stored = stored_grants_each,
                             .cluster = c,
                             .answer = {.is_json = ask->id == NULL}};

@@ -203,6 +203,12 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
     bool deletes = in->kind_case == WEIR__STREAM_CONTROL__KIND_DELETE_STREAM;
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "this change of a stream: %s", status_text(status));
+    } else if (in->kind_case == WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE &&
+               in->retention_size->mib != 0 && !servers_have_reached(c, COMMAND_VERSION_7)) {
+        session_reply_error(
+            call, STATUS_INVALID, NULL,
+            "a broker or controller runs 1.1 or older, which ignores a size, or has "
+            "yet to report its version: see weirctl upgrade check");
     } else if (!deletes || !reject_while_displaced(c, call)) {
         Weir__CmdStreamControl control = WEIR__CMD_STREAM_CONTROL__INIT;
         control.control = in;

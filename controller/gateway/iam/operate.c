@@ -324,8 +324,8 @@ void get_key_last_used(struct iam_call *call, Weir__RightsRow__Kind of)
     }
     if (!call->knows_key_uses) { /* an answer without a date would mean "never used" */
         (void)refuse(call, 503, "ServiceUnavailable",
-                     "The uses of access keys are recorded once the cluster's upgrade is complete: "
-                     "see weirctl upgrade check.");
+                     "A broker or controller runs 1.1 or older, which records no uses of keys, or "
+                     "has yet to report its version: see weirctl upgrade check.");
         return;
     }
     answer_text(&call->answer, "UserName", key->name);
