@@ -343,6 +343,18 @@ void session_dispatch(struct session *session, const struct frame_header *h, con
                                .attachment = bytes_of(bytes + h->body_bytes, h->attachment_bytes)});
 }
 
+/* One token for each handshake, so that the bound on handshakes also bounds the work for tokens. */
+static void dispatch_guest(struct session *session, const struct frame *frame)
+{
+    if (session->has_given_token || frame->h.kind != FRAME_CALL ||
+        frame->h.method != RPC_WEB_IDENTITY) {
+        session_refuse(session, STATUS_DENIED, "%s has no credentials", session->conn.address);
+        return;
+    }
+    session->has_given_token = true;
+    on_call(session, frame);
+}
+
 static void dispatch(struct session *session, const struct frame *frame)
 {
     bool is_dialer = session->conn.is_dialer;
@@ -350,9 +362,8 @@ static void dispatch(struct session *session, const struct frame *frame)
     if (session->state == SESSION_OPEN && frame->h.method == RPC_HELLO &&
         frame->h.kind == FRAME_CALL) {
         session_refuse(session, STATUS_CORRUPT, "%s says HELLO twice", session->conn.address);
-    } else if (session->options.is_guest && !is_dialer &&
-               (frame->h.kind != FRAME_CALL || frame->h.method != RPC_WEB_IDENTITY)) {
-        session_refuse(session, STATUS_DENIED, "%s has no credentials", session->conn.address);
+    } else if (session->state == SESSION_OPEN && session->options.is_guest && !is_dialer) {
+        dispatch_guest(session, frame);
     } else if (session->state == SESSION_OPEN) {
         dispatch_open(session, frame);
     } else if (is_dialer && frame->h.kind == FRAME_REPLY && frame->h.call == session->hello.id) {

@@ -451,7 +451,7 @@ void session_end(struct session *session)
         session->options.handlers->closed(session, &session->why);
     }
     if (session->listener != NULL) {
-        loop->stats.refused += session->peer.name[0] == '\0';
+        loop->stats.refused += session->peer.name[0] == '\0' && !session->has_given_token;
         listener_remove(session->listener, session);
     }
     gate_leave(&session->ticket);

@@ -64,7 +64,8 @@ struct session {
 
     struct list incoming; /* of struct incoming, until the last reply */
     uint32_t incoming_count;
-    bool is_busy; /* BUSY was told, `writable` is due */
+    bool is_busy;         /* BUSY was told, `writable` is due */
+    bool has_given_token; /* of an accepted guest */
 
     struct net_listener *listener; /* or NULL */
     struct ticket ticket;          /* its place there */

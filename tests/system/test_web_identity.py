@@ -379,6 +379,17 @@ def test_the_commands_take_a_token_file(cluster, admin, provider, stream):
             assert result.returncode == 6 and why in result.stderr, result
 
 
+def test_a_guest_is_not_counted_as_a_failed_handshake(cluster, admin, provider, stream):
+    def failed():
+        return re.search(r"^weir_tls_handshakes_refused_total.* (\d+)$", cluster.run("weirctl", "metrics", active).stdout, re.M)[1]
+
+    env, active = workload(cluster, provider, create_role(admin, provider.trust()), provider.token()), cluster.active_controller()
+    before = int(failed())
+    for _ in range(5):
+        cluster.run("weir", "get", stream, env=env)
+    assert int(failed()) < before + 5  # a command that ends may leave a connection unfinished
+
+
 def test_a_guest_can_only_give_a_token(cluster):
     """A guest is a native client without certificate or key."""
     def greet(process):
@@ -391,8 +402,10 @@ def test_a_guest_can_only_give_a_token(cluster):
     cluster_id = uuid.UUID(re.search("uuid=(.*)", pathlib.Path(cluster.dir, "cluster").read_text())[1])
     web_identity, active = 1040, cluster.active_controller()
     with contextlib.ExitStack() as stack:
-        idle = greet(active)
-        assert b"ValidationError" in idle.call(web_identity, field(1, "RoleSessionName=job"), number=2)[1]
+        idle, eager = greet(active), greet(active)
+        for guest in idle, eager:
+            assert b"ValidationError" in guest.call(web_identity, field(1, "RoleSessionName=job"), number=2)[1]
+        assert eager.call(web_identity, field(1, "RoleSessionName=job"), number=3)[0] == "CLOSED"
         assert greet(active).call(web_identity, field(1, "RoleSessionName=job") + field(2, "192.0.2.1"), number=2)[0] == "DENIED"
         assert greet(active).call(web_identity, field(1, "x" * 60_000), number=2)[0] in ("TOO_LARGE", "CLOSED")
         for process, method in (active, WATCH), (active, CREATE_STREAM), (active, RAFT), ("broker-1", READ), ("broker-1", web_identity):
