@@ -202,6 +202,8 @@ def test_policies_see_the_subject_and_the_tags_of_a_session(admin, provider, str
     for token in provider.token(sub="bob", **tags), provider.token():
         assert error_of(put, caller=session(admin, role, token)) == "AccessDeniedException"
     assert refusal(admin, create_role(admin, provider.trust()), provider.token(**tags)) == "AccessDenied"
+    for claim, value in zip(tags, ({"principal_tags": {"team": ["shop\0x"]}}, "ann\n"), strict=True):  # neither cut nor left out
+        assert refusal(admin, role, provider.token(**tags | {claim: value})) == "ValidationError", claim
 
 
 @pytest.mark.main

@@ -272,7 +272,9 @@ void iam_assume_role_by_token(struct iam_call *call, struct iam_web_token *token
     call->http = 0;
     if (web_token_accept(call, token) && web_token_form(call, token, &with_tags)) {
         call->form = &with_tags;
-        assume(call, token, out);
+        if (check_values(call)) { /* the tag "shop\0x" must not pass for "shop" */
+            assume(call, token, out);
+        }
         call->form = sent;
         out->provider = token->provider->name;
         out->subject = (char *)(uintptr_t)call->by.caller.subject;

@@ -144,6 +144,8 @@ bool web_token_form(struct iam_call *call, const struct iam_web_token *token, st
     const struct node *all = node_get(token->jwt.claims, "https://aws.amazon.com/tags");
     const struct node *tags = node_get(all, "principal_tags");
     const struct node *transitive = node_get(all, "transitive_tag_keys");
+    const struct node *source =
+        node_get(token->jwt.claims, "https://aws.amazon.com/source_identity");
     size_t most =
         2 * (tags == NULL ? 0 : tags->count) + (transitive == NULL ? 0 : transitive->count);
     struct form_field *fields =
@@ -152,9 +154,9 @@ bool web_token_form(struct iam_call *call, const struct iam_web_token *token, st
     if (fields == NULL) {
         return false;
     }
-    fields[count++] =
-        (struct form_field){bytes_of_string("SourceIdentity"),
-                            jwt_text(token->jwt.claims, "https://aws.amazon.com/source_identity")};
+    if (source != NULL && source->kind == NODE_STRING) {
+        fields[count++] = (struct form_field){bytes_of_string("SourceIdentity"), source->text};
+    }
     NODE_FOR_EACH(tag, tags)
     {
         const struct node *value = node_items(tag);
