@@ -155,6 +155,12 @@ void handle_register_broker(struct controller *c, struct session_call *call,
             call, STATUS_UNSUPPORTED, NULL,
             "this cluster has least privilege on, which the older version of broker-%u cannot enforce",
             in->broker);
+    } else if (session_commands(call->session) < COMMAND_VERSION_7 &&
+               rights_count(rights_now(c), WEIR__RIGHTS_ROW__KIND__PROVIDER) > 0) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster has identity providers, whose subjects the older version of broker-%u would ignore in policies",
+            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
         ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;

@@ -362,6 +362,12 @@ static struct under_way *under_way_new(struct controller *c, const struct rights
     return u;
 }
 
+static bool adds_first_provider(const struct iam_call *call)
+{
+    return call->row_count > 0 && call->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__PROVIDER &&
+           rights_count(call->rights, WEIR__RIGHTS_ROW__KIND__PROVIDER) == 0;
+}
+
 static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     if (call->answer.is_json) {
@@ -377,6 +383,13 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
         refuse(
             ask->call, ask->id, 503, "ServiceUnavailable",
             "A broker or controller runs 1.0.0 or older, or has yet to report its version: see weirctl upgrade check.");
+        return;
+    }
+    /* A broker of 1.1 does not see a session's subject, and would ignore a Deny that names it. */
+    if (adds_first_provider(call) && !servers_have_reached(c, COMMAND_VERSION_7)) {
+        refuse(
+            ask->call, ask->id, 503, "ServiceUnavailable",
+            "A broker or controller runs 1.1 or older, or has yet to report its version: see weirctl upgrade check.");
         return;
     }
     if (call->row_count > 0 && c->engine->is_changing_rights) {
