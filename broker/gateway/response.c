@@ -3,8 +3,9 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/json.h"
-#include "base/random.h"
+#include "base/rng.h"
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/gateway/private.h"
@@ -38,11 +39,16 @@ static void add(struct head *head, const char *name, const char *value)
     add_bytes(head, name, bytes_of_string(value));
 }
 
-/* Nobody reads x-amz-id-2, but some clients expect it. */
-static void add_extended_id(struct head *head)
+/* Nobody reads x-amz-id-2, but some clients expect it. It is made from the request's random ID, which
+ * saves a system call. */
+static void add_extended_id(struct head *head, const struct gateway_request *r)
 {
-    uint8_t noise[EXTENDED_ID_NOISE];
-    random_fill(noise, sizeof(noise));
+    uint64_t noise[EXTENDED_ID_NOISE / sizeof(uint64_t)];
+    struct rng rng;
+    rng_init(&rng, crc32c(0, r->id, strlen(r->id)));
+    for (size_t i = 0; i < sizeof(noise) / sizeof(*noise); i++) {
+        noise[i] = rng_next(&rng);
+    }
     base64_encode(bytes_of(noise, sizeof(noise)), head->extended_id);
     add_bytes(head, "x-amz-id-2", bytes_of(head->extended_id, sizeof(head->extended_id)));
 }
@@ -54,7 +60,7 @@ static void head_begin(struct head *head, const struct gateway_request *r, const
     head->count = 0;
     add(head, "x-amzn-RequestId", r->id);
     if (r->entry->service->has_extended_id) {
-        add_extended_id(head);
+        add_extended_id(head, r);
     }
     add(head, "Content-Type", content_type);
     add(head, "x-weir-counts", r->has_inexact_counts ? "inexact" : "");

@@ -157,10 +157,26 @@ static enum http1_event check_head_limits(struct http1 *http1, size_t head_bytes
     return HTTP1_MORE;
 }
 
-/* Most of a head are values, whose bytes change no state. */
-static size_t skip_value(struct bytes in, size_t at)
+/* Whether all eight bytes are from 0x20 to 0x7e. Adding 0x60 sets the top bit of a byte from 0x20 on,
+ * and adding 1 that of 0x7f. Only a byte whose own top bit is set can carry into the next. */
+static bool is_printable(const uint8_t *at)
 {
-    while (at < in.size && is_text(in.data[at])) {
+    const uint64_t ones = UINT64_MAX / 0xff, tops = 0x80 * ones;
+    uint64_t word;
+    memcpy(&word, at, sizeof(word));
+    return ((word | (word + ones) | ~(word + 0x60 * ones)) & tops) == 0;
+}
+
+/* Most of a head are names and values, whose bytes change no state. */
+static size_t skip_within_field(enum state state, struct bytes in, size_t at)
+{
+    while (state == NAME && at < in.size && is_tchar(in.data[at])) {
+        at++;
+    }
+    while (state == VALUE && in.size - at >= sizeof(uint64_t) && is_printable(in.data + at)) {
+        at += sizeof(uint64_t);
+    }
+    while (state == VALUE && at < in.size && is_text(in.data[at])) {
         at++;
     }
     return at;
@@ -181,7 +197,7 @@ static enum http1_event next_of_head(struct http1 *http1, struct bytes *in)
         http1->line_bytes += http1->head_lines == 0 && before <= LINE_LF;
         http1->head_lines += before == FIELD && c != '\r';
         is_complete = before == LAST_LF;
-        taken = http1->state == VALUE ? skip_value(*in, taken) : taken;
+        taken = skip_within_field(http1->state, *in, taken);
         event = check_head_limits(http1, begin + taken);
     }
     if (event != HTTP1_MORE) {

@@ -362,3 +362,20 @@ TEST(nothing_follows_a_refusal)
     assert_int_equal(http1_next(&http1, &in), HTTP1_REFUSED);
     http1_release(&http1);
 }
+
+TEST(every_byte_is_judged_alike_wherever_it_stands_in_a_long_field)
+{
+    for (unsigned c = 0; c <= UINT8_MAX; c++) {
+        for (size_t at = 0; at < 24; at++) {
+            char in[] = "GET / HTTP/1.1\r\nHost: h\r\nname: !~!~!~!~!~!~!~!~!~!~!~!~\r\n\r\n";
+            struct transcript whole, bytewise;
+            strstr(in, "name")[at] = (char)c;
+            read_in_pieces(bytes_of(in, sizeof(in) - 1), sizeof(in), &limits, &whole);
+            read_in_pieces(bytes_of(in, sizeof(in) - 1), 1, &limits, &bytewise);
+            assert_string_equal(whole.text, bytewise.text);
+            if ((c < 0x20 && c != '\t') || c == 0x7f) {
+                assert_string_equal(whole.text, "400\n");
+            }
+        }
+    }
+}
