@@ -35,6 +35,7 @@ LAYERS = {
     "lib/analytics": "lib/aws",
     "lib/archive": "proto/schema",
     "lib/flow": "proto/schema",
+    "lib/usage": "lib/record lib/record/file lib/team proto/schema",
     "lib/identity": "proto/schema",
     "lib/risk": "",
     "lib/team": "lib/iam/rights proto/schema",
@@ -59,7 +60,7 @@ LAYERS = {
     "broker/stream/api": "lib/archive lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
                          "proto/route broker/stream/quota broker/stream/shard",
     "broker/stream/route": "broker/stream/shard proto/net proto/route proto/schema",
-    "broker/stream/history": "proto/schema",
+    "broker/stream/history": "lib/usage proto/schema",
     "broker/stream/quota": "lib/team proto/schema",
     "broker/queue/core": "proto/wire proto/schema",
     "broker/queue/catalog": "lib/iam lib/iam/rights proto/schema",
@@ -81,7 +82,7 @@ LAYERS = {
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
                                   "broker/cluster/peers proto/route broker/queue/catalog broker/storage/disks broker/stream/shard",
     "broker/cluster/repair": "proto/net proto/schema broker/cluster/peers proto/route broker/stream/shard",
-    "broker/server": "lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
+    "broker/server": "lib/usage lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
                      "broker/queue/router broker/stream/history broker/stream/quota broker/queue/leader broker/queue/relay broker/stream/route proto/wire",
@@ -94,7 +95,7 @@ LAYERS = {
     "controller/core/scaling": "controller/core",
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/state/secret": "",
-    "controller/state/db": "lib/archive lib/dynamodb proto/schema",
+    "controller/state/db": "lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "controller/state/db controller/core/lease controller/core/moves controller/core controller/state",
@@ -102,7 +103,7 @@ LAYERS = {
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance controller/state/db lib/analytics lib/team lib/oidc "
+                         "controller/core/balance controller/state/db lib/usage lib/analytics lib/team lib/oidc "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",
@@ -142,7 +143,7 @@ PARTS = {
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
-                "apps/analytics/definition apps/analytics/live lib/record lib/record/file lib/gzip lib/sql/plan "
+                "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
@@ -166,10 +167,11 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h", "lib/flow/totals.h", "apps/worker/counts.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
+          "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
           "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
-        "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/team/",
+        "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/usage/", "lib/team/",
         "broker/stream/quota/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")

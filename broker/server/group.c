@@ -359,6 +359,7 @@ static bool open_parts(struct group *g)
         .loop = l->net,
         .shards = g->shards,
         .route = l->view.route,
+        .meter = l->meter,
         .broker = config->id,
         .confirm = group_confirm,
         .may_read = may_read,

@@ -10,7 +10,7 @@ enum {
     LEAVE_NOTICE_MS = 1000, /* between the word that connections end and their end */
     LEAVE_SETTLE_MS = 200,  /* between two calls to bring the segments up to date */
     LEAVE_SILENT_MS = 50,   /* for the last bytes on their way, before sockets are closed */
-    LEAVE_STAMP_MS = 1000,  /* for the disks' final stamps */
+    LEAVE_STAMP_MS = 1000,  /* for the last usage and the disks' final stamps */
 };
 
 /* What all loops are to do, and what they report. */
@@ -129,6 +129,14 @@ static bool advance(struct server *s, uint64_t now_ms)
     return !has_clients;
 }
 
+static void hand_in_usage(struct server_loop *l, void *context)
+{
+    struct step *step = context;
+    if (!loop_hand_in_usage(l)) {
+        step->is_sending = true;
+    }
+}
+
 static bool may_stop(struct server *s, uint64_t now_ms)
 {
     struct leave *l = &s->leave;
@@ -138,10 +146,12 @@ static bool may_stop(struct server *s, uint64_t now_ms)
         }
         l->stamp_until_ms = now_ms + LEAVE_STAMP_MS;
     }
-    if (l->has_sent_stamps || now_ms >= l->stamp_until_ms) {
+    struct step step = {0};
+    control_visit(s, hand_in_usage, &step);
+    if ((l->has_sent_stamps && !step.is_sending) || now_ms >= l->stamp_until_ms) {
         return true;
     }
-    l->has_sent_stamps = controllers_send_final_stamps(s->controllers);
+    l->has_sent_stamps = l->has_sent_stamps || controllers_send_final_stamps(s->controllers);
     return false; /* that heartbeat needs a turn of the loop */
 }
 

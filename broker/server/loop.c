@@ -73,6 +73,7 @@ static void on_housekeeping(struct net_timer *timer)
     FOR_EACH_GROUP (l) {
         group_housekeep(g);
     }
+    loop_report_usage(l);
     status_ignore(net_timer_start(l->net, timer, tick_next_ms(net_now_ms(l->net), HOUSEKEEPING_MS),
                                   on_housekeeping),
                   "a timer that has just fired has its room");
@@ -119,9 +120,14 @@ NODISCARD static enum status open_parts(struct server_loop *l, struct error *err
     if (l->history != NULL && history_ms != 0) {
         history_keep(l->history, (uint32_t)(history_ms / HISTORY_MINUTE_MS));
     }
+    l->meter = loop_new_meter(l);
+    if (l->meter == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     l->api = api_new(&(struct api_options){.loop = l->net,
                                            .route = l->view.route,
                                            .history = l->history,
+                                           .meter = l->meter,
                                            .limits = server_api_limits(l->server)});
     l->quotas = quotas_new();
     if (l->history == NULL || l->api == NULL || l->quotas == NULL || uplink_open(l) != STATUS_OK) {
@@ -177,6 +183,7 @@ void loop_close(struct server_loop *l)
         session_close(l->control_pipe, STATUS_CLOSING, "the broker is stopping");
     }
     net_timer_stop(l->net, &l->housekeeping);
+    net_timer_stop(l->net, &l->usage.timer);
     FOR_EACH_GROUP (l) {
         store_close(g->store); /* ends the reads that are under way, and answers their calls */
     }
@@ -190,6 +197,7 @@ void loop_free(struct server_loop *l)
     FOR_EACH_GROUP (l) {
         group_free(g);
     }
+    meter_free(l->meter);
     api_free(l->api);
     history_free(l->history);
     quotas_free(l->quotas);

@@ -109,6 +109,7 @@ enum status routing_open(struct server_loop *l, struct error *error)
         process_memory_bytes("") / MEMORY_PER_POLL / server_config_loops(l->server->config);
     struct front_options options = {.polls_max = (uint32_t)min_u64(polls, FRONT_WAITERS_MAX),
                                     .router = &l->router,
+                                    .meter = l->meter,
                                     .find_row = find_row,
                                     .history = l->history,
                                     .quotas = l->quotas,

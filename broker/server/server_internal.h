@@ -34,6 +34,7 @@
 #include "broker/server/server.h"
 #include "broker/stream/api/api.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/quota/quota.h"
 #include "lib/iam/rights/journal.h"
 #include "lib/process/process.h"
@@ -91,6 +92,15 @@ struct catalog_proxy {
     bool is_current;
 };
 
+/* The way of a loop's meter to the controllers. */
+struct usage_link {
+    struct net_timer timer; /* runs from the first use after a seal to the next seal */
+    struct session_request request;
+    uint64_t last_rows; /* of the last seal */
+    bool is_asking, is_leaving;
+    bool is_refused; /* some controllers are not upgraded yet */
+};
+
 struct server_loop {
     /* Constant, and read by all loops. */
     struct server *server;
@@ -118,6 +128,8 @@ struct server_loop {
     struct session_request team_loads;
     bool awaits_shares;
     struct api *api; /* without shards */
+    struct meter *meter;
+    struct usage_link usage;
     struct route_exit exit;
     struct router router;
     struct front *front;
@@ -289,6 +301,13 @@ NODISCARD enum status aws_listen(struct server *s, struct error *error);
 void aws_stop_listening(struct server *s); /* harmless twice */
 /* Answers SNS_CALL and HISTORY_ADD, after judge_call(). False: it is another method. */
 bool aws_called(struct server_loop *l, struct session_call *call);
+
+/* ---- usage.c ---- */
+
+struct meter *loop_new_meter(struct server_loop *l); /* NULL: out of memory */
+void loop_report_usage(struct server_loop *l);       /* once a second */
+/* The broker is stopping. Called until it returns true: all is stored, or cannot be. */
+bool loop_hand_in_usage(struct server_loop *l);
 
 /* ---- pages.c ---- */
 

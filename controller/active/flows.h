@@ -84,6 +84,9 @@ void flows_sample_losses(struct flows *all); /* after all others */
 void flows_add_failure(struct flows *all, const char *role, const char *name, uint64_t lane,
                        const char *sentence);
 
+/* The tasks of an SQL application that have a worker. False: no worker has reported on it. */
+bool flows_count_sql_tasks(const struct controller *c, uint64_t definition, uint64_t *out);
+
 /* Frees what this round has not used. */
 void flows_prune_settings(struct flows *all);
 

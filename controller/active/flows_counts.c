@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "controller/active/flows.h"
+#include "controller/active/usage.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
 #include "proto/schema/command_version.h"
@@ -54,8 +55,11 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
         flaws[i] = in->increments[i]->flaws;
         in->increments[i]->flaws = has_flaws ? flaws[i] : NULL;
     }
+    AUTO(arena_release) struct arena arena = {0};
+    usage_of_increments(c, in, &arena, &command);
     command.count = in;
-    command_for_call(c, call, &COMMAND(FLOWS, flows, &command), 1 + 2 * (uint32_t)rows, on_counted);
+    command_for_call(c, call, &COMMAND(FLOWS, flows, &command),
+                     1 + 2 * (uint32_t)(rows + command.n_usage), on_counted);
     for (size_t i = 0; i < in->n_increments; i++) {
         in->increments[i]->flaws = flaws[i];
     }

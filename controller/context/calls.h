@@ -27,6 +27,7 @@
 #include "proto/schema/space.pb-c.h"
 #include "proto/schema/table.pb-c.h"
 #include "proto/schema/team.pb-c.h"
+#include "proto/schema/usage.pb-c.h"
 
 #define DECLARE(method, who, handler, Type, type) \
     void handle_##handler(struct controller *c, struct session_call *call, Weir__##Type *in);

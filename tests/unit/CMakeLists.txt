@@ -83,6 +83,7 @@ weir_test_needs(controller/context/pipeline ALONE LINK controller_state_command
 weir_test_needs(apps/archivist/server LINK archivist_cache)
 weir_test_needs(lib/record LINK record_search record_file)
 weir_test_needs(lib/record/readers LINK record_search sql_task delivery_spec SOURCES support/in_sql.c unit/lib/sql/task/replayed.c)
+weir_test_needs(lib/usage LINK usage_prices)
 weir_test_needs(lib/sql LINK sql_plan)
 weir_test_needs(apps/analytics/definition LINK analytics_streams)
 weir_test_needs(lib/sql/record LINK sql_plan)

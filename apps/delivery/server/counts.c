@@ -126,6 +126,14 @@ bool transfer_store_counts(struct transfer *t, const struct window_span *span)
     increment.given_up = min_u64(t->counts.given_up, records);
     increment.rejected = min_u64(t->counts.rejected, records - increment.given_up);
     increment.delivered = records - increment.given_up - increment.rejected;
+    /* Their share of the window's bytes. */
+    uint64_t undelivered = span->records - min_u64(span->records, increment.delivered);
+    double share = undelivered == 0 ? 1 : (double)increment.delivered / (double)span->records;
+    increment.delivered_bytes = (uint64_t)((double)span->bytes * share);
+    if (increment.destination == DESTINATION(CONVERTED_OBJECTS) ||
+        increment.destination == DESTINATION(ICEBERG)) {
+        increment.converted_bytes = increment.delivered_bytes;
+    }
     struct flow_flaws flaws;
     Weir__TableFlaws message;
     transfer_write_flaws(t, increment.rejected, &flaws);

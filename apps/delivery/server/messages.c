@@ -192,6 +192,8 @@ static uint64_t send_outcomes(const struct message_batch *batch)
     Weir__FlowIncrement increment = increment_of(batch->delivery->id);
     for (size_t i = 0; i < batch->received->count; i++) {
         increment.delivered += batch->fates[i] == FATE_PROCESSED;
+        increment.delivered_bytes +=
+            batch->fates[i] == FATE_PROCESSED ? batch->received->messages[i].body_size : 0;
         increment.filtered += batch->fates[i] == FATE_FILTERED;
     }
     char reason[FLOW_REASON_BYTES];

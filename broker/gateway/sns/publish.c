@@ -7,6 +7,7 @@
 #include "broker/gateway/front_call.h"
 #include "broker/gateway/sns/private.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/quota/quota.h"
 #include "lib/aws/message_attribute.h"
 #include "lib/aws/tree.h"
@@ -216,6 +217,9 @@ static void respond(struct sns_request *q)
     }
     history_record(history, in_stream, HISTORY_TOPIC_PUBLISHED_BYTES,
                    p->bytes); /* for weir_space_get() */
+    struct meter *meter = api_meter(q->r->options->api);
+    meter_put(meter, USAGE_KIND(TOPIC), q->topic, p->bytes, p->count);
+    meter_requests(meter, USAGE_KIND(TOPIC), q->topic, usage_requests(p->bytes));
     sns_respond(q, p->output);
 }
 

@@ -150,7 +150,7 @@ struct leadership {
     struct drained_part *drained; /* by rising id */
     size_t drained_count, drained_capacity;
     uint64_t dropped_end; /* behind the newest record that drops a part */
-    uint64_t ticks_until_scan, ticks_until_lanes;
+    uint64_t ticks_until_scan, ticks_until_lanes, ticks_until_sizes;
     uint64_t watched_parts; /* after the last scan */
 };
 

@@ -391,6 +391,40 @@ static void add_notable(struct report *r)
     l->ticks_until_scan = has_found ? 0 : l->watched_parts / PARTS_SCANNED_PER_TICK;
 }
 
+/* For the usage of queues. The more parts there are, the less often. */
+static void add_part_sizes(struct report *r)
+{
+    enum { LISTED_PER_TICK = 200, WALKED_PER_TICK = 5000, LISTED_MAX = 10000 };
+    struct leadership *l = r->leadership;
+    if (l->ticks_until_sizes > 0) {
+        l->ticks_until_sizes--;
+        return;
+    }
+    size_t walked = 0, listed = 0;
+    for (struct ledger_part part = {0}; ledger_next_part(l->core, part.id, &part); walked++) {
+        listed += part.bytes > 0 && listed < LISTED_MAX;
+    }
+    Weir__QueueLoads__Sizes *sizes = arena_take(r->arena, sizeof(*sizes));
+    uint64_t *values = arena_take(r->arena, (3 * listed + 1) * sizeof(*values));
+    if (sizes == NULL || values == NULL) {
+        return;
+    }
+    weir__queue_loads__sizes__init(sizes);
+    sizes->queue = values;
+    sizes->part = values + listed;
+    sizes->bytes = values + 2 * listed;
+    for (struct ledger_part part = {0};
+         sizes->n_part < listed && ledger_next_part(l->core, part.id, &part);) {
+        if (part.bytes > 0) {
+            sizes->queue[sizes->n_queue++] = part.queue;
+            sizes->part[sizes->n_part++] = part.id;
+            sizes->bytes[sizes->n_bytes++] = part.bytes;
+        }
+    }
+    r->message->sizes = sizes;
+    l->ticks_until_sizes = listed / LISTED_PER_TICK + walked / WALKED_PER_TICK;
+}
+
 /* ---- sending ---- */
 
 /* NULL: nothing is reported of it. */
@@ -430,6 +464,7 @@ static Weir__QueueLoads__Ledger *describe(struct ledger_host *host, struct arena
     ledger_stats(r->leadership->core, &r->stats);
     message->live_bytes = r->stats.live_bytes;
     message->orphans = r->orphans;
+    add_part_sizes(r);
     add_busy(r, period_ms);
     add_orders(r);
     add_notable(r);

@@ -25,6 +25,7 @@ enum {
 
 struct front;
 struct front_job;
+struct meter;
 struct history;
 
 /* Every pointer is borrowed until front_free(). */
@@ -33,6 +34,7 @@ struct front_options {
     /* NULL: there is no such queue. The row is borrowed for this callback of the loop. */
     const Weir__QueueRow *(*find_row)(void *context, uint64_t queue);
     void *context;
+    struct meter *meter;     /* may be NULL */
     uint64_t seed;           /* of tokens and attempt ids: random, and different in each process */
     uint32_t polls_max;      /* long polls at a time; 0: FRONT_WAITERS_MAX */
     struct history *history; /* may be NULL */

@@ -1,6 +1,7 @@
-/* What the calls of clients add to the history of a queue's metrics. */
+/* What the calls of clients add to the history of a queue's metrics, and to its usage. */
 #include "broker/queue/router/internal.h"
 #include "broker/stream/history/history.h"
+#include "broker/stream/history/meter.h"
 
 static void record_send(struct history *history, struct history_subject queue,
                         const Weir__QueueSend *send, const Weir__QueueSendReply *reply)
@@ -26,6 +27,33 @@ static uint64_t count_settled(const Weir__QueueSettleReply *reply)
     return count;
 }
 
+/* As SQS bills them: a call is a request, or several if its messages are large. */
+static void meter_call(struct meter *meter, const struct front_call *call,
+                       const ProtobufCMessage *reply)
+{
+    uint64_t bytes = 0;
+    if (call->method == RPC_QUEUE_SEND && !call->is_transfer) {
+        const Weir__QueueSend *send = (const Weir__QueueSend *)call->request;
+        const Weir__QueueSendReply *sent = (const Weir__QueueSendReply *)reply;
+        uint64_t count = 0;
+        for (size_t i = 0; i < sent->n_results && i < send->n_entries; i++) {
+            bool is_stored = sent->results[i]->status == STATUS_OK && !sent->results[i]->duplicate;
+            bytes += is_stored ? send->entries[i]->body.len : 0;
+            count += is_stored;
+        }
+        meter_put(meter, USAGE_KIND(QUEUE), call->queue, bytes, count);
+    } else if (call->method == RPC_QUEUE_RECEIVE) {
+        const Weir__QueueReceiveReply *received = (const Weir__QueueReceiveReply *)reply;
+        for (size_t i = 0; i < received->n_messages; i++) {
+            bytes += received->messages[i]->body.len;
+        }
+        meter_read(meter, USAGE_KIND(QUEUE), call->queue, bytes);
+    } else if (call->method != RPC_QUEUE_SETTLE) {
+        return;
+    }
+    meter_requests(meter, USAGE_KIND(QUEUE), call->queue, usage_requests(bytes));
+}
+
 void samples_record_call(struct front *front, const struct front_call *call,
                          const ProtobufCMessage *reply)
 {
@@ -35,6 +63,7 @@ void samples_record_call(struct front *front, const struct front_call *call,
     if (row == NULL || row->topic != 0) {
         return;
     }
+    meter_call(front->options.meter, call, reply);
     if (call->method == RPC_QUEUE_SEND) {
         record_send(history, queue, (const Weir__QueueSend *)call->request,
                     (const Weir__QueueSendReply *)reply);

@@ -40,6 +40,7 @@ struct api_tip {
     void (*done)(struct api_tip *tip, bool leads);
 };
 
+struct meter;
 struct history;
 struct quotas;
 
@@ -60,6 +61,7 @@ struct api_options {
     void *context;
     struct api_limits limits;
     uint32_t third_copy_ms;  /* puts wait so long at most for their last copy */
+    struct meter *meter;     /* of usage; NULL: none is counted */
     struct vault *vault;     /* NULL: encrypted batches are given out as they are */
     struct history *history; /* of metrics; NULL: none is kept */
     struct quotas *quotas;   /* of teams; NULL: none hold */
@@ -93,6 +95,7 @@ struct api_limits api_limits_of(const struct api *api, uint64_t shard);
 
 /* That of the options. */
 struct history *api_history(const struct api *api);
+struct meter *api_meter(const struct api *api);
 
 struct api_stats {
     struct histogram committed; /* puts, from their coming to their commit */

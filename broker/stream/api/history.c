@@ -1,11 +1,17 @@
 /* What the data path adds to the history of metrics, and the method HISTORY that reads it. */
 #include "base/stream_name.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/history/meter.h"
 #include "proto/schema/in_arena.h"
 
 struct history *api_history(const struct api *api)
 {
     return api->options.history;
+}
+
+struct meter *api_meter(const struct api *api)
+{
+    return api->options.meter;
 }
 
 #define SAME(ours, theirs) \
@@ -75,6 +81,7 @@ void api_record_put(struct api *api, uint64_t shard, uint64_t bytes, uint64_t re
 {
     const struct recorder r = recorder_of(api, shard);
     if (records > 0) {
+        meter_put(api->options.meter, USAGE_KIND(STREAM), shard >> 32, bytes, records);
         record(&r, HISTORY_INCOMING_BYTES, HISTORY_SHARD_INCOMING_BYTES, bytes);
         record(&r, HISTORY_INCOMING_RECORDS, HISTORY_SHARD_INCOMING_RECORDS, records);
     }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/expiry.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/shard/archive.h"
 #include "proto/net/pace.h"
 
@@ -58,6 +59,9 @@ void api_count_read(struct api *api, struct shard *shard, const struct wish *wis
     if (wish->uncounted && !wish->limited) {
         return;
     }
+    uint64_t header_bytes = min_u64(taken->bytes, taken->records * RECORD_HEADER_BYTES);
+    meter_read(api->options.meter, USAGE_KIND(STREAM), shard->id >> 32,
+               taken->bytes - header_bytes);
     shard->counters.out_bytes += taken->bytes;
     shard->counters.out_records += taken->records;
     shard_touch(shard);

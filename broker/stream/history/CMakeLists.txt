@@ -1,1 +1,1 @@
-weir_library(broker_stream_history SOURCES history.c LINK base proto_schema)
+weir_library(broker_stream_history SOURCES history.c meter.c LINK base usage proto_schema)

@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/command/topics.h"
+#include "controller/state/db/usage.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/flow/flaws.h"
 #include "lib/flow/flow.h"
@@ -60,7 +61,9 @@ static void add_to_bucket(struct db *db, const Weir__FlowIncrement *in, struct a
     }
 }
 
-static void add_increment(struct db *db, const Weir__FlowIncrement *in, struct arena *arena)
+/* `usage` may be NULL. */
+static void add_increment(struct db *db, const Weir__FlowIncrement *in, const Weir__UsageRow *usage,
+                          struct arena *arena)
 {
     char kind[DB_FLOW_KIND_BYTES] = "";
     struct bytes subscription = bytes_of(in->subscription.data, in->subscription.len);
@@ -87,17 +90,22 @@ static void add_increment(struct db *db, const Weir__FlowIncrement *in, struct a
     if (strcmp(kind, SPEC_KIND) == 0) {
         db_flow_minute_add(db, in);
     }
+    if (usage != NULL) {
+        db_usage_add(db, usage);
+    }
 }
 
-static void add_increments(struct db *db, const Weir__FlowCount *in, struct arena *arena)
+static void add_increments(struct db *db, const Weir__CmdFlows *command, struct arena *arena)
 {
+    const Weir__FlowCount *in = command->count;
     const Weir__FlowIncrement call = {.lane = in->sender, .offset = in->sequence};
     bool is_new = db_flow_lane_advance(db, &call);
     for (size_t i = 0; is_new && i < in->n_increments; i++) {
         if (in->increments[i]->revision != 0) {
             add_to_bucket(db, in->increments[i], arena);
         } else {
-            add_increment(db, in->increments[i], arena);
+            add_increment(db, in->increments[i], i < command->n_usage ? command->usage[i] : NULL,
+                          arena);
         }
     }
 }
@@ -134,7 +142,7 @@ void command_flows(struct db *db, const Weir__Command *command, struct db_result
     const Weir__CmdFlows *in = command->flows;
     Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
     if (in->count != NULL) {
-        add_increments(db, in->count, &arena);
+        add_increments(db, in, &arena);
     }
     for (size_t i = 0; i < in->n_losses; i++) {
         store_loss(db, *in->losses[i], &arena);

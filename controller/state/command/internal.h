@@ -50,6 +50,7 @@
     X(app_control, APP_CONTROL)               \
     X(definition, DEFINITION)                 \
     X(flows, FLOWS)                           \
+    X(usage, USAGE)                           \
     X(table_control, TABLE_CONTROL)           \
     X(table_writes, TABLE_WRITES)             \
     X(rights, RIGHTS)                         \

@@ -1,5 +1,4 @@
-/* The bytes of a file as a moving window of text: gzip is unpacked, and UTF-16 becomes UTF-8. Private
- * to lib/record/file. */
+/* The bytes of a file as a moving window of text: gzip is unpacked, and UTF-16 becomes UTF-8. Pure. */
 #pragma once
 
 #include "lib/gzip/gzip.h"

@@ -1,0 +1,22 @@
+/* An operator's price list (docs/operating/usage.md), and what usage costs by it. Pure. */
+#pragma once
+
+#include "base/bytes.h"
+#include "lib/usage/usage.h"
+
+enum { PRICES_BYTES_MAX = 256 * 1024, PRICES_CURRENCY_BYTES = 16 };
+
+/* A zeroed struct has no prices. */
+struct prices {
+    struct price {
+        double amount;
+        uint64_t line;                    /* 0: the list has none */
+    } of[USAGE_KINDS + 1][USAGE_UNITS];   /* the last kind stands for all */
+    char currency[PRICES_CURRENCY_BYTES]; /* may be empty */
+};
+
+/* Reads a file in UTF-8, UTF-16 or Windows-1252. INVALID with "line N: ..."; NO_MEMORY. */
+NODISCARD enum status prices_read(struct bytes file, struct prices *out, struct error *error);
+
+/* Adds bit N to *unpriced for each unit N that the row has used and the list lacks. */
+double prices_cost(const struct prices *prices, const Weir__UsageRow *row, unsigned *unpriced);
