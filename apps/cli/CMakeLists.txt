@@ -32,12 +32,12 @@ weir_library(client_program
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/give_up.c queue/send.c queue/work.c
             sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
-            sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c
+            sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c usage/command.c usage/report.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c topic/topic.c
             topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec record_search topics)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec record_search topics usage_prices)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 
 weir_program(weir SOURCES weir.c LINK client_program)
