@@ -229,6 +229,7 @@ def cluster():
     yield look("weir_DescribeCluster", "GET /health", shows='"takes_records":(true|false)')
     yield look("weir_ListEvents", "weirctl events -n 10000", "GET /events q={stream}", shows="{stream}", given="stream", any_action=True)
     yield look("weir_ReadLogs", "GET /processes/broker-1/log")
+    yield look("weir_ReadUsage", "weirctl usage", "GET /usage", is_released=False)
     yield look("weir_ReadAudit", "weirctl audit -n 1", "weirctl iam denied --name admin", "GET /denials name=admin", lookups=DESCRIBE)
     yield change("weir_OperateCluster", "weirctl log-level all info", "weirctl broker undrain broker-1", "POST /brokers/broker-1/undrain",
                  "weirctl rebalance --no-wait", "POST /rebalance", "weirctl moves stop", "DELETE /rebalance", "weirctl leader balance",

@@ -66,6 +66,10 @@ def first_hour(page):
     page.see("Unique keys", "region", "Settings")
     expect((lake / "web/pages/metadata/version-hint.text").exists(), "there is no Iceberg table")
 
+    page.click("link", "Usage")
+    page.see_row("Resources", {"Resource": "stream/visits", "Team": "(none)"})
+    page.see("Shard hours per day")
+
 
 def main():
     arguments = arguments_of(__doc__)

@@ -37,7 +37,7 @@ weir queue create invoices
 weirctl key create --name on-call --policy WeirOperator"""
 
 LISTS = ("map", "streams", "queues", "topics", "consumers", "deliveries", "sql", "sql/apps", "cluster", "access", "access/keys",
-         "access/denials", "events")
+         "access/denials", "events", "usage")
 # Addresses by name.
 EMPTY_PAGES = {"overview": "/"} | {path.replace("/", "-"): f"/{path}" for path in LISTS}
 PAGES = EMPTY_PAGES | {f"stream-{tab}": f"/streams/orders/{tab}" for tab in ("traffic", "shards", "consumers", "access", "settings")} | {

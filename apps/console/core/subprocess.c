@@ -30,6 +30,7 @@ static void add_environment(struct call *call, struct words *out)
         {"WEIR_SESSION_TOKEN", user->token},
         {"WEIR_SOURCE_ADDRESS", call->source},
         {"WEIR_SQL_DENY", config->read_only ? "files,outputs" : "files"},
+        {"WEIR_PRICES", config->price_list},
         {"TZ", "UTC"},
         {"ASAN_OPTIONS", getenv("ASAN_OPTIONS")},
         {"TSAN_OPTIONS", getenv("TSAN_OPTIONS")},

@@ -52,6 +52,8 @@ static const struct config_key keys[] = {
         "scopes to ask the provider for, separated by spaces"),
     KEY("oidc-sign-out-url", CONFIG_STRING, oidc_sign_out_url, "",
         "where signing out leads, to end the provider's session too"),
+    KEY("price-list", CONFIG_STRING, price_list, "",
+        "file with the prices for the page Usage; empty: it shows no costs"),
     KEY("session-idle", CONFIG_DURATION, session_idle_ms, "1h",
         "a session ends after this long without a visible tab"),
     KEY("session-life", CONFIG_DURATION, session_life_ms, "12h",

@@ -99,6 +99,9 @@ export type Match = { id: string; endpoint: string; passes: boolean };
 export type Identities = { identities: Identity[] };
 export type Identity = { who: string; policies: string[]; groups: string[] };
 export type Policies = { Policies: Policy[] };
+export type Usage = { from_ms: number; until_ms: number; recorded_from_ms: number; recorded_until_ms: number; currency: string | null; /** items that were used, and that the price list lacks */ unpriced: string[]; rows: UsageRow[]; total: UsageAmounts };
+export type UsageRow = UsageAmounts & { from_ms: number; until_ms: number; team: string | null; kind?: string; name?: string };
+export type UsageAmounts = { shard_hours: number; put_bytes: number; put_records: number; read_bytes: number; stored_byte_hours: number; requests: number; delivered_bytes: number; converted_bytes: number; task_hours: number; /** null without a price list */ cost: number | null };
 export type Policy = { PolicyName: string; PolicyDocument: string };
 export type Explanation = { EvaluationResults: Evaluation[] };
 export type Evaluation = { EvalActionName: string; EvalResourceName: string; EvalDecision: string; MatchedStatements?: Statement[] };
@@ -133,6 +136,7 @@ export interface Routes {
   "GET /archive": { path: Record<never, never>; params: { stream?: string }; reply: Envelope & Archive };
   "GET /history": { path: Record<never, never>; params: { of: string; range?: "15m" | "3h" | "24h" }; reply: Envelope & History };
   "GET /events": { path: Record<never, never>; params: { from_ms?: number; to_ms?: number; stream?: string; topic?: string; q?: string; limit?: number; cursor?: string }; reply: Envelope & Events };
+  "GET /usage": { path: Record<never, never>; params: { month?: string; from?: string; until?: string; by?: "resource" | "team"; every?: "hour" | "day"; team?: string }; reply: Envelope & Usage };
   "GET /processes/:process/log": { path: { process: string }; params: Record<never, never>; reply: Envelope & Log };
   "POST /brokers/:broker/drain": { path: { broker: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /brokers/:broker/undrain": { path: { broker: string }; params: Record<never, never>; reply: Envelope & Done };

@@ -12,7 +12,12 @@ const GROUPS = {
   "": [section("overview", "Overview", "/"), section("map", "Map")],
   Data: [section("streams", "Streams"), section("queues", "Queues"), section("topics", "Topics")],
   Processing: [section("consumers", "Consumers"), section("deliveries", "Deliveries"), section("sql", "SQL")],
-  Operations: [section("cluster", "Cluster"), section("access", "Access"), section("events", "Events")],
+  Operations: [
+    section("cluster", "Cluster"),
+    section("access", "Access"),
+    section("events", "Events"),
+    section("usage", "Usage"),
+  ],
 };
 
 export const SECTIONS = Object.values(GROUPS).flat();

@@ -15,6 +15,7 @@ import { StreamPage } from "@/pages/streams/StreamPage";
 import { StreamsPage } from "@/pages/streams/StreamsPage";
 import { TopicPage } from "@/pages/topics/TopicPage";
 import { TopicsPage } from "@/pages/topics/TopicsPage";
+import { UsagePage } from "@/pages/usage/UsagePage";
 import { Empty } from "@/ui/Layout";
 import { Link } from "@/ui/Link";
 
@@ -43,6 +44,8 @@ export function CurrentPage() {
       return <AccessPage tab={name} />;
     case "events":
       return <EventsPage />;
+    case "usage":
+      return <UsagePage />;
     default:
       return (
         <Empty icon="search" title="There is no such page">
