@@ -7,271 +7,226 @@
 
 static const char *const places[] = {"text", "now", "trim-horizon"};
 
-static void write_sql(const struct definition_body *body, struct json *out)
+/* ---- JSON ---- */
+
+/* One function for each struct both writes and reads it, so the two cannot differ. To read, it is
+ * called for each member of the text, and takes that one. A member that it does not take is of a
+ * newer version. */
+struct codec {
+    struct json *out; /* NULL: it reads */
+    struct json_reader in;
+    struct bytes name; /* of the present member */
+    bool is_untaken, failed;
+};
+
+/* `starts`: the characters with which its value may begin; NULL: any. */
+static bool take_member(struct codec *c, const char *name, const char *starts)
 {
-    struct arena arena = {0};
-    json_text(out, "sql",
-              body->revision >= SQL_FENCE_REVISION ? sql_with_fence(&arena, body->sql) : body->sql);
-    out->failed |= arena.failed;
-    arena_release(&arena);
+    bool takes = c->is_untaken && bytes_equal(c->name, bytes_of_string(name)) &&
+                 (!starts || strchr(starts, json_peek(&c->in)));
+    c->is_untaken &= !takes;
+    return takes;
+}
+
+/* Returns `value`, unless it has read another. */
+static int64_t code_number(struct codec *c, const char *name, int64_t value)
+{
+    struct json_decimal number = {0};
+    if (c->out) {
+        json_signed(c->out, name, value);
+    } else if (take_member(c, name, "-0123456789")) {
+        c->failed |= json_read_number(&c->in, &number) != STATUS_OK;
+        return json_integer(&number, 0);
+    }
+    return value;
+}
+#define NUMBER(c, name, field) ((field) = (__typeof__(field))code_number(c, name, (int64_t)(field)))
+/* These are not written if they are 0, or empty. */
+#define OPTIONAL_NUMBER(c, name, field) \
+    ((c)->out && (field) == 0 ? (void)0 : (void)NUMBER(c, name, field))
+#define OPTIONAL_TEXT(c, name, field) \
+    ((c)->out && (field).size == 0 ? (void)0 : code_text(c, name, &(field)))
+
+/* `name` is NULL in an array. */
+static void code_text(struct codec *c, const char *name, struct bytes *text)
+{
+    if (c->out) {
+        json_text(c->out, name, *text);
+    } else if (!name || take_member(c, name, "\"")) {
+        c->failed |= json_read_string(&c->in, text) != STATUS_OK;
+    }
+}
+
+/* False: what it has read was cut. */
+static bool code_string(struct codec *c, const char *name, char *string, size_t room)
+{
+    struct bytes text = bytes_of_string(string);
+    code_text(c, name, &text);
+    if (text.data != (const uint8_t *)string) {
+        (void)snprintf(string, room, "%.*s", (int)text.size,
+                       text.size > 0 ? (const char *)text.data : "");
+    }
+    return text.size < room;
+}
+
+/* For a loop over an array from `i` = 0 on. `writes`: there is such an element to write. */
+static bool has_element(struct codec *c, const char *name, size_t i, bool writes)
+{
+    if (c->out) {
+        if (i == 0) {
+            json_array_begin(c->out, name);
+        }
+        if (!writes) {
+            json_array_end(c->out);
+        }
+        return writes;
+    }
+    if (i == 0 && !take_member(c, name, NULL)) {
+        return false;
+    }
+    c->failed |= !json_take(&c->in, i == 0 ? '[' : ',') && i == 0;
+    return !c->failed && !json_take(&c->in, ']');
+}
+
+static void code_object(struct codec *c, void (*code)(struct codec *c, void *object), void *object)
+{
+    if (c->out) {
+        json_object_begin(c->out, NULL);
+        code(c, object);
+        json_object_end(c->out);
+        return;
+    }
+    c->failed |= !json_take(&c->in, '{');
+    do {
+        c->failed |= json_read_name(&c->in, &c->name) != STATUS_OK;
+        c->is_untaken = !c->failed;
+        code(c, object);
+        c->failed |= c->is_untaken && json_skip(&c->in) != STATUS_OK;
+        c->is_untaken = false;
+    } while (!c->failed && json_take(&c->in, ','));
+    c->failed |= !json_take(&c->in, '}');
+}
+
+/* ---- bodies ---- */
+
+static void code_stored(struct codec *c, void *object)
+{
+    struct stored_table *table = object;
+    c->failed |= !code_string(c, "stream", table->stream, sizeof(table->stream));
+    const int64_t size = code_number(c, "size", table->size);
+    table->size = size > 0 && size <= TABLE_BYTES_MAX ? (uint32_t)size : 0;
+    NUMBER(c, "checksum", table->checksum);
+}
+
+/* Older releases reject an object here, and so never run with an empty table. */
+static void code_tables(struct codec *c, struct definition_body *body)
+{
+    for (size_t i = 0; has_element(c, "tables", i, i < body->table_count); i++) {
+        if (i == DEFINITION_TABLES_MAX) {
+            c->failed = true;
+            return;
+        }
+        struct stored_table *stored = &body->stored[i];
+        body->table_count += i == body->table_count;
+        if (c->out ? stored->stream[0] == '\0' : json_peek(&c->in) == '"') {
+            code_text(c, NULL, &body->tables[i]);
+        } else {
+            code_object(c, code_stored, stored);
+            c->failed |= stored->stream[0] == '\0' || stored->size == 0;
+        }
+    }
+}
+
+static void code_partial(struct codec *c, void *object)
+{
+    struct partial_totals *totals = object;
+    NUMBER(c, "version", totals->version);
+    NUMBER(c, "since_ms", totals->since_ms);
+}
+
+static void code_partials(struct codec *c, struct partial_totals list[PARTIAL_TOTALS_MAX])
+{
+    for (size_t i = 0;
+         (!c->out || list[0].version != 0) &&
+         has_element(c, "partial_totals", i, i < PARTIAL_TOTALS_MAX && list[i].version != 0);
+         i++) {
+        code_object(c, code_partial,
+                    i < PARTIAL_TOTALS_MAX ? &list[i] : &(struct partial_totals){0});
+    }
 }
 
 void partial_totals_write(const struct partial_totals list[PARTIAL_TOTALS_MAX], struct json *out)
 {
-    if (list[0].version == 0) {
-        return;
-    }
-    json_array_begin(out, "partial_totals");
-    for (size_t i = 0; i < PARTIAL_TOTALS_MAX && list[i].version != 0; i++) {
-        json_object_begin(out, NULL);
-        json_signed(out, "version", list[i].version);
-        json_signed(out, "since_ms", list[i].since_ms);
-        json_object_end(out);
-    }
-    json_array_end(out);
+    struct partial_totals copy[PARTIAL_TOTALS_MAX];
+    code_partials(&(struct codec){.out = out}, memcpy(copy, list, sizeof(copy)));
 }
 
-static void write_handover(const struct handover *handover, struct json *out)
+static void code_body(struct codec *c, void *object)
 {
-    if (handover->generations.size > 0) {
-        json_signed(out, "reread_ms", handover->reread_ms);
-        json_signed(out, "rewind_ms", handover->rewind_ms);
-        json_signed(out, "held_ms", handover->held_ms);
-        json_number(out, "holds_open", handover->holds_open);
-        json_text(out, "generations", handover->generations);
+    struct definition_body *body = object;
+    struct handover *handover = &body->handover;
+    struct bytes from = bytes_of_string(places[body->from]);
+    code_text(c, "sql", &body->sql);
+    code_text(c, "from", &from);
+    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+        body->from =
+            bytes_equal(from, bytes_of_string(places[i])) ? (enum definition_from)i : body->from;
     }
-    if (handover->state_from_ms != 0) {
-        json_signed(out, "state_from_ms", handover->state_from_ms);
+    NUMBER(c, "begin", body->begin);
+    NUMBER(c, "since_ms", body->since_ms);
+    NUMBER(c, "by_shard", body->by_shard);
+    NUMBER(c, "revision", body->revision);
+    if (!c->out || handover->generations.size > 0) {
+        NUMBER(c, "reread_ms", handover->reread_ms);
+        NUMBER(c, "rewind_ms", handover->rewind_ms);
+        NUMBER(c, "held_ms", handover->held_ms);
+        NUMBER(c, "holds_open", handover->holds_open);
+        code_text(c, "generations", &handover->generations);
     }
-    if (handover->mixed_ms != 0) {
-        json_signed(out, "mixed_ms", handover->mixed_ms);
+    OPTIONAL_NUMBER(c, "state_from_ms", handover->state_from_ms);
+    OPTIONAL_NUMBER(c, "mixed_ms", handover->mixed_ms);
+    OPTIONAL_TEXT(c, "retired", handover->retired);
+    OPTIONAL_NUMBER(c, "expired", handover->expired);
+    code_partials(c, handover->partial);
+    if (!c->out || body->reads.size > 0 || body->writes.size > 0) {
+        code_text(c, "reads", &body->reads);
+        code_text(c, "writes", &body->writes);
     }
-    if (handover->retired.size > 0) {
-        json_text(out, "retired", handover->retired);
+    OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
+    OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
+    OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);
+    OPTIONAL_NUMBER(c, "lossy_update", body->lossy_update);
+    OPTIONAL_TEXT(c, "api", body->api);
+    if (!c->out || body->parallelism.tasks > 0) {
+        NUMBER(c, "tasks", body->parallelism.tasks);
+        NUMBER(c, "compute_tasks", body->parallelism.compute);
     }
-    if (handover->expired != 0) {
-        json_number(out, "expired", handover->expired);
-    }
-    partial_totals_write(handover->partial, out);
+    code_tables(c, body);
 }
 
 void definition_write(const struct definition_body *body, struct json *out)
 {
-    json_object_begin(out, NULL);
-    write_sql(body, out);
-    json_string(out, "from", places[body->from]);
-    json_number(out, "begin", body->begin);
-    json_signed(out, "since_ms", body->since_ms);
-    json_number(out, "by_shard", body->by_shard);
-    json_number(out, "revision", body->revision);
-    write_handover(&body->handover, out);
-    if (body->reads.size > 0 || body->writes.size > 0) {
-        json_text(out, "reads", body->reads);
-        json_text(out, "writes", body->writes);
-    }
-    if (body->loss_version > 0) {
-        json_number(out, "loss_version", body->loss_version);
-    }
-    if (body->repeats_version > 0) {
-        json_number(out, "repeats_version", body->repeats_version);
-    }
-    if (body->lossless_ms != 0) {
-        json_signed(out, "lossless_ms", body->lossless_ms);
-    }
-    if (body->lossy_update > 0) {
-        json_number(out, "lossy_update", body->lossy_update);
-    }
-    if (body->api.size > 0) {
-        json_text(out, "api", body->api);
-    }
-    if (body->parallelism.tasks > 0) {
-        json_number(out, "tasks", body->parallelism.tasks);
-        json_number(out, "compute_tasks", body->parallelism.compute);
-    }
-    json_array_begin(out, "tables");
-    for (size_t i = 0; i < body->table_count; i++) {
-        const struct stored_table *stored = &body->stored[i];
-        if (stored->stream[0] == '\0') {
-            json_text(out, NULL, body->tables[i]);
-            continue;
-        }
-        /* Older releases reject an object here, and so never run with an empty table. */
-        json_object_begin(out, NULL);
-        json_string(out, "stream", stored->stream);
-        json_number(out, "size", stored->size);
-        json_number(out, "checksum", stored->checksum);
-        json_object_end(out);
-    }
-    json_array_end(out);
-    json_object_end(out);
-}
-
-/* ---- reading ---- */
-
-struct member {
-    const char *name;
-    struct bytes *text;
-    int64_t *number;
-    enum status (*element)(struct json_reader *json, void *context); /* of an array */
-    void *context;
-};
-
-static enum status read_array(struct json_reader *json, const struct member *member)
-{
-    if (!json_take(json, '[')) {
-        return STATUS_CORRUPT;
-    }
-    while (!json_take(json, ']')) {
-        if (member->element(json, member->context) != STATUS_OK) {
-            return STATUS_CORRUPT;
-        }
-        (void)json_take(json, ',');
-    }
-    return STATUS_OK;
-}
-
-static enum status read_value(struct json_reader *json, const struct member *member)
-{
-    struct json_decimal number;
-    if (member && member->text && json_peek(json) == '"') {
-        return json_read_string(json, member->text);
-    }
-    uint8_t first = json_peek(json);
-    if (member && member->number && (first == '-' || (first >= '0' && first <= '9'))) {
-        enum status status = json_read_number(json, &number);
-        *member->number = status == STATUS_OK ? json_integer(&number, 0) : 0;
-        return status;
-    }
-    return member && member->element ? read_array(json, member) : json_skip(json);
-}
-
-static enum status read_object(struct json_reader *json, const struct member *members,
-                               size_t count);
-
-static enum status read_stored(struct json_reader *json, struct stored_table *out)
-{
-    struct bytes stream = {0};
-    int64_t size = 0, checksum = 0;
-    const struct member members[] = {{.name = "stream", .text = &stream},
-                                     {.name = "size", .number = &size},
-                                     {.name = "checksum", .number = &checksum}};
-    if (read_object(json, members, 3) != STATUS_OK || stream.size == 0 ||
-        stream.size >= sizeof(out->stream) || size <= 0 || size > TABLE_BYTES_MAX) {
-        return STATUS_CORRUPT;
-    }
-    *out = (struct stored_table){.size = (uint32_t)size, .checksum = (uint32_t)checksum};
-    memcpy(out->stream, stream.data, stream.size);
-    return STATUS_OK;
-}
-
-static enum status read_table(struct json_reader *json, void *context)
-{
-    struct definition_body *out = context;
-    if (out->table_count == DEFINITION_TABLES_MAX) {
-        return STATUS_CORRUPT;
-    }
-    size_t i = out->table_count++;
-    return json_peek(json) == '"' ? json_read_string(json, &out->tables[i])
-                                  : read_stored(json, &out->stored[i]);
-}
-
-static enum status read_partial_totals(struct json_reader *json, void *context)
-{
-    struct partial_totals *list = context, *out = list;
-    while (out < list + PARTIAL_TOTALS_MAX - 1 && out->version != 0) {
-        out++;
-    }
-    const struct member members[] = {{.name = "version", .number = &out->version},
-                                     {.name = "since_ms", .number = &out->since_ms}};
-    return read_object(json, members, 2);
-}
-
-/* Members that nobody knows are those of a newer version. */
-static enum status read_object(struct json_reader *json, const struct member *members, size_t count)
-{
-    if (!json_take(json, '{')) {
-        return STATUS_CORRUPT;
-    }
-    do {
-        struct bytes name = {0};
-        const struct member *member = NULL;
-        if (json_read_name(json, &name) != STATUS_OK) {
-            return STATUS_CORRUPT;
-        }
-        for (size_t i = 0; i < count; i++) {
-            member = bytes_equal(name, bytes_of_string(members[i].name)) ? &members[i] : member;
-        }
-        if (read_value(json, member) != STATUS_OK) {
-            return STATUS_CORRUPT;
-        }
-    } while (json_take(json, ','));
-    return json_take(json, '}') ? STATUS_OK : STATUS_CORRUPT;
-}
-
-static enum status read_members(struct bytes text, struct arena *arena,
-                                const struct member *members, size_t count)
-{
-    struct json_reader json = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX};
-    return read_object(&json, members, count);
+    struct arena arena = {0};
+    struct definition_body copy = *body;
+    copy.sql = body->revision >= SQL_FENCE_REVISION ? sql_with_fence(&arena, body->sql) : body->sql;
+    code_object(&(struct codec){.out = out}, code_body, &copy);
+    out->failed |= arena.failed;
+    arena_release(&arena);
 }
 
 enum status definition_read(struct bytes text, struct arena *arena, struct definition_body *out)
 {
-    struct bytes from = {0};
-    int64_t begin = 0, since_ms = 0, by_shard = 0, revision = 0, holds_open = 0;
-    int64_t tasks = 0, compute = 0, loss_version = 0, repeats_version = 0;
-    int64_t lossy_update = 0, expired = 0;
-    const struct member members[] = {
-        {.name = "sql", .text = &out->sql},
-        {.name = "api", .text = &out->api},
-        {.name = "from", .text = &from},
-        {.name = "begin", .number = &begin},
-        {.name = "since_ms", .number = &since_ms},
-        {.name = "by_shard", .number = &by_shard},
-        {.name = "revision", .number = &revision},
-        {.name = "loss_version", .number = &loss_version},
-        {.name = "repeats_version", .number = &repeats_version},
-        {.name = "lossless_ms", .number = &out->lossless_ms},
-        {.name = "lossy_update", .number = &lossy_update},
-        {.name = "reread_ms", .number = &out->handover.reread_ms},
-        {.name = "state_from_ms", .number = &out->handover.state_from_ms},
-        {.name = "mixed_ms", .number = &out->handover.mixed_ms},
-        {.name = "rewind_ms", .number = &out->handover.rewind_ms},
-        {.name = "held_ms", .number = &out->handover.held_ms},
-        {.name = "holds_open", .number = &holds_open},
-        {.name = "reads", .text = &out->reads},
-        {.name = "writes", .text = &out->writes},
-        {.name = "tasks", .number = &tasks},
-        {.name = "compute_tasks", .number = &compute},
-        {.name = "tables", .element = read_table, .context = out},
-        {.name = "expired", .number = &expired},
-        {.name = "partial_totals",
-         .element = read_partial_totals,
-         .context = out->handover.partial},
-        {.name = "retired", .text = &out->handover.retired},
-        {.name = "generations", .text = &out->handover.generations}};
+    struct codec c = {.in = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX}};
     *out = (struct definition_body){0};
-    enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
-    out->parallelism = (struct parallelism){(uint32_t)tasks, (uint32_t)compute};
-    out->handover.holds_open = holds_open != 0;
-    out->handover.expired = (uint32_t)expired;
+    code_object(&c, code_body, out);
     bool has_fence = sql_without_fence(out->sql).size < out->sql.size;
     out->sql = sql_without_fence(out->sql);
     /* weirctl of 557dabd writes a body back without its revision. */
-    out->revision = has_fence && revision == 0 ? SQL_FENCE_REVISION : (uint32_t)revision;
-    out->loss_version = (uint32_t)loss_version;
-    out->repeats_version = (uint32_t)repeats_version;
-    out->lossy_update = (uint32_t)lossy_update;
-    out->by_shard = by_shard != 0;
-    out->since_ms = since_ms;
-    out->begin = (uint32_t)begin;
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-        out->from =
-            bytes_equal(from, bytes_of_string(places[i])) ? (enum definition_from)i : out->from;
-    }
-    return status == STATUS_OK && (out->sql.size > 0 || out->api.size > 0) ? STATUS_OK
-                                                                           : STATUS_CORRUPT;
+    out->revision = has_fence && out->revision == 0 ? SQL_FENCE_REVISION : out->revision;
+    return !c.failed && (out->sql.size > 0 || out->api.size > 0) ? STATUS_OK : STATUS_CORRUPT;
 }
+
+/* ---- reports ---- */
 
 bool trouble_of_1_0_is_advice(const char *trouble)
 {
@@ -284,106 +239,57 @@ bool report_is_blocked(const struct definition_report *report)
     return report->trouble[0] != '\0' && !report->is_advice;
 }
 
+static void code_task(struct codec *c, void *object)
+{
+    struct task_report *task = object;
+    NUMBER(c, "stage", task->stage);
+    (void)code_string(c, "worker", task->worker, sizeof(task->worker));
+    NUMBER(c, "millicores", task->millicores);
+    NUMBER(c, "records", task->records);
+    NUMBER(c, "spilled_bytes", task->spilled_bytes);
+    NUMBER(c, "time_ms", task->time_ms);
+}
+
+static void code_report(struct codec *c, void *object)
+{
+    struct definition_report *report = object;
+    NUMBER(c, "records", report->records);
+    NUMBER(c, "errors", report->errors);
+    NUMBER(c, "put", report->put);
+    NUMBER(c, "gaps", report->gaps);
+    NUMBER(c, "gap_ms", report->gap_ms);
+    NUMBER(c, "time_ms", report->time_ms);
+    NUMBER(c, "version", report->version);
+    NUMBER(c, "from_ms", report->from_ms);
+    NUMBER(c, "revision", report->revision);
+    (void)code_string(c, "trouble", report->trouble, sizeof(report->trouble));
+    NUMBER(c, "is_advice", report->is_advice);
+    NUMBER(c, "is_undrained", report->is_undrained);
+    NUMBER(c, "spared", report->spared);
+    NUMBER(c, "lacks_correction", report->lacks_correction);
+    NUMBER(c, "millicores_wanted", report->millicores_wanted);
+    for (size_t i = 0; has_element(c, "tasks", i, i < report->task_count); i++) {
+        const bool fits = i < APPLICATION_TASKS_MAX;
+        report->task_count += fits && i == report->task_count;
+        code_object(c, code_task, fits ? &report->tasks[i] : &(struct task_report){0});
+    }
+}
+
 void definition_report_write(const struct definition_report *report, struct json *out)
 {
-    json_object_begin(out, NULL);
-    json_number(out, "records", report->records);
-    json_number(out, "errors", report->errors);
-    json_number(out, "put", report->put);
-    json_number(out, "gaps", report->gaps);
-    json_number(out, "gap_ms", report->gap_ms);
-    json_signed(out, "time_ms", report->time_ms);
-    json_number(out, "version", report->version);
-    json_signed(out, "from_ms", report->from_ms);
-    json_number(out, "revision", DEFINITION_REVISION);
-    json_string(out, "trouble", report->trouble);
-    json_number(out, "is_advice", report->is_advice);
-    json_number(out, "is_undrained", report->is_undrained);
-    json_number(out, "spared", report->spared);
-    json_number(out, "lacks_correction", report->lacks_correction);
-    json_number(out, "millicores_wanted", report->millicores_wanted);
-    json_array_begin(out, "tasks");
-    for (size_t i = 0; i < report->task_count; i++) {
-        const struct task_report *task = &report->tasks[i];
-        json_object_begin(out, NULL);
-        json_number(out, "stage", task->stage);
-        json_string(out, "worker", task->worker);
-        json_number(out, "millicores", task->millicores);
-        json_number(out, "records", task->records);
-        json_number(out, "spilled_bytes", task->spilled_bytes);
-        json_signed(out, "time_ms", task->time_ms);
-        json_object_end(out);
-    }
-    json_array_end(out);
-    json_object_end(out);
-}
-
-static void copy_text(struct bytes text, char *out, size_t size)
-{
-    (void)snprintf(out, size, "%.*s", (int)text.size, text.size > 0 ? (const char *)text.data : "");
-}
-
-static enum status read_task(struct json_reader *json, void *context)
-{
-    struct definition_report *report = context;
-    if (report->task_count == APPLICATION_TASKS_MAX) {
-        return json_skip(json);
-    }
-    struct task_report *task = &report->tasks[report->task_count++];
-    struct bytes worker = {0};
-    int64_t stage = 0, millicores = 0, records = 0, spilled = 0;
-    const struct member members[] = {{.name = "stage", .number = &stage},
-                                     {.name = "worker", .text = &worker},
-                                     {.name = "millicores", .number = &millicores},
-                                     {.name = "spilled_bytes", .number = &spilled},
-                                     {.name = "records", .number = &records},
-                                     {.name = "time_ms", .number = &task->time_ms}};
-    enum status status = read_object(json, members, sizeof(members) / sizeof(members[0]));
-    task->stage = (enum task_stage)stage;
-    task->millicores = (uint32_t)millicores;
-    task->spilled_bytes = (uint64_t)spilled;
-    task->records = (uint64_t)records;
-    copy_text(worker, task->worker, sizeof(task->worker));
-    return status;
+    struct definition_report copy = *report;
+    copy.revision = DEFINITION_REVISION;
+    code_object(&(struct codec){.out = out}, code_report, &copy);
 }
 
 enum status definition_report_read(struct bytes text, struct arena *arena,
                                    struct definition_report *out)
 {
-    int64_t records = 0, errors = 0, put = 0, version = 0, wanted = 0, gaps = 0;
-    int64_t revision = 0, spared = 0;
-    int64_t is_advice = -1, is_undrained = 0, lacks_correction = 0;
-    struct bytes trouble = {0};
-    const struct member members[] = {{.name = "records", .number = &records},
-                                     {.name = "errors", .number = &errors},
-                                     {.name = "put", .number = &put},
-                                     {.name = "gaps", .number = &gaps},
-                                     {.name = "time_ms", .number = &out->time_ms},
-                                     {.name = "version", .number = &version},
-                                     {.name = "from_ms", .number = &out->from_ms},
-                                     {.name = "revision", .number = &revision},
-                                     {.name = "is_advice", .number = &is_advice},
-                                     {.name = "is_undrained", .number = &is_undrained},
-                                     {.name = "spared", .number = &spared},
-                                     {.name = "lacks_correction", .number = &lacks_correction},
-                                     {.name = "trouble", .text = &trouble},
-                                     {.name = "millicores_wanted", .number = &wanted},
-                                     {.name = "tasks", .element = read_task, .context = out}};
+    struct codec c = {.in = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX}};
     *out = (struct definition_report){0};
-    enum status status = read_members(text, arena, members, sizeof(members) / sizeof(members[0]));
-    out->records = (uint64_t)records;
-    out->errors = (uint64_t)errors;
-    out->gaps = (uint64_t)gaps;
-    out->revision = (uint32_t)revision;
-    out->put = (uint64_t)put;
-    out->version = (uint32_t)version;
-    out->millicores_wanted = (uint32_t)wanted;
-    copy_text(trouble, out->trouble, sizeof(out->trouble));
-    out->is_advice = is_advice < 0 ? trouble_of_1_0_is_advice(out->trouble) : is_advice != 0;
-    out->is_undrained = is_undrained != 0;
-    out->spared = (uint32_t)spared;
-    out->lacks_correction = lacks_correction != 0;
-    return status;
+    code_object(&c, code_report, out);
+    out->is_advice |= trouble_of_1_0_is_advice(out->trouble);
+    return c.failed ? STATUS_CORRUPT : STATUS_OK;
 }
 
 /* ---- positions ---- */

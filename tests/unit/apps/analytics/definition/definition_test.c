@@ -83,3 +83,43 @@ TEST(a_body_of_release_557dabd_has_its_tables_in_it_and_revision_0)
     assert_true(bytes_equal(read.tables[0], bytes_of_string("1,a")));
     assert_string_equal(read.stored[0].stream, "");
 }
+
+TEST(a_body_is_written_back_as_it_was_read)
+{
+    const char *text =
+        "{\"sql\":\"text\",\"from\":\"trim-horizon\",\"begin\":2,\"since_ms\":-5,\"by_shard\":1,"
+        "\"revision\":1,\"reread_ms\":3,\"rewind_ms\":0,\"held_ms\":4,\"holds_open\":1,"
+        "\"generations\":\"2,\",\"state_from_ms\":6,\"mixed_ms\":7,\"retired\":\"8,\",\"expired\":1,"
+        "\"partial_totals\":[{\"version\":3,\"since_ms\":9},{\"version\":2,\"since_ms\":8}],"
+        "\"reads\":\"in\",\"writes\":\"\",\"loss_version\":1,\"repeats_version\":2,\"lossless_ms\":3,"
+        "\"lossy_update\":4,\"api\":\"{\\\"a\\\":1}\",\"tasks\":4,\"compute_tasks\":0,"
+        "\"tables\":[{\"stream\":\"t\",\"size\":1,\"checksum\":4294967295},\"1,a\"]}";
+    struct definition_body body;
+    struct json again = {.compact = true};
+    struct arena arena = {0};
+    assert_int_equal(definition_read(bytes_of_string(text), &arena, &body), STATUS_OK);
+    definition_write(&body, &again);
+    assert_true(bytes_equal(buf_bytes(&again.out), bytes_of_string(text)));
+    json_release(&again);
+    for (size_t size = 0; size < strlen(text); size++) {
+        assert_int_equal(definition_read(bytes_of(text, size), &arena, &body), STATUS_CORRUPT);
+    }
+    arena_release(&arena);
+}
+
+TEST(unknown_members_are_skipped_but_no_table_is)
+{
+    const char *newer =
+        "{\"x\":{\"begin\":[1]},\"begin\":\"7\",\"sql\":\"text\",\"lossy_scaling\":2}";
+    const char *wrong[] = {
+        "{\"sql\":\"a\",\"tables\":{}}", "{\"sql\":\"a\",\"tables\":[{\"stream\":\"t\"}]}",
+        "{\"sql\":\"a\",\"tables\":[{\"size\":1}]}",
+        "{\"sql\":\"a\",\"tables\":[{\"stream\":\"t\",\"size\":4294967297}]}",
+        "{\"sql\":\"a\",\"tables\":[\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\",\"\"]}"};
+    struct definition_body body;
+    assert_int_equal(definition_read(bytes_of_string(newer), NULL, &body), STATUS_OK);
+    assert_int_equal(body.begin, 0);
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_int_equal(definition_read(bytes_of_string(wrong[i]), NULL, &body), STATUS_CORRUPT);
+    }
+}
