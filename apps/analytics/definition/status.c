@@ -6,31 +6,21 @@
 
 enum { FRESH_MS = 3000 }; /* workers report more often */
 
-/* A worker's last report outlives it for some seconds. */
-static const struct weir_report *newest_report(const struct weir_definitions *list, uint64_t id)
+/* A worker's last report outlives it for some seconds. Adds up the gaps of all. */
+static const struct weir_report *newest_report(const struct weir_definitions *list, uint64_t id,
+                                               struct arena *arena, uint64_t *gaps)
 {
     const struct weir_report *newest = NULL;
     for (size_t i = 0; i < list->report_count; i++) {
-        const struct weir_report *report = &list->reports[i];
-        if (report->definition == id && (!newest || report->age_ms < newest->age_ms)) {
-            newest = report;
+        const struct weir_report *from = &list->reports[i];
+        struct definition_report report;
+        if (from->definition == id) {
+            const struct bytes body = bytes_of(from->body, from->body_size);
+            newest = !newest || from->age_ms < newest->age_ms ? from : newest;
+            *gaps += definition_report_read(body, arena, &report) == STATUS_OK ? report.gaps : 0;
         }
     }
     return newest;
-}
-
-static uint64_t sum_gaps(const struct weir_definitions *list, uint64_t id, struct arena *arena)
-{
-    uint64_t gaps = 0;
-    for (size_t i = 0; i < list->report_count; i++) {
-        const struct weir_report *from = &list->reports[i];
-        struct definition_report report;
-        if (from->definition == id && definition_report_read(bytes_of(from->body, from->body_size),
-                                                             arena, &report) == STATUS_OK) {
-            gaps += report.gaps;
-        }
-    }
-    return gaps;
 }
 
 static uint64_t seconds_behind(int64_t time_ms, uint64_t now_ms)
@@ -43,14 +33,15 @@ void application_status(const struct weir_definitions *list, const struct weir_d
 {
     struct arena arena = {0};
     struct definition_report *report = &out->report;
-    const struct weir_report *newest = newest_report(list, row->id);
+    uint64_t gaps = 0;
+    const struct weir_report *newest = newest_report(list, row->id, &arena, &gaps);
     *out = (struct application_status){.version = row->version};
     (void)snprintf(out->name, sizeof(out->name), "%s", row->name);
     bool is_current = newest &&
                       definition_report_read(bytes_of(newest->body, newest->body_size), &arena,
                                              report) == STATUS_OK &&
                       (report->version == 0 || report->version == row->version);
-    report->gaps = sum_gaps(list, row->id, &arena);
+    report->gaps = gaps;
     struct definition_body body;
     if (row->body_size > 0 &&
         definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {

@@ -5,11 +5,6 @@
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/standard.h"
 
-static bool is_watermark(const struct op *op)
-{
-    return watermark_side_at(op, 0) != NULL;
-}
-
 /* The old clock that is kept, or that would be if it had stored all columns; NULL: there is none. */
 static struct op *find_same(const struct plan_diff *diff, size_t number)
 {
@@ -31,7 +26,7 @@ void clocks_link(const struct plan_diff *diff, const struct drain *drain, bool f
         struct op *op = diff->after.operators[i].op;
         /* A sort that has started empty knows nothing of the earlier rows. */
         if (!op->kind->advance || op->predecessor || drain->empties[i] ||
-            (follows_drain && !is_watermark(op))) {
+            (follows_drain && !shape_is_watermark(op))) {
             continue;
         }
         op->predecessor = find_same(diff, i);
@@ -138,10 +133,9 @@ void clocks_align_stagger(const struct plan *old, const struct op_diff *own, int
 {
     struct op *op = own->op;
     struct progress progress = {op->own_time ? TIME_NEVER : update_ms, update_ms};
-    for (size_t i = 0; op->own_time && op->follows_watermark && i < old->operator_count; i++) {
-        if (is_watermark(old->operators[i])) {
-            (void)operator_since(old->operators[i], &progress);
-        }
+    struct op *watermark = shape_find(old, shape_is_watermark);
+    if (op->own_time && op->follows_watermark && watermark) {
+        (void)operator_since(watermark, &progress);
     }
     op->predecessor = own->other;
     op->predecessor_ms = progress.low;
@@ -162,7 +156,7 @@ static void advance_linked(const struct plan *plan, bool watermark)
 {
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
-        if (op->meets_predecessor && op->kind->advance && is_watermark(op) == watermark) {
+        if (op->meets_predecessor && op->kind->advance && shape_is_watermark(op) == watermark) {
             op->kind->advance(op, op->predecessor_ms);
         }
     }
@@ -182,8 +176,8 @@ void clocks_advance(const struct plan *plan)
 
 int64_t clock_oldest_arrival(struct op *op)
 {
-    int64_t oldest_ms = is_watermark(op) ? watermark_oldest_arrival(op)
-                                         : op->kind->since(op, &(struct progress){0});
+    int64_t oldest_ms = shape_is_watermark(op) ? watermark_oldest_arrival(op)
+                                               : op->kind->since(op, &(struct progress){0});
     return oldest_ms == INT64_MIN ? TIME_NEVER : oldest_ms;
 }
 

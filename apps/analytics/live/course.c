@@ -5,7 +5,6 @@
 #include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/known_errors.h"
 #include "base/array.h"
-#include "lib/sql/operator/standard.h"
 
 enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
 

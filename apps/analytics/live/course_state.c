@@ -36,11 +36,9 @@ void course_last_times(struct bytes marks, size_t count, int64_t *out)
 /* Once the watermark has released the drained rows, no window needs to skip any. */
 static void end_skips(struct plan *plan)
 {
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        struct op *op = plan->operators[i];
-        if (watermark_side_at(op, 0) && watermark_oldest_arrival(op) < plan->flow.drained_ms) {
-            return;
-        }
+    struct op *watermark = shape_find(plan, shape_is_watermark);
+    if (watermark && watermark_oldest_arrival(watermark) < plan->flow.drained_ms) {
+        return;
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
         plan->operators[i]->drained_ms = 0;

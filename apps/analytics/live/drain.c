@@ -119,17 +119,6 @@ static bool harms_kept_state(const struct drain_side *after, const bool *marks)
     return false;
 }
 
-/* The old operator whose rows a new one may take over; NULL: there is none. */
-static struct op *counterpart(const struct plan *old, const struct op_diff *own)
-{
-    for (size_t i = 0; watermark_side_at(own->op, 0) && i < old->operator_count; i++) {
-        if (watermark_side_at(old->operators[i], 0)) {
-            return old->operators[i];
-        }
-    }
-    return own->other;
-}
-
 /* Adds outputs and operators until each held row is in one version: what starts empty is drained for
  * all its outputs, and what is drained starts empty. */
 static void widen(const struct drain_side *before, const struct drain_side *after,
@@ -143,7 +132,9 @@ static void widen(const struct drain_side *before, const struct drain_side *afte
         drain->outputs |= sharers;
         for (size_t i = 0; i < after->diff->plan->operator_count; i++) {
             const struct op_diff *own = &after->diff->operators[i];
-            struct op *old = counterpart(before->diff->plan, own);
+            struct op *old = watermark_side_at(own->op, 0)
+                                 ? shape_find(before->diff->plan, shape_is_watermark)
+                                 : own->other;
             if (old && drain->closes[old->number] != drain->empties[i] &&
                 (before->feeds[old->number] & after->feeds[i] & drain->outputs)) {
                 drain_mark_downstream(old, drain->closes);
@@ -320,32 +311,17 @@ static void place_skip(struct op *op, void *context)
     }
 }
 
-/* The latest op.drained_ms on the way to this stream; TIME_NEVER: the plan does not write it. */
-static int64_t skipped_until(struct plan *plan, struct bytes target)
+/* The latest op.drained_ms on the way to these outputs; TIME_NEVER: there are none. */
+static int64_t skipped_until(struct plan *plan, uint32_t outputs)
 {
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
-    int64_t until_ms = TIME_NEVER;
-    for (size_t i = 0; i < plan->output_count; i++) {
-        if (bytes_equal(plan->outputs[i].target, target)) {
-            shape_mark_feeders(plan, &plan->outputs[i], 1, feeds);
-            until_ms = 0;
-        }
-    }
+    int64_t until_ms = outputs != 0 ? 0 : TIME_NEVER;
+    shape_mark_all_feeders(plan, feeds);
     for (size_t i = 0; i < plan->operator_count; i++) {
         int64_t own = plan->operators[i]->drained_ms;
-        until_ms = feeds[i] != 0 && own > until_ms ? own : until_ms;
+        until_ms = (feeds[i] & outputs) && own > until_ms ? own : until_ms;
     }
     return until_ms;
-}
-
-/* If several outputs write a stream, it is not known which of them has had the rows. */
-static bool shares_target(const struct plan *plan, struct bytes target)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < plan->output_count; i++) {
-        count += bytes_equal(plan->outputs[i].target, target);
-    }
-    return count > 1;
 }
 
 bool drain_inherit_skips(struct plan *old, struct plan *plan, const struct pairing *pairing)
@@ -354,20 +330,20 @@ bool drain_inherit_skips(struct plan *old, struct plan *plan, const struct pairi
     for (size_t i = 0; i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];
         const struct plan_stream *stream = &plan->streams[output->stream];
-        const struct bytes former =
-            pairing->moved >> i & 1 ? old->outputs[pairing->old[i]].target : output->target;
+        const uint32_t former = shape_outputs_to(
+            old, pairing->moved >> i & 1 ? old->outputs[pairing->old[i]].target : output->target);
         shape_mark_feeders(plan, output, (uint16_t)(1U << i), walk.feeds);
         walk.is_output[stream->op->number] = true;
         walk.drained_ms[i] = stream->is_updating ? 0 : skipped_until(old, former);
-        if (walk.drained_ms[i] != 0 && shares_target(old, former)) {
+        /* If several outputs write a stream, it is not known which of them has had the rows. */
+        if (walk.drained_ms[i] != 0 && __builtin_popcount(former) > 1) {
             walk.drained_ms[i] = 0;
             walk.is_exact = false;
         }
     }
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        if (watermark_side_at(plan->operators[i], 0)) {
-            operator_each_reader(plan->operators[i], place_skip, &walk);
-        }
+    struct op *watermark = shape_find(plan, shape_is_watermark);
+    if (watermark) {
+        operator_each_reader(watermark, place_skip, &walk);
     }
     return walk.is_exact;
 }
@@ -468,10 +444,9 @@ static void close_in_order(const struct plan *plan, const bool *chosen)
 
 void drain_operators(const struct plan *plan, const bool *chosen)
 {
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        if (chosen[i] && watermark_side_at(plan->operators[i], 0)) {
-            watermark_drain(plan->operators[i]);
-        }
+    struct op *watermark = shape_find(plan, shape_is_watermark);
+    if (watermark && chosen[watermark->number]) {
+        watermark_drain(watermark);
     }
     close_in_order(plan, chosen);
     for (size_t i = 0; i < plan->operator_count; i++) {

@@ -170,10 +170,11 @@ static void route_drained_errors(const struct comparison *c, const struct error_
 static void plan_checks(const struct comparison *c, const struct plan_diff *diff,
                         struct transition *out)
 {
-    out->checkable = mismatch_outputs(diff, out->checks);
+    out->checkable =
+        mismatch_find(diff, out->checks, UINT32_MAX, EVIDENCE_NONE, (struct row_errors){0});
     out->checked = out->checkable & ~(out->drain.outputs | out->drain.cancelled);
-    out->foreseen = mismatch_foresee(diff, out->checks, out->checked,
-                                     (struct row_errors){.before_update = c->update->has_errors});
+    out->foreseen = mismatch_find(diff, out->checks, out->checked, EVIDENCE_TEXTS,
+                                  (struct row_errors){.before_update = c->update->has_errors});
     for (size_t i = 0; i < c->after.plan->output_count; i++) {
         if ((out->checkable & ~out->checked) >> i & 1) {
             struct output_pair p = comparison_pair(c, i);

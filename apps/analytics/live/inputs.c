@@ -47,6 +47,17 @@ static bool has_column(const struct plan *plan, const struct plan_input *input, 
     return has;
 }
 
+size_t input_in_other(const struct plan *own, size_t input, const struct plan *other)
+{
+    for (size_t i = 0; i < other->input_count; i++) {
+        size_t at = (input + i) % other->input_count; /* its own place first */
+        if (bytes_equal(other->inputs[at].source, own->inputs[input].source)) {
+            return at;
+        }
+    }
+    return other->input_count;
+}
+
 bool input_accepts_all(const struct plan *plan, size_t input, const struct plan *other)
 {
     const struct plan_input *own = &plan->inputs[input];

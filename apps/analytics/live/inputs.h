@@ -4,6 +4,9 @@
 
 #include "lib/sql/plan/plan.h"
 
+/* The input of `other` that reads the same stream as this one; its input_count: none does. */
+size_t input_in_other(const struct plan *own, size_t input, const struct plan *other);
+
 /* Whether `other` reads the stream of this input, and all records that it accepts surely fit the input too. */
 bool input_accepts_all(const struct plan *plan, size_t input, const struct plan *other);
 

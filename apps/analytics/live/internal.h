@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/live/course.h"
 #include "apps/analytics/live/live.h"
 #include "base/list.h"
@@ -58,7 +59,7 @@ struct live {
     bool has_gap;
     uint64_t input_gaps;
     struct shard *shards, **by_number;
-    size_t by_number_count;
+    size_t by_number_count, by_number_capacity;
     struct weir_records **done; /* whose rows may still be in a batch */
     size_t done_count, done_capacity;
     struct arena texts; /* sequence numbers, ditto */
@@ -72,6 +73,12 @@ struct live {
     size_t pending;      /* shards that something will arrive for */
     struct weir_error error;
 };
+
+static inline bool live_fail(struct live *live, enum weir_status status, const char *text)
+{
+    (void)call_fail(&live->error, status, text);
+    return false;
+}
 
 /* ---- shards ---- */
 

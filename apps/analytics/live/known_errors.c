@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
+#include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/shape.h"
 #include "base/array.h"
 #include "base/crc32c.h"
-#include "lib/sql/operator/standard.h"
 
 /* Names of errors are hashed to so many slots. A collision only adds doubt. */
 enum { NAME_SLOTS = 64 };
@@ -41,34 +41,14 @@ struct known_errors {
     bool is_finishing; /* see known_errors_may_repeat() */
 };
 
-/* The input of `other` that reads the same stream as this one; its input_count: none does. */
-static size_t find_input(const struct plan *own, size_t input, const struct plan *other)
-{
-    for (size_t i = 0; i < other->input_count; i++) {
-        size_t at = (input + i) % other->input_count; /* its own place first */
-        if (bytes_equal(other->inputs[at].source, own->inputs[input].source)) {
-            return at;
-        }
-    }
-    return other->input_count;
-}
-
-static bool has_watermark(const struct plan *plan)
-{
-    bool has = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        has |= watermark_side_at(plan->operators[i], 0) != NULL;
-    }
-    return has;
-}
-
 /* Whether the inputs that the update removes have any operator in common with the others. */
 static bool needs_removed_input(const struct plan *old, const struct plan *plan)
 {
     bool removed[PLAN_OPERATORS_MAX] = {0}, remaining[PLAN_OPERATORS_MAX] = {0}, needs = false;
     for (size_t i = 0; i < old->input_count; i++) {
         drain_mark_downstream(old->streams[old->inputs[i].stream].op,
-                              find_input(old, i, plan) < plan->input_count ? remaining : removed);
+                              input_in_other(old, i, plan) < plan->input_count ? remaining
+                                                                               : removed);
     }
     for (size_t i = 0; i < old->operator_count; i++) {
         needs |= removed[i] && remaining[i];
@@ -81,7 +61,8 @@ bool known_errors_can_compare(const struct task *task, const struct plan *old,
 {
     return task_wants_errors(task) && !needs_removed_input(old, plan) &&
            (!old->needs_sequence_numbers || plan->needs_sequence_numbers) &&
-           (!task_needs_ranges(task) || (has_watermark(plan) && plan->rules >= SQL_RULES_2));
+           (!task_needs_ranges(task) ||
+            (shape_find(plan, shape_is_watermark) && plan->rules >= SQL_RULES_2));
 }
 
 static bool has_pump(const struct plan *plan, const char *pump)
@@ -241,10 +222,8 @@ static uint32_t find_added_outputs(const struct known_errors *known, const struc
     const struct plan *plan = known->course->options.plan;
     uint32_t added = 0;
     for (size_t i = 0; i < plan->output_count; i++) {
-        bool is_added = !find_closed(&known->course->closed, plan->outputs[i].stream);
-        for (size_t k = 0; k < old->output_count; k++) {
-            is_added &= !bytes_equal(old->outputs[k].target, plan->outputs[i].target);
-        }
+        bool is_added = !find_closed(&known->course->closed, plan->outputs[i].stream) &&
+                        shape_outputs_to(old, plan->outputs[i].target) == 0;
         added |= (uint32_t)is_added << i;
     }
     return added;
@@ -267,7 +246,7 @@ static void mark_added(struct known_errors *known, const struct plan *old)
     for (size_t i = 0; i < plan->input_count; i++) {
         const size_t at = plan->streams[plan->inputs[i].stream].op->number;
         known->is_added[at] =
-            (known->feeds[at] & added) != 0 && find_input(plan, i, old) == old->input_count;
+            (known->feeds[at] & added) != 0 && input_in_other(plan, i, old) == old->input_count;
     }
 }
 
@@ -282,13 +261,11 @@ struct known_errors *known_errors_new(struct course *course,
     *known = (struct known_errors){.course = course, .options = *options};
     if (options->task) {
         for (size_t i = 0; i < options->plan->input_count; i++) {
-            known->inputs[i] = find_input(options->plan, i, plan);
+            known->inputs[i] = input_in_other(options->plan, i, plan);
         }
         errors_set_judge(task_errors(options->task), on_old_error, known);
     }
-    for (size_t i = 0; i < plan->output_count; i++) {
-        shape_mark_feeders(plan, &plan->outputs[i], (uint16_t)(1U << i), known->feeds);
-    }
+    shape_mark_all_feeders(plan, known->feeds);
     for (size_t i = 0; i < plan->operator_count; i++) {
         if (shape_is_window(plan->operators[i])) {
             operator_each_reader(plan->operators[i], drain_mark_downstream, known->follows_window);

@@ -1,6 +1,5 @@
 #include "apps/analytics/live/live.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/analytics/live/internal.h"
@@ -21,7 +20,9 @@ static void on_rows(void *context, size_t shard, size_t stream, const struct bat
         outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
                     marks);
     }
-    live->options->rows(live->options->context, stream, rows);
+    if (live->options->rows) {
+        live->options->rows(live->options->context, stream, rows);
+    }
 }
 
 static void on_piece(void *context, uint32_t writer, struct bytes piece)
@@ -61,16 +62,6 @@ static void put_record(struct live *live, const struct shard *shard)
     course_put(&live->course, shard->number, shard->input, &out);
 }
 
-/* The records stay until the rows that borrow from them are handled. */
-static bool keep_done(struct live *live, struct weir_records *records)
-{
-    if (!ARRAY_ROOM(live->done, live->done_count, live->done_capacity)) {
-        return false;
-    }
-    live->done[live->done_count++] = records;
-    return true;
-}
-
 static bool next_record(struct live *live, struct shard *shard)
 {
     if (live->stage == STAGE_COMPUTE) {
@@ -81,14 +72,13 @@ static bool next_record(struct live *live, struct shard *shard)
     }
     put_record(live, shard);
     if (++shard->at == shard->queue[0]->count) {
-        struct weir_records *records = shard->queue[0];
+        if (!ARRAY_ROOM(live->done, live->done_count, live->done_capacity)) {
+            return live_fail(live, WEIR_NO_MEMORY, "out of memory");
+        }
+        live->done[live->done_count++] = shard->queue[0];
         shard->queue[0] = shard->queue[1];
         shard->queued--;
         shard->at = 0;
-        if (!keep_done(live, records)) {
-            live->error.status = WEIR_NO_MEMORY;
-            return false;
-        }
     }
     return shard_update(shard);
 }
@@ -118,11 +108,8 @@ static bool send_blocks(struct live *live, bool is_urgent)
         return true;
     }
     live->block_due_ms = clock_steady_ms() + BLOCK_MS;
-    if (!sender_flush(live->sender, live->course.last)) {
-        live->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-        return false;
-    }
-    return true;
+    return sender_flush(live->sender, live->course.last) ||
+           live_fail(live, WEIR_NO_MEMORY, "out of memory");
 }
 
 static bool is_whole(const struct live *live)
@@ -133,15 +120,10 @@ static bool is_whole(const struct live *live)
 static bool task_is_good(struct live *live)
 {
     if (live->options->tally && live->options->tally->moments.failed) {
-        live->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-        return false;
+        return live_fail(live, WEIR_NO_MEMORY, "out of memory");
     }
     const char *failure = task_failure(live->course.task);
-    if (failure) {
-        live->error.status = WEIR_INVALID;
-        (void)snprintf(live->error.text, sizeof(live->error.text), "%s", failure);
-    }
-    return !failure;
+    return !failure || live_fail(live, WEIR_INVALID, failure);
 }
 
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
@@ -193,9 +175,7 @@ static bool tell_position(struct live *live, bool is_end)
 {
     const struct live_options *options = live->options;
     int64_t position;
-    if (options->counts) {
-        *options->counts = counts_of(live);
-    }
+    *options->counts = counts_of(live);
     if (!options->position || !course_position(&live->course, &position) ||
         (!is_end && !position_is_due(live))) {
         return true;
@@ -212,9 +192,7 @@ static bool tell_position(struct live *live, bool is_end)
     int64_t end_ms = options->tally ? options->tally->moments.end_ms : 0;
     bool must_reread = end_ms != 0 && position >= end_ms;
     position = must_reread ? end_ms : position;
-    if (options->counts) {
-        options->counts->from_ms = course_from(&live->course, position);
-    }
+    options->counts->from_ms = course_from(&live->course, position);
     return options->position(options->context, position) && !must_reread;
 }
 
@@ -305,8 +283,7 @@ static bool init_course(struct live *live)
     return course_init(&live->course, &course) && (live->sender || live->stage != STAGE_READ);
 }
 
-enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
-                          struct weir_error *error)
+enum weir_status live_run(const struct live_options *options, struct weir_error *error)
 {
     struct live live = {.options = options,
                         .stage = layout_stage(&options->part.layout, options->part.task),
@@ -325,7 +302,7 @@ enum weir_status live_run(const struct live_options *options, struct live_counts
     }
     shards_close(&live);
     if (has_course) {
-        *out_counts = counts_of(&live);
+        *options->counts = counts_of(&live);
     }
     outputs_close(live.outputs);
     for (size_t i = 0; i < live.done_count; i++) {

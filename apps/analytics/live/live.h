@@ -46,7 +46,7 @@ struct live_options {
     uint32_t timeout_ms;
     /* The records of each reference table, whole files. */
     const struct bytes *tables;
-    /* Rows of the streams that the plan exports; borrowed for the call. */
+    /* Rows of the streams that the plan exports; borrowed for the call. May be NULL. */
     void (*rows)(void *context, size_t stream, const struct batch *rows);
     /* After each round, some ten a second at least: true ends the run. */
     bool (*is_over)(void *context);
@@ -64,7 +64,7 @@ struct live_options {
     /* About once a second and at the end, when everything before `time_ms` was put, and nothing of
      * then or later was read: false ends the run. NULL: nobody asks. */
     bool (*position)(void *context, int64_t time_ms);
-    struct live_counts *counts; /* kept up to date for other threads to look at; may be NULL */
+    struct live_counts *counts; /* kept up to date for the callbacks, and final after the run */
     struct live_tally *tally;   /* `on_start` may fill it; may be NULL */
     struct live_part part;
     /* The run reads nothing, and only drains the state that `on_start` restores. May be NULL. */
@@ -105,8 +105,7 @@ struct common_outputs live_compare_outputs(const struct plan *old, struct bytes 
 
 /* Blocks; not on the client's thread. Errors as those of readers and producers; INVALID when the
  * application cannot go on. */
-enum weir_status live_run(const struct live_options *options, struct live_counts *out_counts,
-                          struct weir_error *error);
+enum weir_status live_run(const struct live_options *options, struct weir_error *error);
 
 /* Adds records of the stream to a sample, up to `most`, and further ones while a column is empty.
  * NOT_FOUND: there is no such stream. */

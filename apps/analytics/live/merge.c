@@ -1,6 +1,6 @@
 #include "apps/analytics/live/merge.h"
 
-#include <stdlib.h>
+#include "base/array.h"
 
 void merge_release(struct merge *merge)
 {
@@ -47,16 +47,9 @@ static void settle(struct merge *merge, size_t at)
 
 size_t merge_add(struct merge *merge, uint64_t order, int64_t time)
 {
-    if (merge->count == merge->capacity) {
-        size_t capacity = merge->capacity == 0 ? 16 : merge->capacity * 2;
-        struct merge_item *items = realloc(merge->items, capacity * sizeof(*items));
-        merge->items = items ? items : merge->items;
-        size_t *heap = items ? realloc(merge->heap, capacity * sizeof(*heap)) : NULL;
-        if (!heap) {
-            return SIZE_MAX;
-        }
-        merge->heap = heap;
-        merge->capacity = capacity;
+    if (!ARRAY_ROOM(merge->items, merge->count, merge->capacity) ||
+        !ARRAY_ROOM(merge->heap, merge->heap_count, merge->heap_capacity)) {
+        return SIZE_MAX;
     }
     size_t number = merge->count++;
     merge->items[number] = (struct merge_item){time, order, false, merge->heap_count};

@@ -19,7 +19,7 @@ struct merge_item {
 struct merge {
     struct merge_item *items;
     size_t *heap; /* numbers of items, the lowest first */
-    size_t count, heap_count, capacity;
+    size_t count, capacity, heap_count, heap_capacity;
 };
 
 void merge_release(struct merge *merge);

@@ -150,8 +150,6 @@ static unsigned check_operator(const struct checked_output *o, const struct op_d
     return found;
 }
 
-enum evidence { EVIDENCE_NONE, EVIDENCE_TEXTS, EVIDENCE_STATE };
-
 static bool mismatches(const struct checked_output *o, const struct op_diff *own,
                        enum evidence evidence, struct row_errors errors)
 {
@@ -163,8 +161,8 @@ static bool mismatches(const struct checked_output *o, const struct op_diff *own
             (evidence == EVIDENCE_STATE && check_operator(o, own, errors) != 0));
 }
 
-static uint32_t find_outputs(const struct plan_diff *diff, const struct output_check *checks,
-                             uint32_t outputs, enum evidence evidence, struct row_errors errors)
+uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                       uint32_t outputs, enum evidence evidence, struct row_errors errors)
 {
     struct plan *old = diff->before.plan, *plan = diff->after.plan;
     uint32_t found = 0;
@@ -182,11 +180,6 @@ static uint32_t find_outputs(const struct plan_diff *diff, const struct output_c
     return found;
 }
 
-uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks)
-{
-    return find_outputs(diff, checks, UINT32_MAX, EVIDENCE_NONE, (struct row_errors){0});
-}
-
 uint32_t mismatch_without_state(struct plan *plan, bool has_errors)
 {
     uint16_t feeds[PLAN_OPERATORS_MAX] = {0};
@@ -198,16 +191,4 @@ uint32_t mismatch_without_state(struct plan *plan, bool has_errors)
             mismatch_is_possible(op) || (has_errors && watermark_side_at(op, 0)) ? feeds[i] : 0U;
     }
     return outputs;
-}
-
-uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
-                          uint32_t outputs, struct row_errors errors)
-{
-    return find_outputs(diff, checks, outputs, EVIDENCE_TEXTS, errors);
-}
-
-uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
-                       uint32_t outputs, struct row_errors errors)
-{
-    return find_outputs(diff, checks, outputs, EVIDENCE_STATE, errors);
 }

@@ -16,19 +16,19 @@ struct row_errors {
     bool in_rebuild, before_update;
 };
 
-/* Bits of the outputs that could mismatch. `checks`: one for each output. */
-uint32_t mismatch_outputs(const struct plan_diff *diff, const struct output_check *checks);
+enum evidence {
+    EVIDENCE_NONE,  /* all that could mismatch */
+    EVIDENCE_TEXTS, /* those that are certain before either plan has run */
+    EVIDENCE_STATE, /* with both plans at the update */
+};
+
+/* Those of `outputs` that could lose or repeat records without a drain. `checks`: one for each output. */
+uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
+                       uint32_t outputs, enum evidence evidence, struct row_errors errors);
 
 /* Bits of the outputs for which a rebuild from the records alone may close a window that the present state
  * holds. `has_errors`: event time may differ too, since some version has rejected records. */
 uint32_t mismatch_without_state(struct plan *plan, bool has_errors);
-
-/* With both plans at the update: those of `outputs` that could lose or repeat records without a drain. */
-uint32_t mismatch_find(const struct plan_diff *diff, const struct output_check *checks,
-                       uint32_t outputs, struct row_errors errors);
-/* Those of them that are certain before either plan has run. */
-uint32_t mismatch_foresee(const struct plan_diff *diff, const struct output_check *checks,
-                          uint32_t outputs, struct row_errors errors);
 
 /* ---- single operators ---- */
 

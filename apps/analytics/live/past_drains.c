@@ -1,7 +1,6 @@
 #include "apps/analytics/live/past_drains.h"
 
 #include "apps/analytics/live/clocks.h"
-#include "lib/sql/operator/standard.h"
 
 uint64_t past_drain_bit(const struct plan *plan, const struct op *op)
 {

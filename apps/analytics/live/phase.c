@@ -50,13 +50,9 @@ bool update_needs_snapshot(const struct update *update, const struct update_fact
 /* ---- the old version ---- */
 
 /* Whether other rows would make it emit those that it holds at other times. */
-static bool depends_on_rows(const struct plan *plan)
+static bool depends_on_rows(const struct op *op)
 {
-    bool depends = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        depends |= plan->operators[i]->awaits_partners || plan->operators[i]->has_moving_ends;
-    }
-    return depends;
+    return op->awaits_partners || op->has_moving_ends;
 }
 
 /* The position up to which the old version must run first; 0: it need not. After a crash, its snapshot
@@ -81,7 +77,8 @@ static int64_t recovery_position(const struct update *u, const struct update_fac
     bool needs_snapshot = transition->needs_snapshot || checkpoint_next_replay(checkpoint) ||
                           f->status->defers_errors;
     /* Else the new version would replay the records since the snapshot, and could fail on other ones. */
-    bool replays = transition->checked != 0 || (diff->rebuilt > 0 && depends_on_rows(old)) ||
+    bool replays = transition->checked != 0 ||
+                   (diff->rebuilt > 0 && shape_find(old, depends_on_rows)) ||
                    (diff->kept > 0 && (diff->rebuilt > 0 || inputs_differ(old, f->plan)));
     if (diff->dropped == 0 && !has_closed_results(f) && !needs_snapshot && !replays) {
         return 0;

@@ -125,6 +125,30 @@ void shape_mark_all_feeders(struct plan *plan, uint16_t *marks)
     }
 }
 
+struct op *shape_find(const struct plan *plan, bool (*is_wanted)(const struct op *op))
+{
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        if (is_wanted(plan->operators[i])) {
+            return plan->operators[i];
+        }
+    }
+    return NULL;
+}
+
+bool shape_is_watermark(const struct op *op)
+{
+    return watermark_side_at(op, 0) != NULL;
+}
+
+uint32_t shape_outputs_to(const struct plan *plan, struct bytes target)
+{
+    uint32_t outputs = 0;
+    for (size_t i = 0; i < plan->output_count; i++) {
+        outputs |= (uint32_t)bytes_equal(plan->outputs[i].target, target) << i;
+    }
+    return outputs;
+}
+
 static uint32_t format_sum(const struct record_format *format)
 {
     uint32_t sum = record_format_number(format) + 16U * format->has_gzip;
@@ -419,7 +443,8 @@ bool shape_changes_branches(const struct shape *before, const struct shape *afte
             before->holder_states != after->holder_states && !keeps_branches(before, after));
 }
 
-bool shape_starts_delaying(const struct shape *before, const struct shape *after)
+/* Whether rows that passed at once now wait for a sort or their peers. A rebuild would hold written ones. */
+static bool starts_delaying(const struct shape *before, const struct shape *after)
 {
     return before->windows == 0 && after->windows > 0 && after->delayers == after->windows;
 }
@@ -435,7 +460,7 @@ bool shape_shortens_within(const struct shape *before, const struct shape *after
 
 bool shape_regroups(const struct shape *a, const struct shape *b)
 {
-    return shape_changes_branches(a, b) || shape_starts_delaying(a, b) ||
+    return shape_changes_branches(a, b) || starts_delaying(a, b) ||
            (a->windows > 0 && a->holders != b->holders &&
             (a->windows > 1 || b->windows > 1 || a->has_sort || a->has_rising_term));
 }

@@ -69,7 +69,13 @@ void shape_mark_feeders(struct plan *plan, const struct plan_output *output, uin
 /* The same for all outputs, each with the bit of its index. */
 void shape_mark_all_feeders(struct plan *plan, uint16_t *marks);
 
-bool shape_is_join(const struct op *op); /* of two streams */
+/* The first such operator; NULL: the plan has none. */
+struct op *shape_find(const struct plan *plan, bool (*is_wanted)(const struct op *op));
+/* Bits of the plan's outputs that write this stream. */
+uint32_t shape_outputs_to(const struct plan *plan, struct bytes target);
+
+bool shape_is_watermark(const struct op *op); /* a plan has at most one */
+bool shape_is_join(const struct op *op);      /* of two streams */
 bool shape_is_stagger(const struct op *op);
 /* A session or stagger window. */
 bool shape_is_session(const struct op *op);
@@ -98,9 +104,6 @@ bool shape_has_new_mapping(const struct plan *before, const struct plan *after);
 bool shape_changes_branches(const struct shape *before, const struct shape *after);
 /* The same, by filters behind the windows, which may therefore keep their state. */
 bool shape_moves_results(const struct shape *before, const struct shape *after);
-
-/* Whether rows that passed at once now wait for a sort or their peers. A rebuild would hold written ones. */
-bool shape_starts_delaying(const struct shape *before, const struct shape *after);
 
 /* Whether the only clock is an ORDER BY that gets the same rows, and a shorter WITHIN. */
 bool shape_shortens_within(const struct shape *before, const struct shape *after);

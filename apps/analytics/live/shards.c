@@ -5,6 +5,7 @@
 #include "apps/analytics/live/internal.h"
 #include "apps/analytics/live/owners.h"
 #include "apps/analytics/live/sized.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "client/reader/misrouted.h"
 
@@ -36,13 +37,6 @@ static void on_records(struct weir_records *records, const struct weir_error *er
 
 /* ---- asking ---- */
 
-static bool fail(struct live *live, enum weir_status status, const char *text)
-{
-    live->error.status = status;
-    (void)snprintf(live->error.text, sizeof(live->error.text), "%s", text);
-    return false;
-}
-
 /* The counts of records beyond the position take memory. */
 static bool is_too_far_ahead(const struct shard *shard)
 {
@@ -65,7 +59,7 @@ static bool ask(struct shard *shard)
     }
     enum weir_status status = weir_reader_get_async(shard->reader, READ_WAIT_MS, on_records, shard);
     if (status != WEIR_OK) {
-        return fail(live, status, weir_status_text(status));
+        return live_fail(live, status, weir_status_text(status));
     }
     shard->is_asked = true;
     live->pending++;
@@ -82,12 +76,9 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
         }
     }
     struct shard *shard = calloc(1, sizeof(*shard));
-    size_t room = live->by_number_count + 1;
-    struct shard **by_number = realloc(live->by_number, room * sizeof(struct shard *));
-    live->by_number = by_number ? by_number : live->by_number;
-    if (!shard || !by_number) {
+    if (!shard || !ARRAY_ROOM(live->by_number, live->by_number_count, live->by_number_capacity)) {
         free(shard);
-        return fail(live, WEIR_NO_MEMORY, "out of memory");
+        return live_fail(live, WEIR_NO_MEMORY, "out of memory");
     }
     *shard = (struct shard){.next = live->shards,
                             .live = live,
@@ -99,7 +90,7 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
     weir_shard_id(number, shard->id);
     shard->number = course_add(&live->course, (uint64_t)input << 32 | number);
     if (shard->number == SIZE_MAX) {
-        return fail(live, WEIR_NO_MEMORY, "out of memory");
+        return live_fail(live, WEIR_NO_MEMORY, "out of memory");
     }
     live->by_number[live->by_number_count++] = shard;
     course_wait_for_parents(&live->course, shard->number, parents_ms);
@@ -116,7 +107,7 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
                                                      live->options->timeout_ms, on_opened, shard);
     if (status != WEIR_OK) {
         shard->is_asked = false;
-        return fail(live, status, weir_status_text(status));
+        return live_fail(live, status, weir_status_text(status));
     }
     live->pending++;
     return true;
@@ -124,11 +115,8 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
 
 static bool describe_input(struct live *live, size_t input, struct weir_stream **out)
 {
-    char name[WEIR_STREAM_NAME_BYTES];
-    struct bytes source = live->options->plan->inputs[input].source;
-    (void)snprintf(name, sizeof(name), "%.*s", (int)source.size, (const char *)source.data);
-    return weir_stream_describe(live->options->client, name, false, live->options->timeout_ms, out,
-                                &live->error) == WEIR_OK;
+    return call_describe(live->options->client, live->options->plan->inputs[input].source, false,
+                         live->options->timeout_ms, out, &live->error) == WEIR_OK;
 }
 
 /* Once a shard is open. One description serves all that have begun. */
@@ -151,7 +139,7 @@ static bool find_range(struct shard *shard)
     }
     weir_stream_free(stream);
     return shard->range.end > 0 ||
-           fail(live, WEIR_UNAVAILABLE, "a new shard of an input is not described yet");
+           live_fail(live, WEIR_UNAVAILABLE, "a new shard of an input is not described yet");
 }
 
 /* ---- the first shards ---- */
@@ -272,11 +260,11 @@ static bool begin_group(struct live *live, size_t input, const struct weir_strea
     uint32_t known = part->layout.shards[input];
     uint32_t group = part->task - (live->stage == STAGE_READ ? part->layout.writers : 0);
     if (known > stream->shard_count) {
-        return fail(live, WEIR_INVALID, "an input stream has fewer shards than it had");
+        return live_fail(live, WEIR_INVALID, "an input stream has fewer shards than it had");
     }
     uint32_t *owners = calloc(stream->shard_count + (size_t)1, sizeof(*owners));
     if (!owners) {
-        return fail(live, WEIR_NO_MEMORY, "out of memory");
+        return live_fail(live, WEIR_NO_MEMORY, "out of memory");
     }
     shard_owners(stream, known, group_count(live), turn, owners);
     bool is_good = true;
@@ -400,8 +388,8 @@ static bool fill_lane(struct shard *shard, enum status status)
     }
     if (status != STATUS_OK) {
         shard->live->has_gap = status == STATUS_OUT_OF_ORDER || status == STATUS_CORRUPT;
-        return fail(shard->live, (enum weir_status)status,
-                    "the rows of another task cannot be read");
+        return live_fail(shard->live, (enum weir_status)status,
+                         "the rows of another task cannot be read");
     }
     course_set_lane(&shard->live->course, shard->number, &shard->lane);
     return !has_read || ask(shard);
@@ -478,7 +466,7 @@ static bool take(struct shard *shard)
         char text[sizeof(shard->error.text)];
         (void)snprintf(text, sizeof(text), "%s: %.200s", shard->id, shard->error.text);
         weir_records_free(records);
-        return fail(shard->live, shard->error.status, text);
+        return live_fail(shard->live, shard->error.status, text);
     }
     if (!records) {
         return find_range(shard) && ask(shard);

@@ -1,29 +1,7 @@
 #include "apps/analytics/live/sized.h"
 
-#include <stdio.h>
-#include <string.h>
-#include <weir/reader.h>
-
+#include "apps/analytics/definition/calls.h"
 #include "base/minmax.h"
-
-static enum weir_status read_oldest_arrival(struct weir_client *client, const char *name,
-                                            uint32_t shard, uint32_t timeout_ms, uint64_t *out_ms,
-                                            struct weir_error *error)
-{
-    const struct weir_reader_options options = {
-        .from = WEIR_TRIM_HORIZON, .confirm_tip = true, .read_bytes = 65536, .uncounted = true};
-    struct weir_reader *reader = NULL;
-    struct weir_records *records = NULL;
-    enum weir_status status =
-        weir_reader_open(client, name, shard, &options, timeout_ms, &reader, error);
-    status = status == WEIR_OK ? weir_reader_get(reader, timeout_ms, &records, error) : status;
-    weir_reader_close(reader);
-    if (status == WEIR_OK && records->count > 0) { /* otherwise they have expired by their age */
-        *out_ms = records->records[0].position.arrival_ms;
-    }
-    weir_records_free(records);
-    return status;
-}
 
 enum weir_status sized_stream_whole_since(struct weir_client *client, const char *name,
                                           uint32_t timeout_ms, int64_t *out_ms,
@@ -38,7 +16,10 @@ enum weir_status sized_stream_whole_since(struct weir_client *client, const char
         if (strcmp(shard->state, "DELETED") == 0) {
             since_ms = shard->closed_ms;
         } else if (shard->status_known && shard->log_start > 0) {
-            status = read_oldest_arrival(client, name, i, timeout_ms, &since_ms, error);
+            struct weir_records *records = NULL; /* none: they have expired by their age */
+            status = call_read_first(client, name, i, 0, timeout_ms, &records, error);
+            since_ms = records && records->count > 0 ? records->records[0].position.arrival_ms : 0;
+            weir_records_free(records);
         } else if (!shard->status_known && strcmp(shard->state, "WAITING") != 0) {
             status = error->status = WEIR_UNAVAILABLE;
             (void)snprintf(error->text, sizeof(error->text), "shard %u of %.128s does not respond",

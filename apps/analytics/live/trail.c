@@ -6,13 +6,13 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/plan/partition.h"
 
 enum { SAMPLES_MAX = 256, SAMPLE_MS = 250, QUIET_SAMPLE_MS = 10 * MS_SECOND };
 
 /* An operator. */
 struct stage {
     struct op *op;
-    size_t writers;     /* while they are sorted: that have no place yet */
     bool has_own_times; /* its input has */
     bool is_traced;     /* samples say what it needs */
     bool leads;         /* its rows reach one that is traced */
@@ -37,9 +37,9 @@ struct sample {
 struct trail {
     struct arena arena;
     struct stage *stages; /* by op.number */
-    struct stage **order; /* whoever gives rows comes before who gets them */
+    struct op **order;    /* whoever gives rows comes before who gets them */
     const struct stage *errors;
-    size_t count, sorted;
+    size_t count;
     struct sample samples[SAMPLES_MAX]; /* those behind the last one keep their room */
     size_t sample_count;
     int64_t from;
@@ -94,19 +94,10 @@ bool trail_covers_all(const struct plan *plan)
     return covers;
 }
 
-static void count_writer(struct op *reader, void *context)
-{
-    stage_of(context, reader)->writers++;
-}
-
-static void place_reader(struct op *op, void *context)
+static void pass_own_times(struct op *op, void *context)
 {
     const struct walk *walk = context;
-    struct stage *reader = stage_of(walk, op);
-    reader->has_own_times |= walk->stage->has_own_times || walk->stage->op->sets_time;
-    if (--reader->writers == 0) {
-        walk->trail->order[walk->trail->sorted++] = reader;
-    }
+    stage_of(walk, op)->has_own_times |= walk->stage->has_own_times || walk->stage->op->sets_time;
 }
 
 static void find_lead(struct op *op, void *context)
@@ -117,28 +108,21 @@ static void find_lead(struct op *op, void *context)
 }
 
 /* Returns how many are traced. */
-static size_t sort_stages(struct trail *trail)
+static size_t sort_stages(struct trail *trail, const struct plan *plan)
 {
     struct walk walk = {.trail = trail};
     size_t traced = 0;
+    const size_t sorted = plan_sort_operators(plan, trail->order);
+    CHECK(sorted == trail->count);
     for (size_t i = 0; i < trail->count; i++) {
-        operator_each_reader(trail->stages[i].op, count_writer, &walk);
-    }
-    for (size_t i = 0; i < trail->count; i++) {
-        if (trail->stages[i].writers == 0) {
-            trail->order[trail->sorted++] = &trail->stages[i];
-        }
-    }
-    for (size_t i = 0; i < trail->sorted; i++) {
-        struct stage *stage = walk.stage = trail->order[i];
-        operator_each_reader(stage->op, place_reader, &walk);
+        struct stage *stage = walk.stage = &trail->stages[trail->order[i]->number];
+        operator_each_reader(stage->op, pass_own_times, &walk);
         stage->is_traced = stage->has_own_times || stage->op->is_open_ended;
         stage->place = traced;
         traced += stage->is_traced;
     }
-    CHECK(trail->sorted == trail->count);
     for (size_t i = trail->count; i-- > 0;) {
-        walk.stage = trail->order[i];
+        walk.stage = &trail->stages[trail->order[i]->number];
         operator_each_reader(walk.stage->op, find_lead, &walk);
     }
     return traced;
@@ -154,7 +138,7 @@ struct trail *trail_new(struct plan *plan, enum trail_scope scope)
     trail->from = TRAIL_BEGINNING;
     trail->scope = scope;
     trail->stages = arena_take(&trail->arena, trail->count * sizeof(struct stage));
-    trail->order = arena_take(&trail->arena, trail->count * sizeof(struct stage *));
+    trail->order = arena_take(&trail->arena, trail->count * sizeof(struct op *));
     if (!trail->stages || !trail->order) {
         trail_free(trail);
         return NULL;
@@ -167,7 +151,7 @@ struct trail *trail_new(struct plan *plan, enum trail_scope scope)
     }
     CHECK(plan->streams[0].kind == STREAM_ERRORS);
     trail->errors = &trail->stages[plan->streams[0].op->number];
-    size_t traced = sort_stages(trail);
+    size_t traced = sort_stages(trail, plan);
     for (size_t i = 0; i < SAMPLES_MAX; i++) {
         trail->samples[i].entries = arena_take(&trail->arena, (traced + 1) * sizeof(struct entry));
     }
@@ -291,7 +275,7 @@ void trail_sample(struct trail *trail, int64_t now_ms)
         trail->stages[i].in = (struct progress){INT64_MAX, INT64_MIN};
     }
     for (size_t i = 0; i < trail->count; i++) {
-        struct stage *stage = trail->order[i];
+        struct stage *stage = &trail->stages[trail->order[i]->number];
         /* Some results come a millisecond behind their time. */
         const struct progress arrival = {now_ms - 1, now_ms};
         struct walk walk = {trail, stage, stage->has_own_times ? stage->in : arrival};
@@ -352,7 +336,7 @@ static int64_t trace(struct trail *trail, int64_t time)
 {
     int64_t least = time;
     for (size_t i = trail->count; i-- > 0;) {
-        struct stage *stage = trail->order[i];
+        struct stage *stage = &trail->stages[trail->order[i]->number];
         struct walk walk = {.trail = trail, .stage = stage};
         stage->from = time;
         operator_each_reader(stage->op, take_need, &walk);

@@ -1,7 +1,6 @@
 /* What an update will keep, rebuild and lose. State that is not kept is lost if it may rest on records
  * that have expired; in doubt, it does. */
-#include <stdio.h>
-
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/definition/status.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/live/shape.h"
@@ -317,10 +316,11 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
         list_fates(&o, out);
         warn_of_undeleted_keys(diff, out);
     } else if (status == WEIR_OK) {
-        status = WEIR_NO_MEMORY;
-        *error = (struct weir_error){.status = status, .text = "out of memory"};
+        status = call_lacks_memory(error);
     }
-    return out->lost > 0 && !p->accepts_loss ? retention_check_known(&o.retention, error) : status;
+    return out->lost > 0 && !p->accepts_loss
+               ? call_fail(error, o.retention.doubt.status, o.retention.doubt.text)
+               : status;
 }
 
 enum weir_status forecast_loss(const struct preparation *p, const struct plan_diff *diff,
@@ -337,7 +337,7 @@ enum weir_status forecast_loss(const struct preparation *p, const struct plan_di
     for (size_t i = 0; status == WEIR_OK && i < old->operator_count; i++) {
         *out_loses |= !(drained && drained[i]) && is_lost_in_update(&o, &diff->before.operators[i]);
     }
-    return *out_loses ? retention_check_known(&o.retention, error) : status;
+    return *out_loses ? call_fail(error, o.retention.doubt.status, o.retention.doubt.text) : status;
 }
 
 int64_t forecast_repeats_from(const struct plan *plan, const struct handover *handover,
@@ -362,8 +362,7 @@ static enum weir_status check_quiet(const struct preparation *p, uint32_t output
     if (!p->accepts_repeats &&
         !forecast_outputs_are_quiet(p, outputs, from_ms, TIME_NEVER, error) &&
         error->status == WEIR_OK) {
-        error->status = WEIR_INVALID;
-        (void)snprintf(error->text, sizeof(error->text), "%s", refusal);
+        return call_fail(error, WEIR_INVALID, refusal);
     }
     return error->status;
 }
@@ -380,11 +379,9 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         return error->status;
     }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
-        *error = (struct weir_error){
-            .status = WEIR_INVALID,
-            .text =
-                "an output with deletions would keep stale rows, because its key changes or its rows become final: write it to a new stream, or confirm with weirctl sql update --accept-loss"};
-        return WEIR_INVALID;
+        return call_fail(
+            error, WEIR_INVALID,
+            "an output with deletions would keep stale rows, because its key changes or its rows become final: write it to a new stream, or confirm with weirctl sql update --accept-loss");
     }
     return WEIR_OK;
 }

@@ -17,12 +17,10 @@ struct retained {
 struct retention {
     struct retained inputs[PLAN_INPUTS_MAX];
     uint64_t hours; /* the shortest of their streams */
-    struct weir_error
-        doubt; /* unless OK, a from_ms assumes the worst of a shard that does not respond */
+    /* Unless OK, a from_ms assumes the worst of a silent shard. So no loss is acted on. */
+    struct weir_error doubt;
 };
 
 /* For the inputs of `plan`, which is that of p->old. */
 enum weir_status retention_fetch(const struct preparation *p, const struct plan *plan,
                                  struct retention *out, struct weir_error *error);
-/* Before acting on a loss that it shows: returns its doubt as an error. */
-enum weir_status retention_check_known(const struct retention *retention, struct weir_error *error);

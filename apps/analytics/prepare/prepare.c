@@ -1,18 +1,12 @@
 #include <stdio.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/definition/streams.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/internal.h"
 #include "lib/aws/tree.h"
 #include "lib/delivery/spec/heartbeat.h"
-
-static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
-{
-    *error = (struct weir_error){.status = status};
-    (void)snprintf(error->text, sizeof(error->text), "%s", text);
-    return status;
-}
 
 /* *out_pairs: of a shard that it reads and one that it writes. */
 static enum weir_status count_pairs(const struct preparation *p, uint64_t *out_pairs,
@@ -27,8 +21,8 @@ static enum weir_status count_pairs(const struct preparation *p, uint64_t *out_p
         char name[WEIR_STREAM_NAME_BYTES];
         struct weir_stream *stream = NULL;
         if (snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(from)) != (int)from.size) {
-            return fail(error, WEIR_INVALID,
-                        "the name of a stream has at most 128 characters, and no NUL");
+            return call_fail(error, WEIR_INVALID,
+                             "the name of a stream has at most 128 characters, and no NUL");
         }
         enum weir_status status =
             weir_stream_describe(p->client, name, false, p->timeout_ms, &stream, error);
@@ -222,9 +216,7 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
         body->handover.state_from_ms = out->state_from_ms;
         body->handover.retired = arena_copy(&p->plan->arena, body->handover.retired);
         out->warnings.count = out->keeps_all ? 0 : out->warnings.count;
-        status = is_planned && !p->plan->arena.failed
-                     ? WEIR_OK
-                     : fail(error, WEIR_NO_MEMORY, "out of memory");
+        status = is_planned && !p->plan->arena.failed ? WEIR_OK : call_lacks_memory(error);
     }
     arena_release(&diff.arena);
     plan_free(before);
@@ -258,7 +250,7 @@ static enum weir_status replace_keeping_types(const struct preparation *p,
     struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
     if (!plan || (plan->single_field.line != 0 && p->plan->single_field.line == 0)) {
         plan_free(plan);
-        return fail(
+        return call_fail(
             error, WEIR_INVALID,
             is_newest
                 ? "in this application, UNNEST(…) AS t(x) gives the only field of a ROW: write AS item, and select item.field"
@@ -358,9 +350,9 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     *out = (struct forecast){0};
     enum weir_status status =
         plan->select != SIZE_MAX
-            ? fail(error, WEIR_INVALID,
-                   "a SELECT by itself has no destination for its rows: write a pump")
-        : plan->input_count == 0 ? fail(error, WEIR_INVALID, "the application reads no stream")
+            ? call_fail(error, WEIR_INVALID,
+                        "a SELECT by itself has no destination for its rows: write a pump")
+        : plan->input_count == 0 ? call_fail(error, WEIR_INVALID, "the application reads no stream")
                                  : count_pairs(p, &pairs, error);
     struct preparation complete = *p;
     status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
@@ -368,7 +360,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         return status;
     }
     if (!definition_declare_streams(body, plan)) {
-        return fail(error, WEIR_NO_MEMORY, "out of memory");
+        return call_lacks_memory(error);
     }
     body->handover = (struct handover){0};
     body->by_shard = plan->order == ORDER_BY_SHARD ||
@@ -387,10 +379,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
 enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,
                                          struct weir_error *error)
 {
-    const struct weir_create_options options = {.shards = DEFINITION_SLOTS,
-                                                .retention_hours = 8760,
-                                                .allow_fewer_zones = true,
-                                                .timeout_ms = timeout_ms};
-    enum weir_status status = weir_stream_create(client, DEFINITION_STREAM, &options, error);
-    return status == WEIR_EXISTS || status == WEIR_DENIED ? WEIR_OK : status;
+    enum weir_status status =
+        call_create(client, DEFINITION_STREAM, DEFINITION_SLOTS, 8760, timeout_ms, error);
+    return status == WEIR_DENIED ? WEIR_OK : status;
 }

@@ -2,6 +2,7 @@
  * response proves neither, so callers get an error and can try again. */
 #include <stdio.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/prepare/internal.h"
 #include "base/minmax.h"
 
@@ -10,14 +11,6 @@ enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * 
 enum { SKEW_MS = 2000 };
 
 /* ---- shards ---- */
-
-static enum weir_status describe_with_leaders(const struct preparation *p, struct bytes stream,
-                                              struct weir_stream **out, struct weir_error *error)
-{
-    char name[WEIR_STREAM_NAME_BYTES];
-    (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(stream));
-    return weir_stream_describe(p->client, name, true, p->timeout_ms, out, error);
-}
 
 static bool lacks_response(enum weir_status status)
 {
@@ -44,18 +37,9 @@ static struct weir_records *read_oldest(const struct preparation *p,
                                         const struct weir_stream *stream, uint32_t shard,
                                         int64_t from_ms, struct weir_error *doubt)
 {
-    const struct weir_reader_options from = {.from = WEIR_AT_TIMESTAMP,
-                                             .timestamp_ms = from_ms > 1 ? (uint64_t)from_ms : 1,
-                                             .confirm_tip = true,
-                                             .read_bytes = 65536,
-                                             .uncounted = true};
-    struct weir_reader *reader = NULL;
     struct weir_records *records = NULL;
-    struct weir_error error;
-    enum weir_status status =
-        weir_reader_open(p->client, stream->name, shard, &from, p->timeout_ms, &reader, &error);
-    status = status == WEIR_OK ? weir_reader_get(reader, p->timeout_ms, &records, &error) : status;
-    weir_reader_close(reader);
+    enum weir_status status = call_read_first(p->client, stream->name, shard, from_ms,
+                                              p->timeout_ms, &records, &(struct weir_error){0});
     if (status == WEIR_OK ? records->count == 0 && !records->at_tip && !records->ended
                           : lacks_response(status)) {
         note_silent_shard(stream, shard, doubt);
@@ -136,7 +120,8 @@ enum weir_status retention_fetch(const struct preparation *p, const struct plan 
     for (size_t i = 0; i < plan->input_count; i++) {
         struct weir_stream *stream = NULL;
         out->inputs[i].from_ms = TIME_NEVER;
-        enum weir_status status = describe_with_leaders(p, plan->inputs[i].source, &stream, error);
+        enum weir_status status =
+            call_describe(p->client, plan->inputs[i].source, true, p->timeout_ms, &stream, error);
         if (status == WEIR_OK) {
             out->hours = min_u64(out->hours, stream->retention_hours);
             out->inputs[i] = find_retained(p, &plan->inputs[i], stream, &out->doubt);
@@ -146,12 +131,6 @@ enum weir_status retention_fetch(const struct preparation *p, const struct plan 
         }
     }
     return WEIR_OK;
-}
-
-enum weir_status retention_check_known(const struct retention *retention, struct weir_error *error)
-{
-    *error = retention->doubt;
-    return error->status;
 }
 
 /* For a rebuild that begins now. A stream that is younger than the application may have replaced another. */
@@ -170,7 +149,8 @@ enum weir_status forecast_input_times(const struct preparation *p, struct input_
         out->retained_ms = from_ms > out->retained_ms ? from_ms : out->retained_ms;
         out->created_ms = r->created_ms < out->created_ms ? r->created_ms : out->created_ms;
     }
-    return status == WEIR_OK ? retention_check_known(&retention, error) : status;
+    return status == WEIR_OK ? call_fail(error, retention.doubt.status, retention.doubt.text)
+                             : status;
 }
 
 /* ---- outputs ---- */
@@ -215,8 +195,8 @@ bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, i
         }
         struct weir_stream *stream = NULL;
         struct weir_error error = {0};
-        enum weir_status status =
-            describe_with_leaders(p, p->plan->outputs[i].target, &stream, &error);
+        enum weir_status status = call_describe(p->client, p->plan->outputs[i].target, true,
+                                                p->timeout_ms, &stream, &error);
         *doubt = lacks_response(status) ? error : *doubt;
         are_quiet =
             status == WEIR_OK && is_quiet(p, stream, rows->deletion ? 0 : from_ms, until_ms, doubt);

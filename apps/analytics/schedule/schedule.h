@@ -247,11 +247,14 @@ struct scheduled_app {
     int64_t crashed_ms;
     int64_t prepared_ms; /* when the last layout was; 0: unknown. No entry's effect depends on it */
     struct load_trend trend;
-    int64_t update_due_ms; /* the coordinator's, on the schedule's clock; 0: no update waits */
-    int64_t split_due_ms;  /* likewise: when to try again after a split has failed */
-    bool awaits_migration; /* an update waits for the rebuild after a drain */
-    int64_t rebuilt_ms;    /* how far that rebuild was when the deadline was set */
-    bool has_reread;       /* it has started over once, as after a check for repeated errors */
+    struct input_gaps {
+        uint64_t count, at_ms; /* steady */
+    } gaps;                    /* that this worker's tasks have met; not replicated */
+    int64_t update_due_ms;     /* the coordinator's, on the schedule's clock; 0: no update waits */
+    int64_t split_due_ms;      /* likewise: when to try again after a split has failed */
+    bool awaits_migration;     /* an update waits for the rebuild after a drain */
+    int64_t rebuilt_ms;        /* how far that rebuild was when the deadline was set */
+    bool has_reread;           /* it has started over once, as after a check for repeated errors */
     uint32_t
         lossy_layout; /* the coordinator's: the number of one that it does not prepare for now */
 };

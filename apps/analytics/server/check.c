@@ -2,7 +2,6 @@
  * runs drain the outputs for which they hold different rows (docs/decisions/0170). */
 #include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/kept.h"
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/trace.h"
 
@@ -61,7 +60,7 @@ bool check_finish(struct run *run)
     struct checkpoint *checkpoint = &runner->news.status.checkpoint;
     const struct plan *plan = run->text.plan;
     uint32_t drained = mismatch_find(&run->migration.diff, runner->transition.checks,
-                                     runner->transition.checked, check_errors(run));
+                                     runner->transition.checked, EVIDENCE_STATE, check_errors(run));
     if (!migration_is_sound(run)) {
         return false;
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/live/inputs.h"
 #include "apps/analytics/live/owners.h"
 #include "apps/analytics/server/run.h"
 #include "apps/worker/counts.h"
@@ -12,31 +13,15 @@
 #include "base/trace.h"
 #include "lib/flow/totals.h"
 
+/* By key, the readers count the records. */
 static void count_event(void *context, int64_t time_ms, const char *error)
 {
     struct run *run = context;
-    moments_add(&run->tally.moments, (struct moment_counts){time_ms, error == NULL, error != NULL});
+    if (error != NULL || !layout_is_by_key(&run->runner->view.app.layout)) {
+        moments_add(&run->tally.moments,
+                    (struct moment_counts){time_ms, error == NULL, error != NULL});
+    }
     run->last_error = error != NULL ? error : run->last_error;
-}
-
-static void count_only_error(void *context, int64_t time_ms, const char *error)
-{
-    if (error != NULL) {
-        count_event(context, time_ms, error);
-    }
-}
-
-/* The input that continues one of the old text; NULL: none does. */
-static struct counted_shards *same_input(struct run *run, const struct app_text *old, size_t input)
-{
-    size_t count = run->text.plan->input_count;
-    for (size_t i = 0; i < count; i++) {
-        size_t at = (input + i) % count; /* its own place first: two may read one stream */
-        if (strcmp(run->text.inputs[at], old->inputs[input]) == 0) {
-            return &run->tally.inputs[at];
-        }
-    }
-    return NULL;
 }
 
 /* False: out of memory. */
@@ -64,33 +49,26 @@ static bool raise_counted(const struct former_layout *former, size_t input,
     return true;
 }
 
-/* Such an error about an old version must not stop the new one. */
-static bool is_gone_for_good(enum weir_status status)
-{
-    return status == WEIR_NOT_FOUND || status == WEIR_INVALID || status == WEIR_DENIED;
-}
-
 /* Finds out how far that layout has counted each shard. False: run.error. */
 static bool skip_counted(struct run *run, const struct former_layout *former)
 {
     const struct runner *runner = run->runner;
     AUTO(text_release) struct app_text fetched = {0};
     struct weir_error error = {0};
-    enum weir_status status = text_fetch(&fetched, runner->client, runner->task->name,
-                                         runner->task->app, former->layout.version, &error);
+    enum weir_status status = run_fetch_text(run, &fetched, former->layout.version, &error);
     const struct app_text *old = status == WEIR_OK ? &fetched : &run->text;
-    bool is_good = status == WEIR_OK || is_gone_for_good(status);
+    bool is_good = !run_is_transient(status); /* an old version must not stop the new one */
     for (size_t i = 0; is_good && i < old->plan->input_count; i++) {
-        struct counted_shards *shards = same_input(run, old, i);
-        if (!shards) {
+        const size_t own = input_in_other(old->plan, i, run->text.plan);
+        if (own == run->text.plan->input_count) {
             continue;
         }
         struct weir_stream *stream = NULL;
         status = weir_stream_describe(runner->client, old->inputs[i], false, RUN_CALL_MS, &stream,
                                       &error);
         if (status == WEIR_OK && former->layout.shards[i] <= stream->shard_count) {
-            is_good = raise_counted(former, i, stream, shards);
-            error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+            is_good = raise_counted(former, i, stream, &run->tally.inputs[own]);
+            (void)call_lacks_memory(&error);
         } else {
             is_good = status == WEIR_OK;
         }
@@ -117,13 +95,10 @@ bool tally_begin(struct run *run)
     int64_t from_ms = status->tally.until_ms > status->checkpoint.time_ms
                           ? status->tally.until_ms
                           : status->checkpoint.time_ms;
-    struct task_observer observer = {from_ms, count_event, run};
-    bool is_by_key = layout_is_by_key(&runner->view.app.layout);
     run->tally.moments.from_ms = from_ms;
     if (!run->course->options.sender) {
         status->tally.until_ms = from_ms;
-        observer.on_event = is_by_key ? count_only_error : count_event;
-        task_observe(run->course->task, observer);
+        task_observe(run->course->task, (struct task_observer){from_ms, count_event, run});
     }
     return true;
 }
@@ -164,8 +139,9 @@ void tally_begin_left_out(struct run *run)
     }
 }
 
-void tally_start_warning(struct runner *runner)
+void tally_start_warning(struct runner *runner, const char *text)
 {
+    (void)snprintf(runner->left_out, sizeof(runner->left_out), "%s", text);
     runner->news.status.has_left_out = true;
     runner->left_out_until_ms = 0;
     trace(TRACE_WARNING, "sql", "%s: %s", runner->label, runner->left_out);
@@ -174,16 +150,16 @@ void tally_start_warning(struct runner *runner)
 /* It names no value, since those who may see it need no permission to read the input. */
 void tally_report_left_out(struct runner *runner, const struct left_out *left)
 {
-    char cause[64] = "a record that does not fit an input";
+    char text[DEFINITION_TROUBLE_BYTES], cause[64] = "a record that does not fit an input";
     runner->news.status.checkpoint.lacks_rows = true;
     if (left->line != 0) {
         (void)snprintf(cause, sizeof(cause), "%s in line %u", left->name, left->line);
     }
-    (void)snprintf(runner->left_out, sizeof(runner->left_out),
+    (void)snprintf(text, sizeof(text),
                    "the update has rebuilt state without %" PRIu64
                    " earlier %s in the new SQL (last error: %s)",
                    left->count, left->count == 1 ? "row that fails" : "rows that fail", cause);
-    tally_start_warning(runner);
+    tally_start_warning(runner, text);
 }
 
 static void end_left_out(struct run *run)
@@ -201,10 +177,9 @@ static void report_mismatch(struct runner *runner)
 {
     if (runner->news.status.checkpoint.keeps_mismatch) {
         runner->news.status.checkpoint.keeps_mismatch = false;
-        (void)snprintf(
-            runner->left_out, sizeof(runner->left_out),
+        tally_start_warning(
+            runner,
             "windows that were open at the update may lack or repeat records: the versions may hold different rows, and no drain was possible");
-        tally_start_warning(runner);
     }
 }
 

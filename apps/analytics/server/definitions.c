@@ -3,6 +3,7 @@
 
 #include "apps/analytics/server/server.h"
 #include "base/array.h"
+#include "base/clock.h"
 #include "lib/flow/flow.h"
 
 enum { STALE_MS = 30000 };
@@ -26,7 +27,9 @@ static void write_reports(struct server *server)
         struct json text = {.compact = true};
         if (app_report(schedule, &schedule->apps[i], &server->scaling, &report) ||
             report_unsaved(server, &schedule->apps[i], &report)) {
-            tasks_report_gaps(server, schedule->apps[i].id, &report);
+            report.gaps = schedule->apps[i].gaps.count;
+            report.gap_ms =
+                report.gaps > 0 ? clock_steady_ms() - schedule->apps[i].gaps.at_ms + 1 : 0;
             definition_report_write(&report, &text);
             if (!text.failed) {
                 worker_report(&server->watch, schedule->apps[i].id, buf_bytes(&text.out));

@@ -3,17 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "client/producer/strict.h"
 
 enum { CALL_MS = 5000, RETENTION_HOURS = 8760, RECORD_OVERHEAD_BYTES = 256 };
-
-static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
-{
-    (void)snprintf(error->text, sizeof(error->text), "%s", text);
-    return error->status = status;
-}
 
 uint32_t stream_number(const char *name, const char *prefix)
 {
@@ -31,14 +26,9 @@ static void name_of(uint32_t generation, char out[WEIR_STREAM_NAME_BYTES])
 enum weir_status log_create(struct weir_client *client, uint32_t generation,
                             struct weir_error *error)
 {
-    const struct weir_create_options options = {.shards = 1,
-                                                .retention_hours = RETENTION_HOURS,
-                                                .allow_fewer_zones = true,
-                                                .timeout_ms = CALL_MS};
     char name[WEIR_STREAM_NAME_BYTES];
     name_of(generation, name);
-    enum weir_status status = weir_stream_create(client, name, &options, error);
-    return status == WEIR_EXISTS ? WEIR_OK : status;
+    return call_create(client, name, 1, RETENTION_HOURS, CALL_MS, error);
 }
 
 void log_close(struct schedule_log *log)
@@ -76,15 +66,15 @@ static enum weir_status read_some(struct schedule_log *log, uint32_t wait_ms,
     struct weir_records *records = NULL;
     enum weir_status status = weir_reader_get(log->reader, wait_ms, &records, error);
     if (status == WEIR_OK && (records->lost || records->skipped) && log->generation != 0) {
-        status = fail(error, WEIR_STALE, "records were lost, so it is read again");
+        status = call_fail(error, WEIR_STALE, "records were lost, so it is read again");
     }
     (void)pthread_mutex_lock(log->lock);
     for (size_t i = 0; status == WEIR_OK && i < records->count; i++) {
         enum status applied = apply_record(log, &records->records[i]);
         if (applied != STATUS_OK) {
-            status = fail(error, (enum weir_status)applied,
-                          applied == STATUS_UNSUPPORTED ? "a newer release has written it"
-                                                        : "out of memory");
+            status = call_fail(error, (enum weir_status)applied,
+                               applied == STATUS_UNSUPPORTED ? "a newer release has written it"
+                                                             : "out of memory");
         }
     }
     (void)pthread_mutex_unlock(log->lock);
@@ -110,7 +100,7 @@ enum weir_status log_append(struct schedule_log *log, struct bytes record, struc
         status = read_some(log, CALL_MS, error);
         progress_ms = log->next_offset > before ? clock_steady_ms() : progress_ms;
         if (status == WEIR_OK && clock_steady_ms() - progress_ms >= CALL_MS) {
-            status = fail(error, WEIR_TIMEOUT, "its stream cannot be read");
+            status = call_fail(error, WEIR_TIMEOUT, "its stream cannot be read");
         }
     }
     return status;
@@ -148,7 +138,7 @@ static enum weir_status begin_generation(struct schedule_log *log, uint32_t befo
         before > 0 ? read_generation(&old, before, encoded(&end.record), error) : WEIR_OK;
     schedule_save(&old.schedule, &saved);
     if (status == WEIR_OK) {
-        status = saved.failed || end.record.failed ? fail(error, WEIR_NO_MEMORY, "out of memory")
+        status = saved.failed || end.record.failed ? call_lacks_memory(error)
                                                    : log_append(log, encoded(&saved), error);
     }
     log_close(&old);
@@ -182,6 +172,7 @@ static void replace(struct schedule_log *log, struct schedule_log *fresh, uint32
         struct scheduled_app *app = schedule_app(&fresh->schedule, log->schedule.apps[i].id);
         if (app) {
             app->trend = log->schedule.apps[i].trend;
+            app->gaps = log->schedule.apps[i].gaps;
         }
     }
     schedule_release(&log->schedule);

@@ -1,15 +1,13 @@
 /* `update` checks that no state is lost, but records can expire before the change takes effect. So
  * the workers check again (docs/decisions/0154). */
-#include <stdio.h>
-
 #include "apps/analytics/live/shape.h"
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 
 enum { ALWAYS_RETAINED_MS = 50 * MS_MINUTE }; /* the shortest retention, with a margin */
 enum { WARNING_PATIENCE_MS = 30000 };
+#define REBUILT(when) "its state was rebuilt " when ", and may lack records that have expired"
 
 static enum weir_status find_loss_in(struct server *server, const struct app_text *old,
                                      const struct plan_diff *diff, const bool *drained,
@@ -39,12 +37,9 @@ enum weir_status loss_find(struct server *server, const struct app_text *text,
                            struct weir_error *error)
 {
     struct plan_diff diff = {.before.plan = text->plan, .after.plan = text->plan};
-    enum weir_status status = WEIR_NO_MEMORY;
-    if (plan_diff(&diff, false)) {
-        status = find_loss_in(server, text, &diff, NULL, checkpoint, out_loses, error);
-    } else {
-        *error = (struct weir_error){.status = status, .text = "out of memory"};
-    }
+    enum weir_status status = plan_diff(&diff, false) ? find_loss_in(server, text, &diff, NULL,
+                                                                     checkpoint, out_loses, error)
+                                                      : call_lacks_memory(error);
     arena_release(&diff.arena);
     return status;
 }
@@ -191,18 +186,11 @@ bool loss_note_update(struct run *run)
     return true;
 }
 
-static void warn_of_expiry(struct runner *runner, const char *when)
-{
-    (void)snprintf(runner->left_out, sizeof(runner->left_out),
-                   "its state was rebuilt %s, and may lack records that have expired", when);
-    tally_start_warning(runner);
-}
-
 void loss_report_update(struct runner *runner)
 {
     if (runner->loses_state) {
         runner->loses_state = false;
-        warn_of_expiry(runner, "for an update");
+        tally_start_warning(runner, REBUILT("for an update"));
     }
 }
 
@@ -219,7 +207,7 @@ bool loss_report_backlog(struct run *run)
     }
     if (loses || inputs.retained_ms > checkpoint->snapshot_ms) {
         runner->loses_state |= phase_runs_old(run_phase(run));
-        warn_of_expiry(runner, "from an older snapshot");
+        tally_start_warning(runner, REBUILT("from an older snapshot"));
     }
     return true;
 }
@@ -238,7 +226,7 @@ bool loss_report_rebuild(struct run *run)
         return false;
     }
     if (loses) {
-        warn_of_expiry(runner, "without a snapshot");
+        tally_start_warning(runner, REBUILT("without a snapshot"));
     }
     return true;
 }

@@ -63,23 +63,12 @@ static enum status check(const void *config, struct error *error)
     return wrong ? error_set(error, STATUS_INVALID, "%s", wrong) : STATUS_OK;
 }
 
-struct program {
-    struct server server;
-    struct worker_requests requests;
-    pthread_t keeper, streams;
-};
-
-static void write_metrics(void *context, struct metrics *m)
-{
-    server_metrics(&((struct program *)context)->server, m);
-}
-
 /* The scratch directory is the only resource. */
 static enum status probe(void *context, const char *resource, struct error *error)
 {
-    const struct program *p = context;
+    const struct server *server = context;
     uint8_t page[PAGE_BYTES] = {0};
-    struct scratch *scratch = scratch_new(p->server.limits.scratch, UINT64_MAX);
+    struct scratch *scratch = scratch_new(server->limits.scratch, UINT64_MAX);
     bool works = scratch != NULL;
     for (uint32_t i = 0; works && i < PROBE_PAGES; i++) {
         works = scratch_write(scratch, i, page) && scratch_read(scratch, i, page);
@@ -132,18 +121,17 @@ static void init_server(struct server *server, struct worker_process *process,
 static enum status start(void *context, struct worker_process *process, const void *loaded,
                          struct error *error)
 {
-    struct program *p = context;
-    struct server *server = &p->server;
+    struct server *server = context;
     init_server(server, process, loaded);
-    p->requests = (struct worker_requests){
+    server->requests = (struct worker_requests){
         .kind = WORKER_REQUEST_KIND, .context = process->client, .on_request = request_respond};
-    if (pthread_create(&p->keeper, NULL, keeper_run, server) != 0 ||
-        pthread_create(&p->streams, NULL, streams_run, server) != 0) {
+    if (pthread_create(&server->keeper, NULL, keeper_run, server) != 0 ||
+        pthread_create(&server->streams, NULL, streams_run, server) != 0) {
         return error_set(error, STATUS_NO_MEMORY, "cannot start a thread");
     }
     enum status status =
         worker_repeat(process, DEFINITIONS_PAUSE_MS, definitions_poll, server, error);
-    status = status == STATUS_OK ? worker_serve(process, &p->requests, error) : status;
+    status = status == STATUS_OK ? worker_serve(process, &server->requests, error) : status;
     return status == STATUS_OK
                ? worker_repeat(process, RENEWAL_PAUSE_MS, tables_renew_if_due, server, error)
                : status;
@@ -151,15 +139,15 @@ static enum status start(void *context, struct worker_process *process, const vo
 
 static void on_stopping(void *context)
 {
-    server_wake(&((struct program *)context)->server);
+    server_wake(context);
 }
 
 static void stop(void *context)
 {
-    struct program *p = context;
-    (void)pthread_join(p->keeper, NULL);
-    slots_close(&p->server);
-    (void)pthread_join(p->streams, NULL);
+    struct server *server = context;
+    (void)pthread_join(server->keeper, NULL);
+    slots_close(server);
+    (void)pthread_join(server->streams, NULL);
 }
 
 static const struct worker_type type = {
@@ -172,12 +160,12 @@ static const struct worker_type type = {
     .start = start,
     .on_stopping = on_stopping,
     .stop = stop,
-    .write_metrics = write_metrics,
+    .write_metrics = server_metrics,
     .probe = probe,
 };
 
 int main(int argc, char **argv)
 {
-    static struct program program;
-    return worker_main(&type, &program, argc, argv);
+    static struct server server;
+    return worker_main(&type, &server, argc, argv);
 }

@@ -1,8 +1,6 @@
 /* The first run of a task after an update (docs/decisions/0059). It rebuilds the state that has changed,
  * up to the time of the old version's snapshot, and writes a snapshot of both. The next run restores
  * that like any other. Until then the checkpoint stays the old version's, so a failure costs nothing. */
-#include <stdio.h>
-
 #include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/kept.h"
 #include "apps/analytics/live/shape.h"
@@ -14,18 +12,6 @@
  * a drain follows: every worker must do that at the same position. Nor does it if each shard is read at
  * its own pace. */
 enum { NEW_POSITIONS_MAX = 10 };
-
-static enum status restore_old(struct run *run, struct snapshot_reader *reader)
-{
-    return task_restore(run->migration.task, &run->migration.marks, snapshot_read, reader);
-}
-
-static bool save_both(struct run *run, struct snapshot_writer *writer)
-{
-    const struct migration *m = &run->migration;
-    const struct task_migration migration = {&m->diff, m->task, m->time_ms, m->resume_ms};
-    return course_migrate(run->course, &migration, buf_bytes(&m->marks), snapshot_write, writer);
-}
 
 static bool find_closed_results(struct run *run)
 {
@@ -65,8 +51,7 @@ static bool empty_drained(struct run *run, const struct drain *drain)
 {
     const struct runner *runner = run->runner;
     struct migration *m = &run->migration;
-    if (text_fetch(&m->unused, runner->client, runner->task->name, runner->task->app, run->version,
-                   &run->error) != WEIR_OK) {
+    if (run_fetch_text(run, &m->unused, run->version, &run->error) != WEIR_OK) {
         return false;
     }
     if (m->unused.sum != run->text.sum) {
@@ -74,8 +59,7 @@ static bool empty_drained(struct run *run, const struct drain *drain)
     }
     m->unused_task = task_new(m->unused.plan, &runner->task->server->limits, NULL, NULL);
     if (!m->unused_task) {
-        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-        return false;
+        return run_lacks_memory(run);
     }
     course_empty(run->course, drain, &m->diff, m->unused.plan);
     return true;
@@ -83,18 +67,16 @@ static bool empty_drained(struct run *run, const struct drain *drain)
 
 bool migration_save(struct run *run, const struct drain *drain)
 {
-    return (!drain || empty_drained(run, drain)) && run_write_snapshot(run, save_both, &run->error);
+    const struct migration *m = &run->migration;
+    const struct task_migration both = {&m->diff, m->task, m->time_ms, m->resume_ms};
+    return (!drain || empty_drained(run, drain)) && run_write_snapshot(run, &both, &run->error);
 }
 
 bool migration_is_sound(struct run *run)
 {
     const char *failure = run->migration.task ? task_failure(run->migration.task) : NULL;
     failure = failure ? failure : task_failure(run->course->task);
-    if (failure) {
-        run->error.status = WEIR_UNAVAILABLE;
-        (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
-    }
-    return !failure;
+    return !failure || run_fail(run, WEIR_UNAVAILABLE, failure);
 }
 
 static void migration_finish(struct run *run)
@@ -166,15 +148,14 @@ bool migration_start(struct run *run)
     }
     if (m->has_snapshot) {
         m->task = task_new(m->old.plan, &run->runner->task->server->limits, NULL, NULL);
-        if (m->task && !run_read_snapshot(run, m->task, restore_old)) {
+        if (m->task && !run_restore_old(run, m->task, &m->marks)) {
             return false;
         }
         if (m->task && migration_must_replan(run, m->old.plan)) {
             return false;
         }
         if (!m->task || (m->reads_input && !find_closed_results(run))) {
-            run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-            return false;
+            return run_lacks_memory(run);
         }
         if (checkpoint_follows_drain(&run->runner->news.status.checkpoint) &&
             !drain_inherit_skips(m->old.plan, run->text.plan, &run->runner->transition.pairing) &&
@@ -198,7 +179,7 @@ bool migration_start(struct run *run)
 static void finish_recovery(struct run *run, int64_t position_ms)
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
-    if (run_write_snapshot(run, run_save_course, &run->error)) {
+    if (run_write_snapshot(run, NULL, &run->error)) {
         tally_store(run, position_ms);
         /* The text cannot show that the next rows are not its own. */
         if (run->runner->update.is_rolling_back) {

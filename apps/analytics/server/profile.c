@@ -1,7 +1,4 @@
-#include <stdio.h>
-
 #include "apps/analytics/live/owners.h"
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
 #include "lib/sql/plan/partition.h"
@@ -62,7 +59,7 @@ void profile_refresh(const struct app_text *text, struct weir_client *client,
     }
 }
 
-static struct preparation preparation_now(const struct run *run)
+struct preparation run_preparation(const struct run *run)
 {
     const struct runner *runner = run->runner;
     return (struct preparation){
@@ -76,14 +73,14 @@ static struct preparation preparation_now(const struct run *run)
 
 bool run_find_input_times(struct run *run, struct input_times *out)
 {
-    const struct preparation p = preparation_now(run);
+    const struct preparation p = run_preparation(run);
     return forecast_input_times(&p, out, &run->doubt) == WEIR_OK || run_fail_in_doubt(run);
 }
 
 /* Those of release 1.1 and earlier, whose newest rules are 4, rebuild the state of keys that move. */
 static bool workers_can_split(const struct run *run)
 {
-    const struct preparation p = preparation_now(run);
+    const struct preparation p = run_preparation(run);
     uint32_t rules = 0;
     return fetch_worker_rules(&p, &rules, &(struct weir_error){0}) == WEIR_OK &&
            rules >= SQL_RULES_5;

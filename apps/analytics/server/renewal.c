@@ -54,17 +54,13 @@ static bool renew_all(struct server *server)
 static bool has_unfinished_update(void *context, uint64_t id)
 {
     struct server *server = context;
-    const struct schedule *schedule = &server->log.schedule;
-    bool has_update = false;
     (void)pthread_mutex_lock(&server->lock);
-    for (size_t i = 0; i < schedule->app_count; i++) {
-        const struct scheduled_app *app = &schedule->apps[i];
-        const struct wanted_app *wanted = wanted_app(&server->wanted, app->id);
-        uint32_t sum = app_checkpoint(app).text_sum;
-        has_update |= app->id == id && wanted && sum != 0 &&
-                      (wanted->version != app->layout.version || sum != app->profile.text_sum ||
-                       app->profile.division == DIVISION_UNKNOWN);
-    }
+    const struct scheduled_app *app = schedule_app(&server->log.schedule, id);
+    const struct wanted_app *wanted = wanted_app(&server->wanted, id);
+    const uint32_t sum = app && wanted ? app_checkpoint(app).text_sum : 0;
+    bool has_update =
+        sum != 0 && (wanted->version != app->layout.version || sum != app->profile.text_sum ||
+                     app->profile.division == DIVISION_UNKNOWN);
     (void)pthread_mutex_unlock(&server->lock);
     return has_update;
 }

@@ -2,7 +2,6 @@
  * attempt starts from the stored checkpoint, so the wait also ends when its cause does. */
 #include <stdio.h>
 
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/trace.h"
@@ -27,10 +26,7 @@ static bool input_may_expire(const struct run *run)
 
 static bool are_quiet(struct run *run, uint32_t outputs, int64_t from_ms, int64_t until_ms)
 {
-    const struct preparation p = {.client = run->runner->client,
-                                  .timeout_ms = RUN_CALL_MS,
-                                  .plan = run->text.plan,
-                                  .now_ms = run->runner->view.now_ms};
+    const struct preparation p = run_preparation(run);
     return forecast_outputs_are_quiet(&p, outputs, from_ms, until_ms, &run->doubt);
 }
 

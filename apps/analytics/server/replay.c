@@ -6,17 +6,6 @@
 #include "base/trace.h"
 #include "lib/sql/operator/standard.h"
 
-/* NULL: the plan has none. */
-static struct op *find_watermark(const struct plan *plan)
-{
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        if (watermark_side_at(plan->operators[i], 0)) {
-            return plan->operators[i];
-        }
-    }
-    return NULL;
-}
-
 /* The event time with which a clock of the new plan will be saved. */
 static int64_t time_of(const struct op_diff *own, bool is_emptied)
 {
@@ -49,7 +38,8 @@ static int64_t longer(int64_t a_ms, int64_t b_ms)
 /* Whether the update changes a delay of the watermark. `out_ms`: the most by which it shortens one. */
 static bool changes_delay(const struct plan_diff *diff, int64_t *out_ms)
 {
-    struct op *old = find_watermark(diff->before.plan), *op = find_watermark(diff->after.plan);
+    struct op *old = shape_find(diff->before.plan, shape_is_watermark),
+              *op = shape_find(diff->after.plan, shape_is_watermark);
     bool changes = false;
     *out_ms = old && op ? operator_reach(old, 0) - operator_reach(op, 0) : 0;
     for (unsigned i = 0; old && op && watermark_side_at(old, i) && watermark_side_at(op, i); i++) {
@@ -163,7 +153,7 @@ void replay_plan(struct run *run, struct position *position)
     if (past && phase_replays(run_phase(run))) {
         trace(TRACE_INFO, "sql", "%s: replaying a drain", run->runner->label);
         run->migration.time_ms = run->migration.resume_ms = position->time_ms = past->time_ms;
-        struct op *watermark = find_watermark(run->text.plan);
+        struct op *watermark = shape_find(run->text.plan, shape_is_watermark);
         if (watermark && past->watermark != 0) {
             watermark_hold(watermark, past->watermark, longer(past->extra_ms, 0));
         }
@@ -173,7 +163,7 @@ void replay_plan(struct run *run, struct position *position)
 /* The earlier version has written the results up to its watermark, whatever the delay is now. */
 static void reach_watermark(struct run *run, const struct past_drain *past)
 {
-    struct op *watermark = find_watermark(run->text.plan);
+    struct op *watermark = shape_find(run->text.plan, shape_is_watermark);
     if (watermark && past->watermark != 0) {
         run->course->is_silent = true;
         watermark->kind->advance(watermark, past->watermark);
@@ -206,7 +196,7 @@ void replay_finish(struct run *run)
         return;
     }
     if (!make_identity(&run->migration.diff, plan)) {
-        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        (void)run_lacks_memory(run);
         return;
     }
     reach_watermark(run, past);

@@ -6,45 +6,16 @@
 #include "base/cleanup.h"
 #include "base/trace.h"
 
-static void discard_rows(void *context, size_t stream, const struct batch *rows)
-{
-    (void)context;
-    (void)stream;
-    (void)rows;
-}
-
-static bool is_stopped(void *context)
-{
-    const struct runner *runner = context;
-    return atomic_load(&runner->task->stop);
-}
-
 /* A new task of the old version, with its reference tables. NULL: `error`. */
 static struct task *load_old(struct run *run, struct app_text *text, struct weir_error *error)
 {
-    struct runner *runner = run->runner;
-    struct error why;
-    size_t bytes = run->tenancy.table_bytes;
-    if (text_fetch(text, runner->client, runner->task->name, runner->task->app,
-                   run->migration.old_version, error) != WEIR_OK) {
+    if (run_fetch_text(run, text, run->migration.old_version, error) != WEIR_OK ||
+        run_fetch_tables(run, text, error) != WEIR_OK) {
         return NULL;
     }
-    for (size_t i = 0; i < text->body.table_count; i++) {
-        bytes += text->body.stored[i].size;
-    }
-    /* As in tenancy_reserve_tables(), for the tables of both versions. */
-    if (!tenancy_may_take(run, run->text.plan->arena.taken + 2 * bytes, &why)) {
-        error->status = WEIR_TOO_LARGE;
-        (void)snprintf(error->text, sizeof(error->text), "%.200s", why.text);
-        return NULL;
-    }
-    if (text_fetch_tables(text, runner->client, (struct table_cancel){is_stopped, runner}, error) !=
-        WEIR_OK) {
-        return NULL;
-    }
-    struct task *task = task_new(text->plan, &runner->task->server->limits, discard_rows, NULL);
+    struct task *task = task_new(text->plan, &run->runner->task->server->limits, NULL, NULL);
     if (!task) {
-        *error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
+        (void)call_lacks_memory(error);
     }
     for (size_t i = 0; task && i < text->plan->table_count; i++) {
         task_put_table(task, i, text->body.tables[i]);
@@ -59,12 +30,6 @@ static bool may_load_later(const struct weir_error *error)
     return run_is_transient(error->status) && error->status != WEIR_CORRUPT;
 }
 
-static enum status restore_drained(struct run *run, struct snapshot_reader *reader)
-{
-    AUTO(buf_release) struct buf marks = {0};
-    return task_restore(run->migration.rerun.drained, &marks, snapshot_read, reader);
-}
-
 static enum error_way defer_in_course(void *context, const struct error_row *row)
 {
     const struct course *course = context;
@@ -75,7 +40,8 @@ static enum error_way defer_in_course(void *context, const struct error_row *row
 bool rerun_drain(struct run *run)
 {
     AUTO(text_release) struct app_text text = {0};
-    struct task *task = run->migration.rerun.drained = load_old(run, &text, &run->error);
+    AUTO(buf_release) struct buf marks = {0};
+    struct task *task = load_old(run, &text, &run->error);
     if (!task && !may_load_later(&run->error)) {
         char cause[DEFINITION_TROUBLE_BYTES];
         (void)snprintf(cause, sizeof(cause), "the errors of the drain would be lost: %.200s",
@@ -83,19 +49,14 @@ bool rerun_drain(struct run *run)
         run->error = (struct weir_error){0};
         return repeats_are_accepted(run, cause);
     }
-    bool is_good = task && run_read_snapshot(run, task, restore_drained);
+    bool is_good = task && run_restore_old(run, task, &marks);
     if (is_good) {
         task_refeed(task);
         errors_set_judge(task_errors(task), defer_in_course, run->course);
         drain_task(task, text.plan, &run->runner->transition.drain);
-    }
-    if (is_good && task_failure(task)) {
-        run->error.status = WEIR_UNAVAILABLE;
-        (void)snprintf(run->error.text, sizeof(run->error.text), "%s", task_failure(task));
-        is_good = false;
+        is_good = !task_failure(task) || run_fail(run, WEIR_UNAVAILABLE, task_failure(task));
     }
     task_free(task);
-    run->migration.rerun.drained = NULL;
     return is_good;
 }
 
@@ -189,11 +150,7 @@ bool rerun_start(struct run *run)
 {
     struct rerun *rerun = &run->migration.rerun;
     rerun->known = rerun->is_due ? known_errors_new(run->course, &rerun->options) : NULL;
-    if (rerun->is_due && !rerun->known) {
-        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-        return false;
-    }
-    return true;
+    return !rerun->is_due || rerun->known || run_lacks_memory(run);
 }
 
 void rerun_end_dry_run(struct run *run)

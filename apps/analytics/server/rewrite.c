@@ -1,6 +1,5 @@
 /* Chooses the outputs of a struct rewrite. Each cause has asked for consent before the run writes a row. */
 #include "apps/analytics/live/kept.h"
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 
 bool rewrite_lacks_history(const struct run *run)
@@ -31,11 +30,7 @@ bool rewrite_shared(struct run *run)
 {
     struct plan_diff *diff = &run->migration.diff;
     run->rewritten |= kept_rebuild_shared(diff, &run->runner->transition.drain);
-    if (!plan_diff(diff, true)) {
-        run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-        return false;
-    }
-    return true;
+    return plan_diff(diff, true) || run_lacks_memory(run);
 }
 
 struct rewrite rewrite_plan(struct run *run)

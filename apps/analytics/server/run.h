@@ -17,10 +17,12 @@
  *     snapshots.c  saving and restoring its state */
 #pragma once
 
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/live/history.h"
 #include "apps/analytics/live/known_errors.h"
 #include "apps/analytics/live/left_out.h"
 #include "apps/analytics/live/phase.h"
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/server.h"
 #include "apps/analytics/snapshots/snapshots.h"
 #include "apps/analytics/tables/tables.h"
@@ -46,8 +48,6 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
 enum weir_status text_search(struct app_text *text, struct weir_client *client, const char *name,
                              uint64_t id, uint32_t *version, uint32_t sum,
                              struct weir_error *error);
-enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
-                                   struct table_cancel cancel, struct weir_error *error);
 void text_release_tables(struct app_text *text);
 void text_release(struct app_text *text);
 
@@ -109,7 +109,6 @@ struct rerun {
     struct known_errors_options options; /* owns the task */
     struct app_text text;                /* the old one again */
     struct known_errors *known;
-    struct task *drained; /* only within rerun_drain() */
 };
 
 /* Zeroed in PHASE_RUN. The old version's runs and replays have only the times. */
@@ -147,7 +146,6 @@ struct run {
     enum update_outcome outcome; /* set by a step that ends the run without an error */
     bool is_stalled;             /* see report_stall() */
     struct course *course;
-    struct course *former; /* only within run_split() */
     struct live_counts counts, counted;
     struct weir_error error; /* of a callback */
     struct weir_error doubt; /* why a question about the records of a stream has got no answer */
@@ -168,6 +166,18 @@ static inline enum update_phase run_phase(const struct run *run)
     return run->runner->update.phase;
 }
 
+/* These set run.error, and return false. */
+static inline bool run_fail(struct run *run, enum weir_status status, const char *text)
+{
+    (void)call_fail(&run->error, status, text);
+    return false;
+}
+
+static inline bool run_lacks_memory(struct run *run)
+{
+    return run_fail(run, WEIR_NO_MEMORY, "out of memory");
+}
+
 /* Before the course gets a record. False: run.error. */
 bool tally_begin(struct run *run);
 /* In its place, for a drain. The new version's first tally_store() adds the errors. */
@@ -180,19 +190,24 @@ void tally_store(struct run *run, int64_t position_ms);
 void tally_begin_left_out(struct run *run);
 /* Logs them, and sets task_status.has_left_out. `left` has counted some. */
 void tally_report_left_out(struct runner *runner, const struct left_out *left);
-/* The same for a text that the caller has put into runner.left_out. */
-void tally_start_warning(struct runner *runner);
+/* The same for any text. */
+void tally_start_warning(struct runner *runner, const char *text);
 /* As repeats_warning(), for task_status.has_left_out. */
 const char *tally_left_out_warning(struct runner *runner);
 void tally_end(struct run *run);
 
+/* As text_fetch(), for any version of the run's application. */
+enum weir_status run_fetch_text(const struct run *run, struct app_text *text, uint32_t version,
+                                struct weir_error *error);
+/* Of run.text, and then of a text that runs beside it. TOO_LARGE: they exceed the run's share. */
+enum weir_status run_fetch_tables(struct run *run, struct app_text *text, struct weir_error *error);
+bool runner_is_stopped(void *context); /* a struct runner */
 /* Fetches migration.old: the version that has stored the checkpoint, or else a later one with its text. A
  * `sum` of 0 matches any text. NOT_FOUND: the controllers have neither. */
 enum weir_status text_fetch_old(struct run *run, uint32_t sum, struct weir_error *error);
 
 void tenancy_begin(struct run *run);
 bool tenancy_may_take(void *context, size_t bytes, struct error *error); /* of a run's plan_given */
-bool tenancy_reserve_tables(struct run *run);                            /* false: run.error */
 /* Between records: adjusts the task's limit to its share, or fails it. */
 void tenancy_tend(struct run *run);
 void tenancy_end(struct run *run);
@@ -200,8 +215,9 @@ void tenancy_end(struct run *run);
 /* What to report of run.profile. It keeps the keys of the present writers, and lets keys move once all
  * workers can split snapshots. Only if `may_scale` does it ask the controllers for that. */
 struct profile profile_pin(const struct run *run, bool may_scale);
+/* For questions about the run's own streams, now. */
+struct preparation run_preparation(const struct run *run);
 /* As forecast_input_times(), now. False: run.error. */
-struct input_times;
 NODISCARD bool run_find_input_times(struct run *run, struct input_times *out);
 
 struct snapshot_owner run_owner(const struct run *run); /* borrows from the run */
@@ -214,14 +230,11 @@ NODISCARD bool run_check_deferred(struct run *run);
 bool run_restore(struct run *run);
 /* PHASE_SPLIT: stores a snapshot with this writer's part of those of the fallback. The run must end. */
 void run_split(struct run *run);
-/* As run_restore() for any task, which `restore` fills. */
-typedef enum status restore_fn(struct run *run, struct snapshot_reader *reader);
-bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *restore);
-/* Sets checkpoint.snapshot to what `save` writes. */
-bool run_write_snapshot(struct run *run,
-                        bool (*save)(struct run *run, struct snapshot_writer *writer),
+/* As run_restore(), for a task of migration.old. `marks`: as for task_restore(). */
+bool run_restore_old(struct run *run, struct task *task, struct buf *marks);
+/* Sets checkpoint.snapshot to the course's state, or to the result of `migration` unless that is NULL. */
+bool run_write_snapshot(struct run *run, const struct task_migration *migration,
                         struct weir_error *error);
-bool run_save_course(struct run *run, struct snapshot_writer *writer); /* such a `save` */
 /* At the position of the checkpoint: adds a snapshot to it, if one is due. It waits for that of a stop or a
  * rewrite, which no later one could replace. False: the run must end, with the `former` checkpoint. */
 NODISCARD bool run_snapshot(struct run *run, const struct checkpoint *former);

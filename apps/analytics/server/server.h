@@ -75,12 +75,6 @@ struct task_thread {
     struct former_layout formers[];
 };
 
-/* What the tasks of this worker have missed of an application's input. */
-enum { INPUT_GAPS_MAX = 256 }; /* applications; the oldest makes room */
-struct input_gaps {
-    uint64_t app, count, at_ms; /* steady */
-};
-
 struct server {
     /* Fixed at the start: */
     struct worker_process *process;
@@ -90,6 +84,8 @@ struct server {
     struct scaling scaling;
     int64_t snapshot_ms;
     uint64_t log_bytes_max;
+    struct worker_requests requests;
+    pthread_t keeper, streams;
 
     atomic_ullong records, put, errors; /* of all tasks so far */
     atomic_ullong lost_snapshots;
@@ -114,7 +110,6 @@ struct server {
     struct schedule_log log;
     struct entries outbox; /* for the keeper's next record; it may get lost */
     struct wanted_apps wanted;
-    struct input_gaps gaps[INPUT_GAPS_MAX];
     uint64_t term;        /* differs each time that this worker is the coordinator; 0: it is not */
     uint64_t wanted_term; /* in which `wanted` was fetched */
 };
@@ -143,8 +138,6 @@ void slots_close(struct server *server);
 
 /* tasks.c */
 void *task_run(void *task); /* until task.stop; sets has_ended */
-/* With the server's lock. */
-void tasks_report_gaps(const struct server *server, uint64_t app, struct definition_report *report);
 
 /* metrics.c */
 void server_metrics(void *server, struct metrics *out);

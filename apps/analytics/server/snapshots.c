@@ -5,7 +5,6 @@
 #include "base/backoff.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "base/minmax.h"
 #include "base/trace.h"
 #include "lib/flow/flow.h"
 
@@ -36,10 +35,16 @@ struct snapshot_owner run_owner(const struct run *run)
                                    .timeout_ms = RUN_CALL_MS};
 }
 
+/* What a snapshot is restored into: the task of a course, or else one with its `marks`. */
+struct restored {
+    struct task *task;
+    struct course *course;
+    struct buf *marks;
+};
+
 /* `writer`: as snapshot_owner.task, of the one that has stored the checkpoint. */
 static enum weir_status read_snapshot(struct run *run, const struct checkpoint *checkpoint,
-                                      uint32_t writer, const struct task *task, restore_fn *restore,
-                                      struct weir_error *error)
+                                      uint32_t writer, struct restored to, struct weir_error *error)
 {
     struct snapshot_owner owner = run_owner(run);
     owner.task = writer;
@@ -52,23 +57,23 @@ static enum weir_status read_snapshot(struct run *run, const struct checkpoint *
     if (status != WEIR_OK) {
         return status;
     }
-    enum status restored = restore(run, reader);
+    enum status restored =
+        to.course ? course_restore(to.course, checkpoint->snapshot_ms, snapshot_read, reader)
+                  : task_restore(to.task, to.marks, snapshot_read, reader);
     status = snapshot_reader_close(reader, error);
     if (status == WEIR_OK && restored != STATUS_OK) {
-        const char *failure = task_failure(task);
-        (void)snprintf(error->text, sizeof(error->text), "%s",
-                       failure ? failure : status_text(restored));
-        return (enum weir_status)restored;
+        const char *failure = task_failure(to.task);
+        return call_fail(error, (enum weir_status)restored,
+                         failure ? failure : status_text(restored));
     }
     return status;
 }
 
-bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *restore)
+static bool read_own_snapshot(struct run *run, struct restored to)
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     struct weir_error why = {0};
-    enum weir_status status =
-        read_snapshot(run, checkpoint, run_owner(run).task, task, restore, &why);
+    enum weir_status status = read_snapshot(run, checkpoint, run_owner(run).task, to, &why);
     if (status != WEIR_OK) {
         bool is_lost = status == WEIR_NOT_FOUND || status == WEIR_CORRUPT || status == WEIR_INVALID;
         atomic_fetch_add(&run->runner->task->server->lost_snapshots, is_lost);
@@ -82,19 +87,24 @@ bool run_read_snapshot(struct run *run, const struct task *task, restore_fn *res
     return status == WEIR_OK;
 }
 
-static enum status restore_course(struct run *run, struct snapshot_reader *reader)
+bool run_restore_old(struct run *run, struct task *task, struct buf *marks)
+{
+    return read_own_snapshot(run, (struct restored){task, .marks = marks});
+}
+
+static bool restore_course(struct run *run)
 {
     struct errors *errors = task_errors(run->course->task);
     struct left_out left; /* the snapshot of an update may refill some state from kept rows */
     left_out_plan_refeed(&left, run->text.plan);
     (void)left_out_start(&left, run->text.plan, errors);
-    enum status status = course_restore(
-        run->course, run->runner->news.status.checkpoint.snapshot_ms, snapshot_read, reader);
+    bool is_good =
+        read_own_snapshot(run, (struct restored){run->course->task, .course = run->course});
     errors_set_watcher(errors, NULL, NULL);
-    if (status == STATUS_OK && left.count > 0) {
+    if (is_good && left.count > 0) {
         tally_report_left_out(run->runner, &left);
     }
-    return status;
+    return is_good;
 }
 
 static bool has_own_snapshot(const struct run *run)
@@ -125,7 +135,7 @@ bool run_restore(struct run *run)
 {
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     bool has_snapshot = has_own_snapshot(run);
-    if (has_snapshot && !run_read_snapshot(run, run->course->task, restore_course)) {
+    if (has_snapshot && !restore_course(run)) {
         return false;
     }
     if (rewrite_lacks_history(run) &&
@@ -151,11 +161,6 @@ bool run_restore(struct run *run)
     return staggers_watch(run);
 }
 
-static enum status restore_former(struct run *run, struct snapshot_reader *reader)
-{
-    return course_restore(run->former, run->course->options.resume_ms, snapshot_read, reader);
-}
-
 /* Adds its keys of the i-th former writer to the run's course. False: run.error. */
 static bool take_keys(struct run *run, uint32_t i)
 {
@@ -165,17 +170,15 @@ static bool take_keys(struct run *run, uint32_t i)
     AUTO(text_release) struct app_text text = {0};
     struct course_options options = run->course->options;
     struct course course;
-    if (text_fetch(&text, runner->client, runner->task->name, app->id, run->version, &run->error) !=
-        WEIR_OK) {
+    if (run_fetch_text(run, &text, run->version, &run->error) != WEIR_OK) {
         return false;
     }
     options.plan = text.plan;
-    run->former = &course;
     run->error.status =
         !course_init(&course, &options)
             ? WEIR_NO_MEMORY
             : read_snapshot(run, &former->checkpoints[i], former->epoch * COMPUTE_TASKS_MAX + i,
-                            course.task, restore_former, &run->error);
+                            (struct restored){course.task, .course = &course}, &run->error);
     if (run->error.status == WEIR_OK) {
         course_split(run->course, &course,
                      layout_is_by_key(&app->layout) ? app->layout.keys : former->layout.keys,
@@ -183,7 +186,6 @@ static bool take_keys(struct run *run, uint32_t i)
                      (struct task_place){runner->task->index, app->layout.writers});
     }
     course_release(&course);
-    run->former = NULL;
     return run->error.status == WEIR_OK;
 }
 
@@ -192,16 +194,14 @@ void run_split(struct run *run)
 {
     struct task_status *status = &run->runner->news.status;
     const struct fallback *former = &run->runner->view.app.fallback;
-    bool is_good = fallback_is_current(former, &status->checkpoint);
-    if (!is_good) {
-        run->error = (struct weir_error){
-            .status = WEIR_UNAVAILABLE,
-            .text = "a former task has stored no snapshot to split, so those tasks resume first"};
-    }
+    bool is_good =
+        fallback_is_current(former, &status->checkpoint) ||
+        run_fail(run, WEIR_UNAVAILABLE,
+                 "a former task has stored no snapshot to split, so those tasks resume first");
     for (uint32_t i = 0; is_good && i < former->layout.writers; i++) {
         is_good = take_keys(run, i) && migration_is_sound(run);
     }
-    if (is_good && run_write_snapshot(run, run_save_course, &run->error)) {
+    if (is_good && run_write_snapshot(run, NULL, &run->error)) {
         status->checkpoint.snapshot_ms = status->checkpoint.time_ms;
         status->checkpoint.has_new_keys = false;
     }
@@ -242,8 +242,7 @@ static bool is_due(const struct run *run, const struct checkpoint *checkpoint,
            snapshot_is_due(last, backlog, runner->task->server->snapshot_ms);
 }
 
-bool run_write_snapshot(struct run *run,
-                        bool (*save)(struct run *run, struct snapshot_writer *writer),
+bool run_write_snapshot(struct run *run, const struct task_migration *migration,
                         struct weir_error *error)
 {
     struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
@@ -253,7 +252,10 @@ bool run_write_snapshot(struct run *run,
     if (snapshot_writer_open(&owner, &last, &writer, error) != WEIR_OK) {
         return false;
     }
-    bool is_saved = save(run, writer);
+    bool is_saved = migration
+                        ? course_migrate(run->course, migration, buf_bytes(&run->migration.marks),
+                                         snapshot_write, writer)
+                        : course_save(run->course, snapshot_write, writer);
     if (snapshot_writer_close(writer, &ref, error) != WEIR_OK) {
         return false;
     }
@@ -262,15 +264,9 @@ bool run_write_snapshot(struct run *run,
         snapshot_ref_encode(&ref, checkpoint->snapshot);
         run->runner->news.status.defers_errors = errors_have_deferred(task_errors(saved));
     } else {
-        *error =
-            (struct weir_error){.status = WEIR_UNAVAILABLE, .text = "the state cannot be saved"};
+        (void)call_fail(error, WEIR_UNAVAILABLE, "the state cannot be saved");
     }
     return is_saved;
-}
-
-bool run_save_course(struct run *run, struct snapshot_writer *writer)
-{
-    return course_save(run->course, snapshot_write, writer);
 }
 
 /* False: it has failed. */
@@ -289,7 +285,7 @@ static bool snapshot_if_due(struct run *run)
     if (!run->needs_snapshots || !is_due(run, checkpoint, &last)) {
         return true;
     }
-    bool is_saved = run_write_snapshot(run, run_save_course, &error);
+    bool is_saved = run_write_snapshot(run, NULL, &error);
     uint64_t pause_ms = (uint64_t)runner->task->server->snapshot_ms / PER_INTERVAL_MAX;
     run->failed_snapshots = is_saved ? 0 : run->failed_snapshots + 1;
     run->snapshot_due_ms =

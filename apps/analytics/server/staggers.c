@@ -1,17 +1,7 @@
 /* Decides which rebuilds must watch for shifted stagger windows: those that may lack a record or an update by
  * which the former ones were placed. */
 #include "apps/analytics/live/shape.h"
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
-
-static bool has_stagger_window(const struct plan *plan)
-{
-    bool found = false;
-    for (size_t i = 0; i < plan->operator_count; i++) {
-        found |= shape_is_stagger(plan->operators[i]);
-    }
-    return found;
-}
 
 static bool has_lost_snapshot(const struct run *run)
 {
@@ -49,7 +39,7 @@ bool staggers_watch(struct run *run)
     const struct checkpoint *checkpoint = &run->runner->news.status.checkpoint;
     const struct migration *m = &run->migration;
     const struct app_text *former = m->has_snapshot ? &m->old : &run->text;
-    if (!has_stagger_window(run->text.plan) ||
+    if (!shape_find(run->text.plan, shape_is_stagger) ||
         !(m->has_snapshot || (has_lost_snapshot(run) && run->rewritten == 0))) {
         return true;
     }

@@ -2,12 +2,10 @@
  * what the schedule no longer names. Numbers only rise, so a deposed one deletes nothing in use. */
 #include <stdio.h>
 
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/trace.h"
-#include "lib/sql/plan/partition.h"
 
 enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 
@@ -150,11 +148,8 @@ static void create_exchange(struct server *server, const struct request *request
                                              .inputs = text.inputs,
                                              .input_count = text.plan->input_count,
                                              .timeout_ms = RUN_CALL_MS};
-        const struct weir_create_options options = {.shards = layout->readers * layout->writers,
-                                                    .retention_hours = EXCHANGE_HOURS,
-                                                    .allow_fewer_zones = true,
-                                                    .timeout_ms = RUN_CALL_MS};
-        status = snapshots_create_stream(&owner, name, &options, &error);
+        status = snapshots_create_stream(&owner, name, layout->readers * layout->writers,
+                                         EXCHANGE_HOURS, &error);
     }
     if (status == WEIR_OK) {
         server_post(server, &(struct entry){.type = ENTRY_PREPARED,

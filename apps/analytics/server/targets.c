@@ -1,7 +1,5 @@
 /* Output streams that are missing during an update. The update may be meant to correct just that, so the
  * old version recovers and drains without them. */
-#include <stdio.h>
-
 #include "apps/analytics/server/run.h"
 
 bool run_is_transient(enum weir_status status)
@@ -20,11 +18,9 @@ bool run_fail_in_doubt(struct run *run)
 static enum weir_status look_up_target(const struct run *run, struct bytes target,
                                        struct weir_error *error)
 {
-    char name[WEIR_STREAM_NAME_BYTES];
     struct weir_stream *stream = NULL;
-    (void)snprintf(name, sizeof(name), "%.*s", (int)target.size, (const char *)target.data);
     enum weir_status status =
-        weir_stream_describe(run->runner->client, name, false, RUN_CALL_MS, &stream, error);
+        call_describe(run->runner->client, target, false, RUN_CALL_MS, &stream, error);
     weir_stream_free(stream);
     return status;
 }
@@ -34,11 +30,7 @@ static uint32_t outputs_only_in(const struct plan *plan, const struct plan *othe
 {
     uint32_t outputs = 0;
     for (size_t i = 0; i < plan->output_count; i++) {
-        bool is_common = false;
-        for (size_t k = 0; k < other->output_count; k++) {
-            is_common |= bytes_equal(plan->outputs[i].target, other->outputs[k].target);
-        }
-        outputs |= is_common ? 0 : 1U << i;
+        outputs |= (uint32_t)(shape_outputs_to(other, plan->outputs[i].target) == 0) << i;
     }
     return outputs;
 }
@@ -82,8 +74,7 @@ bool targets_to_skip(struct run *run, uint32_t *out)
     uint32_t version = is_recovery ? runner->view.app.layout.version : 0; /* 0: the newest */
     uint32_t dropped = 0;
     bool advances = !is_recovery || run->migration.time_ms > runner->news.status.checkpoint.time_ms;
-    enum weir_status status =
-        text_fetch(&next, runner->client, runner->task->name, runner->task->app, version, &error);
+    enum weir_status status = run_fetch_text(run, &next, version, &error);
     /* An added stream may replace the missing one, and then needs all rows from the checkpoint on. */
     if (status == WEIR_OK && (!advances || outputs_only_in(next.plan, plan) == 0)) {
         dropped = outputs_only_in(plan, next.plan) & ~drained_to_move(runner);

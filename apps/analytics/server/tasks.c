@@ -25,7 +25,7 @@ enum {
     LEAD_PACES = 2,
 };
 
-static bool is_stopped(void *context)
+bool runner_is_stopped(void *context)
 {
     const struct runner *runner = context;
     return atomic_load(&runner->task->stop);
@@ -68,39 +68,18 @@ void runner_publish_trouble(struct runner *runner, const char *text, bool is_adv
 
 /* ---- between rounds ---- */
 
-static size_t gaps_index(const struct server *server, uint64_t app)
-{
-    size_t oldest = 0;
-    for (size_t i = 0; i < INPUT_GAPS_MAX; i++) {
-        if (server->gaps[i].app == app) {
-            return i;
-        }
-        oldest = server->gaps[i].at_ms < server->gaps[oldest].at_ms ? i : oldest;
-    }
-    return oldest;
-}
-
-void tasks_report_gaps(const struct server *server, uint64_t app, struct definition_report *report)
-{
-    const struct input_gaps *gaps = &server->gaps[gaps_index(server, app)];
-    if (gaps->app == app) {
-        report->gaps = gaps->count;
-        report->gap_ms = clock_steady_ms() - gaps->at_ms + 1;
-    }
-}
-
 static void count_gaps(const struct runner *runner, uint64_t count)
 {
     struct server *server = runner->task->server;
-    uint64_t app = runner->task->app;
     trace(
         TRACE_WARNING, "sql",
         "%s: a part of its input expired or was lost before it was read, or was aggregated with keys of other shards",
         runner->label);
     (void)pthread_mutex_lock(&server->lock);
-    struct input_gaps *gaps = &server->gaps[gaps_index(server, app)];
-    *gaps =
-        (struct input_gaps){app, count + (gaps->app == app ? gaps->count : 0), clock_steady_ms()};
+    struct scheduled_app *app = schedule_app(&server->log.schedule, runner->task->app);
+    if (app) {
+        app->gaps = (struct input_gaps){app->gaps.count + count, clock_steady_ms()};
+    }
     (void)pthread_mutex_unlock(&server->lock);
 }
 
@@ -222,9 +201,7 @@ static bool on_start(void *context, struct course *course)
     tenancy_tend(run);
     const char *failure = task_failure(course->task);
     if (failure) {
-        run->error.status = WEIR_TOO_LARGE;
-        (void)snprintf(run->error.text, sizeof(run->error.text), "%s", failure);
-        return false;
+        return run_fail(run, WEIR_TOO_LARGE, failure);
     }
     if (run_phase(run) == PHASE_SPLIT) {
         run_split(run);
@@ -269,13 +246,6 @@ static bool on_data_key(void *context, const char *exchange, struct weir_error *
     return snapshots_encrypt_stream(&owner, exchange, error) == WEIR_OK;
 }
 
-static void on_rows(void *context, size_t stream, const struct batch *rows)
-{
-    (void)context; /* what matters goes into streams */
-    (void)stream;
-    (void)rows;
-}
-
 static bool on_round(void *context)
 {
     struct run *run = context;
@@ -284,7 +254,7 @@ static bool on_round(void *context)
     tally_tend(run);
     sample_load(run);
     follow_schedule(run, false);
-    return is_stopped(run->runner);
+    return runner_is_stopped(run->runner);
 }
 
 static void note_ends(struct run *run)
@@ -373,7 +343,7 @@ static enum weir_status announce(struct run *run)
     }
     for (bool is_first = true; known->division == DIVISION_UNKNOWN || known->begin != profile.begin;
          is_first = false) {
-        if (is_stopped(runner)) {
+        if (runner_is_stopped(runner)) {
             return run->error.status = WEIR_CANCELLED;
         }
         clock_sleep_ms(is_first ? 0 : PAUSE_MS);
@@ -449,7 +419,6 @@ static void process(struct run *run)
         .has_from = body->from != DEFINITION_FROM_TEXT,
         .timeout_ms = RUN_CALL_MS,
         .tables = body->tables,
-        .rows = on_rows,
         .is_over = on_round,
         .position = on_position,
         .on_start = on_start,
@@ -473,7 +442,7 @@ static void process(struct run *run)
         return;
     }
     trace(TRACE_INFO, "sql", "%s: %s", runner->label, options.resume_ms ? "resuming" : "starting");
-    if (live_run(&options, &run->counts, &error) != WEIR_OK) {
+    if (live_run(&options, &error) != WEIR_OK) {
         run->error = error;
     }
     staggers_end_run(run);
@@ -494,19 +463,16 @@ static uint32_t run_once(struct runner *runner)
         run.version = runner->update.old_version;
     }
     tenancy_begin(&run);
-    if (text_fetch(&run.text, runner->client, task->name, task->app, run.version, &run.error) ==
-            WEIR_OK &&
+    if (run_fetch_text(&run, &run.text, run.version, &run.error) == WEIR_OK &&
         (task->index > 0 || phase_runs_old(began) || announce(&run) == WEIR_OK) &&
         (stage_of(runner) == STAGE_READ ||
-         (tenancy_reserve_tables(&run) &&
-          text_fetch_tables(&run.text, runner->client, (struct table_cancel){is_stopped, runner},
-                            &run.error) == WEIR_OK))) {
+         run_fetch_tables(&run, &run.text, &run.error) == WEIR_OK)) {
         process(&run);
     }
     enum weir_status why = run.error.status;
     /* FENCED: another worker had its rows in hand, or an output was split or merged. */
-    bool is_trouble =
-        why != WEIR_OK && why != WEIR_PRODUCER_FENCED && !run.counts.has_gap && !is_stopped(runner);
+    bool is_trouble = why != WEIR_OK && why != WEIR_PRODUCER_FENCED && !run.counts.has_gap &&
+                      !runner_is_stopped(runner);
     if (why != WEIR_OK && why != WEIR_CANCELLED && !is_trouble) {
         trace(TRACE_INFO, "sql", "%s: %s", runner->label, run.error.text);
     }
@@ -548,8 +514,8 @@ void *task_run(void *task)
     bool has_own =
         count > 1 && weir_client_open(&server->process->client_options, &own, &error) == WEIR_OK;
     runner.client = has_own ? own : server->client;
-    while (!is_stopped(&runner)) {
-        for (uint32_t ms = run_once(&runner); ms >= AGAIN_MS && !is_stopped(&runner);
+    while (!runner_is_stopped(&runner)) {
+        for (uint32_t ms = run_once(&runner); ms >= AGAIN_MS && !runner_is_stopped(&runner);
              ms -= AGAIN_MS) {
             clock_sleep_ms(AGAIN_MS);
         }

@@ -1,7 +1,6 @@
 /* Keeps a run within its share of the worker (docs/decisions/0055-budgets.md). Nothing here changes a
  * result: a run spills sooner, waits, or fails and starts again from its checkpoint. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
@@ -112,21 +111,6 @@ void tenancy_begin(struct run *run)
         shares_join(&server->shares[i], &run->tenancy.shares[i], run->runner->task->app);
     }
     (void)pthread_mutex_unlock(&server->shares_lock);
-}
-
-bool tenancy_reserve_tables(struct run *run)
-{
-    struct error error;
-    for (size_t i = 0; i < run->text.body.table_count; i++) {
-        run->tenancy.table_bytes += run->text.body.stored[i].size;
-    }
-    /* While they are read, there are both files and rows. */
-    if (tenancy_may_take(run, run->text.plan->arena.taken + 2 * run->tenancy.table_bytes, &error)) {
-        return true;
-    }
-    run->error.status = WEIR_TOO_LARGE;
-    (void)snprintf(run->error.text, sizeof(run->error.text), "%.200s", error.text);
-    return false;
 }
 
 void tenancy_tend(struct run *run)

@@ -13,13 +13,18 @@ static uint32_t sum_of(const struct definition_body *body)
     return sum | 1;
 }
 
-static enum weir_status make_plan(struct app_text *text, struct bytes body,
-                                  struct weir_error *error)
+enum weir_status text_fetch(struct app_text *text, struct weir_client *client, const char *name,
+                            uint64_t id, uint32_t version, struct weir_error *error)
 {
+    const struct weir_definition which = {.name = name, .id = id, .version = version};
     struct sql_errors wrong = {0};
     struct bytes stream;
-    if (definition_read(body, &text->arena, &text->body) == STATUS_OK &&
-        text->body.revision <= DEFINITION_REVISION) {
+    enum weir_status status =
+        tables_fetch_version(client, which, RUN_CALL_MS, &text->arena, &text->body, error);
+    if (status != WEIR_OK && status != WEIR_INVALID) {
+        return status;
+    }
+    if (status == WEIR_OK && text->body.revision <= DEFINITION_REVISION) {
         text->given.rules = definition_rules(&text->body);
         text->given.is_lenient = text->body.revision == 0;
         text->given.is_stored = true;
@@ -44,41 +49,37 @@ static enum weir_status make_plan(struct app_text *text, struct bytes body,
     }
     text->sum = sum_of(&text->body);
     text->is_by_shard = text->body.by_shard || text->plan->order == ORDER_BY_SHARD;
-    *error = text->arena.failed
-                 ? (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"}
-                 : (struct weir_error){0};
-    return error->status;
+    return text->arena.failed ? call_lacks_memory(error) : call_fail(error, WEIR_OK, "");
 }
 
-enum weir_status text_fetch(struct app_text *text, struct weir_client *client, const char *name,
-                            uint64_t id, uint32_t version, struct weir_error *error)
+enum weir_status run_fetch_text(const struct run *run, struct app_text *text, uint32_t version,
+                                struct weir_error *error)
 {
-    const struct weir_define_options options = {
-        .what = WEIR_DEFINE_GET,
-        .definition = {.kind = DEFINITION_KIND, .name = name, .version = version}};
-    struct weir_definitions *list = NULL;
-    if (weir_define(client, &options, RUN_CALL_MS, &list, error) != WEIR_OK) {
-        return error->status;
-    }
-    const struct weir_definition *row = list->definitions;
-    struct bytes body = list->count == 1 && row->id == id
-                            ? arena_copy(&text->arena, bytes_of(row->body, row->body_size))
-                            : bytes_of("", 0);
-    weir_definitions_free(list);
-    return make_plan(text, body, error);
+    const struct task_thread *task = run->runner->task;
+    return text_fetch(text, run->runner->client, task->name, task->app, version, error);
 }
 
-enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
-                                   struct table_cancel cancel, struct weir_error *error)
+enum weir_status run_fetch_tables(struct run *run, struct app_text *text, struct weir_error *error)
 {
     struct definition_body *body = &text->body;
+    const struct table_cancel cancel = {runner_is_stopped, run->runner};
+    uint64_t bytes = run->tenancy.table_bytes;
+    struct error refusal;
+    for (size_t i = 0; i < body->table_count; i++) {
+        bytes += body->stored[i].size;
+    }
+    run->tenancy.table_bytes = text == &run->text ? bytes : run->tenancy.table_bytes;
+    /* While they are read, there are both files and rows. */
+    if (!tenancy_may_take(run, run->text.plan->arena.taken + 2 * bytes, &refusal)) {
+        return call_fail(error, WEIR_TOO_LARGE, refusal.text);
+    }
     for (size_t i = 0; i < body->table_count && i < text->plan->table_count; i++) {
         struct weir_error why = {0};
         if (body->stored[i].stream[0] == '\0') {
             continue;
         }
-        enum weir_status status =
-            table_stream_get(client, &body->stored[i], RUN_CALL_MS, cancel, &text->files[i], &why);
+        enum weir_status status = table_stream_get(run->runner->client, &body->stored[i],
+                                                   RUN_CALL_MS, cancel, &text->files[i], &why);
         if (status != WEIR_OK) {
             struct bytes name = text->plan->tables[i].name;
             bool is_lost = status == WEIR_CORRUPT || status == WEIR_NOT_FOUND;
@@ -123,20 +124,17 @@ enum weir_status text_search(struct app_text *text, struct weir_client *client, 
     return WEIR_NOT_FOUND;
 }
 
-static enum weir_status search_texts(struct run *run, uint32_t newest, uint32_t sum,
-                                     struct weir_error *error)
-{
-    const struct runner *runner = run->runner;
-    run->migration.old_version = newest;
-    return text_search(&run->migration.old, runner->client, runner->task->name, runner->task->app,
-                       &run->migration.old_version, sum, error);
-}
-
 enum weir_status text_fetch_old(struct run *run, uint32_t sum, struct weir_error *error)
 {
     const struct runner *runner = run->runner;
-    enum weir_status status = search_texts(run, runner->news.status.ahead_version, sum, error);
-    return status == WEIR_NOT_FOUND
-               ? search_texts(run, runner->view.app.layout.version - 1, sum, error)
-               : status;
+    struct migration *m = &run->migration;
+    const uint32_t newest[] = {runner->news.status.ahead_version,
+                               runner->view.app.layout.version - 1};
+    enum weir_status status = WEIR_NOT_FOUND;
+    for (size_t i = 0; i < 2 && status == WEIR_NOT_FOUND; i++) {
+        m->old_version = newest[i];
+        status = text_search(&m->old, runner->client, runner->task->name, runner->task->app,
+                             &m->old_version, sum, error);
+    }
+    return status;
 }

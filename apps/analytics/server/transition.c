@@ -1,7 +1,6 @@
 /* The work of the phases in live/phase.h that read no input, and the facts for each step. */
 #include <stdio.h>
 
-#include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/server/run.h"
 #include "base/check.h"
 #include "base/trace.h"
@@ -73,8 +72,7 @@ static bool compare_texts(struct run *run, const struct checkpoint *checkpoint)
         m->diff.after = definition_diff_side(&run->text.body, run->text.plan);
         if (!plan_diff(&m->diff, checkpoint->snapshot_ms != 0) ||
             !plan_transition(run, checkpoint->time_ms)) {
-            run->error = (struct weir_error){.status = WEIR_NO_MEMORY, .text = "out of memory"};
-            return false;
+            return run_lacks_memory(run);
         }
         if (run->doubt.status != WEIR_OK) {
             return run_fail_in_doubt(run);

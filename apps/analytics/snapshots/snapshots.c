@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/random.h"
@@ -22,13 +23,6 @@ enum {
     MS_PER_HOUR = 3600 * 1000,
     KEY_BYTES = 33,
 };
-
-static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
-{
-    error->status = status;
-    (void)snprintf(error->text, sizeof(error->text), "%s", text);
-    return status;
-}
 
 void snapshot_ref_encode(const struct snapshot_ref *ref, uint8_t out[SNAPSHOT_REF_BYTES])
 {
@@ -130,8 +124,8 @@ static enum weir_status set_key(const struct snapshot_owner *owner, const char *
     enum weir_status status =
         weir_stream_describe(owner->client, name, false, owner->timeout_ms, &stream, error);
     if (status == WEIR_OK && stream->state != WEIR_STREAM_ACTIVE) {
-        status =
-            fail(error, WEIR_IN_USE, "an internal stream cannot be encrypted while it changes");
+        status = call_fail(error, WEIR_IN_USE,
+                           "an internal stream cannot be encrypted while it changes");
     } else if (status == WEIR_OK && strcmp(key, weir_stream_key(stream)) != 0) {
         status = weir_stream_change(owner->client, name, &encrypt, error);
     }
@@ -156,25 +150,18 @@ enum weir_status snapshots_encrypt_stream(const struct snapshot_owner *owner, co
 }
 
 enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
-                                         const struct weir_create_options *options,
-                                         struct weir_error *error)
+                                         uint32_t shards, uint32_t hours, struct weir_error *error)
 {
-    enum weir_status status = weir_stream_create(owner->client, name, options, error);
-    return status == WEIR_OK || status == WEIR_EXISTS ? snapshots_encrypt_stream(owner, name, error)
-                                                      : status;
+    enum weir_status status =
+        call_create(owner->client, name, shards, hours, owner->timeout_ms, error);
+    return status == WEIR_OK ? snapshots_encrypt_stream(owner, name, error) : status;
 }
 
 /* The last snapshot's stream is used again, unless it is full, gone, or has another key by now. */
 static enum weir_status choose_stream(const struct snapshot_owner *owner, struct snapshot_ref *ref,
                                       char name[WEIR_STREAM_NAME_BYTES], struct weir_error *error)
 {
-    const struct weir_create_options options = {
-        .shards = 1,
-        .retention_hours = owner->retention_hours
-                               ? (uint32_t)min_u64(owner->retention_hours, RETENTION_HOURS)
-                               : RETENTION_HOURS,
-        .allow_fewer_zones = true,
-        .timeout_ms = owner->timeout_ms};
+    const uint64_t hours = owner->retention_hours ? owner->retention_hours : RETENTION_HOURS;
     char wanted[WEIR_RING_KEY_ID_BYTES], actual[WEIR_RING_KEY_ID_BYTES];
     format_name(owner, (struct stream_id){owner->application, owner->task, ref->generation}, name);
     if (ref->generation > 0 &&
@@ -186,7 +173,8 @@ static enum weir_status choose_stream(const struct snapshot_owner *owner, struct
     ref->filled_kib = 0;
     format_name(owner, (struct stream_id){owner->application, owner->task, ++ref->generation},
                 name);
-    return snapshots_create_stream(owner, name, &options, error);
+    return snapshots_create_stream(owner, name, 1, (uint32_t)min_u64(hours, RETENTION_HOURS),
+                                   error);
 }
 
 static enum weir_status delete_stream(const struct snapshot_owner *owner, const char *name,
@@ -285,7 +273,8 @@ struct snapshot_writer {
 static void writer_fail(struct snapshot_writer *writer, enum weir_status status, const char *text)
 {
     if (status != WEIR_OK && !atomic_exchange(&writer->has_failed, true)) {
-        (void)fail(&writer->failure, status, text ? text : "a chunk of the snapshot was rejected");
+        (void)call_fail(&writer->failure, status,
+                        text ? text : "a chunk of the snapshot was rejected");
     }
 }
 
@@ -310,7 +299,7 @@ enum weir_status snapshot_writer_open(const struct snapshot_owner *owner,
     random_fill(&ref.id, sizeof(ref.id));
     struct snapshot_writer *writer = calloc(1, sizeof(*writer));
     if (!writer) {
-        return fail(error, WEIR_NO_MEMORY, "out of memory");
+        return call_lacks_memory(error);
     }
     enum weir_status status = choose_stream(owner, &ref, name, error);
     if (status == WEIR_OK) {
@@ -394,7 +383,7 @@ enum weir_status snapshot_reader_open(const struct snapshot_owner *owner,
     char name[WEIR_STREAM_NAME_BYTES];
     struct snapshot_reader *reader = malloc(sizeof(*reader));
     if (!reader) {
-        return fail(error, WEIR_NO_MEMORY, "out of memory");
+        return call_lacks_memory(error);
     }
     *reader = (struct snapshot_reader){.ref = *ref, .timeout_ms = owner->timeout_ms};
     format_name(owner, (struct stream_id){owner->application, owner->task, ref->generation}, name);
@@ -420,10 +409,11 @@ static enum weir_status fetch_records(struct snapshot_reader *r, struct weir_err
             return status;
         }
         if (r->records->at_tip || r->records->ended || r->records->damaged) {
-            return fail(error, WEIR_CORRUPT, "a part of the snapshot is missing from its stream");
+            return call_fail(error, WEIR_CORRUPT,
+                             "a part of the snapshot is missing from its stream");
         }
     }
-    return fail(error, WEIR_TIMEOUT, "no broker responds with the snapshot");
+    return call_fail(error, WEIR_TIMEOUT, "no broker responds with the snapshot");
 }
 
 /* Skips the records of other snapshots. */

@@ -39,8 +39,7 @@ enum weir_status snapshots_encrypt_stream(const struct snapshot_owner *owner, co
                                           struct weir_error *error);
 /* The same, after creating it unless it exists. */
 enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
-                                         const struct weir_create_options *options,
-                                         struct weir_error *error);
+                                         uint32_t shards, uint32_t hours, struct weir_error *error);
 
 /* Where a snapshot is. Zeroed: there is none. */
 struct snapshot_ref {

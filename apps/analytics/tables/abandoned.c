@@ -3,33 +3,31 @@
 
 enum { YOUNG_MS = 86400000 };
 
-/* Version 0 is the newest. */
-static enum weir_status fetch_version(struct weir_client *client, const char *application,
-                                      uint32_t version, uint32_t timeout_ms, struct arena *arena,
-                                      struct definition_body *out)
+enum weir_status tables_fetch_version(struct weir_client *client, struct weir_definition which,
+                                      uint32_t timeout_ms, struct arena *arena,
+                                      struct definition_body *out, struct weir_error *error)
 {
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_GET,
-        .definition = {.kind = DEFINITION_KIND, .name = application, .version = version}};
+        .definition = {.kind = DEFINITION_KIND, .name = which.name, .version = which.version}};
     struct weir_definitions *list = NULL;
-    struct weir_error error;
     struct bytes body = {0};
-    enum weir_status status = weir_define(client, &options, timeout_ms, &list, &error);
-    if (status == WEIR_OK && list->count == 1) {
-        body =
-            arena_copy(arena, bytes_of(list->definitions[0].body, list->definitions[0].body_size));
-    }
-    weir_definitions_free(list);
+    enum weir_status status = weir_define(client, &options, timeout_ms, &list, error);
     if (status != WEIR_OK) {
         return status;
     }
+    if (list->count == 1 && (which.id == 0 || list->definitions->id == which.id)) {
+        body = arena_copy(arena, bytes_of(list->definitions->body, list->definitions->body_size));
+    }
+    weir_definitions_free(list);
     return body.data && definition_read(body, arena, out) == STATUS_OK ? WEIR_OK : WEIR_INVALID;
 }
 
 bool tables_fetch_body(struct weir_client *client, const char *application, uint32_t timeout_ms,
                        struct arena *arena, struct definition_body *out)
 {
-    return fetch_version(client, application, 0, timeout_ms, arena, out) == WEIR_OK;
+    return tables_fetch_version(client, (struct weir_definition){.name = application}, timeout_ms,
+                                arena, out, &(struct weir_error){0}) == WEIR_OK;
 }
 
 static void cross_out(struct weir_stream_list *streams, const char *name)
@@ -47,8 +45,9 @@ static enum weir_status cross_out_version(struct weir_client *client, const char
 {
     struct arena arena = {0};
     struct definition_body body;
-    enum weir_status status =
-        fetch_version(client, application, version, timeout_ms, &arena, &body);
+    enum weir_status status = tables_fetch_version(
+        client, (struct weir_definition){.name = application, .version = version}, timeout_ms,
+        &arena, &body, &(struct weir_error){0});
     for (size_t i = 0; status == WEIR_OK && i < body.table_count; i++) {
         cross_out(streams, body.stored[i].stream);
     }

@@ -4,18 +4,12 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/random.h"
 
 enum { PIECES_MAX = TABLE_BYTES_MAX / TABLE_PIECE_BYTES, WAIT_MS = 500, READ_BYTES = 4 << 20 };
-
-static enum weir_status fail(struct weir_error *error, enum weir_status status, const char *text)
-{
-    error->status = status;
-    (void)snprintf(error->text, sizeof(error->text), "%s", text);
-    return status;
-}
 
 static size_t piece_count(const struct stored_table *table)
 {
@@ -40,7 +34,7 @@ static void on_ack(const struct weir_ack *ack, void *context)
 {
     struct writer *writer = context;
     if (ack->status != WEIR_OK && !atomic_load(&writer->has_failed)) {
-        (void)fail(&writer->failure, ack->status, ack->text ? ack->text : "a put has failed");
+        (void)call_fail(&writer->failure, ack->status, ack->text ? ack->text : "a put has failed");
         atomic_store(&writer->has_failed, true);
     }
 }
@@ -60,7 +54,8 @@ static enum weir_status writer_put(struct writer *writer, size_t number, struct 
         return error->status;
     }
     enum weir_status status = weir_put(writer->producer, &record, on_ack);
-    return status == WEIR_OK ? WEIR_OK : fail(error, status, "a chunk of the table was rejected");
+    return status == WEIR_OK ? WEIR_OK
+                             : call_fail(error, status, "a chunk of the table was rejected");
 }
 
 /* `status`: of what was done so far. OK: every piece is stored. */
@@ -83,17 +78,14 @@ enum weir_status table_stream_put(struct weir_client *client, struct bytes file,
                                   struct weir_error *error)
 {
     CHECK(file.size > 0 && file.size <= TABLE_BYTES_MAX);
-    const struct weir_create_options options = {.shards = 1,
-                                                .retention_hours = TABLE_RETENTION_HOURS,
-                                                .allow_fewer_zones = true,
-                                                .timeout_ms = timeout_ms};
     struct writer writer = {0};
     uint64_t id;
     *out = (struct stored_table){.size = (uint32_t)file.size,
                                  .checksum = crc32c(0, file.data, file.size)};
     random_fill(&id, sizeof(id));
     (void)snprintf(out->stream, sizeof(out->stream), TABLE_STREAM_PREFIX "%016" PRIx64, id);
-    enum weir_status status = weir_stream_create(client, out->stream, &options, error);
+    enum weir_status status =
+        call_create(client, out->stream, 1, TABLE_RETENTION_HOURS, timeout_ms, error);
     if (status == WEIR_OK) {
         status = weir_producer_open(client, out->stream, &(struct weir_producer_options){0},
                                     timeout_ms, &writer.producer, error);
@@ -174,9 +166,9 @@ static enum weir_status scan_stream(struct scan *scan, uint64_t since_ms, struct
          status == WEIR_OK && !is_at_end && scan->seen_count < piece_count(scan->table);) {
         struct weir_records *records = NULL;
         if (scan->cancel.is_wanted(scan->cancel.context)) {
-            status = fail(error, WEIR_CANCELLED, "the read was cancelled");
+            status = call_fail(error, WEIR_CANCELLED, "the read was cancelled");
         } else if (waited_ms > scan->timeout_ms) {
-            status = fail(error, WEIR_TIMEOUT, "no broker responds with its records");
+            status = call_fail(error, WEIR_TIMEOUT, "no broker responds with its records");
         } else {
             status = weir_reader_get(reader, WAIT_MS, &records, error);
         }
@@ -196,7 +188,7 @@ static enum weir_status check_whole(const struct scan *scan, enum weir_status st
 {
     return status != WEIR_OK || scan->seen_count == piece_count(scan->table)
                ? status
-               : fail(error, WEIR_CORRUPT, "a part of it is missing from its stream");
+               : call_fail(error, WEIR_CORRUPT, "a part of it is missing from its stream");
 }
 
 enum weir_status table_stream_get(struct weir_client *client, const struct stored_table *table,
@@ -205,7 +197,7 @@ enum weir_status table_stream_get(struct weir_client *client, const struct store
 {
     CHECK(out->size == 0 && table->size > 0 && table->size <= TABLE_BYTES_MAX);
     if (buf_reserve(out, table->size) != STATUS_OK) {
-        return fail(error, WEIR_NO_MEMORY, "out of memory");
+        return call_lacks_memory(error);
     }
     struct scan scan = {.client = client,
                         .table = table,
@@ -214,7 +206,8 @@ enum weir_status table_stream_get(struct weir_client *client, const struct store
                         .file = out->data};
     enum weir_status status = check_whole(&scan, scan_stream(&scan, 0, error), error);
     if (status == WEIR_OK && crc32c(0, out->data, table->size) != table->checksum) {
-        return fail(error, WEIR_CORRUPT, "its stream does not contain the data that was stored");
+        return call_fail(error, WEIR_CORRUPT,
+                         "its stream does not contain the data that was stored");
     }
     out->size = status == WEIR_OK ? table->size : 0;
     return status;

@@ -42,6 +42,11 @@ enum weir_status table_stream_renew(struct weir_client *client, const struct sto
  * application, no answer, or a body of a newer release. */
 bool tables_fetch_body(struct weir_client *client, const char *application, uint32_t timeout_ms,
                        struct arena *arena, struct definition_body *out);
+/* The same for the name, version (0: the newest) and id (0: any) of `which`. INVALID, without a text in
+ * `error`: it has another id, or such a body. */
+enum weir_status tables_fetch_version(struct weir_client *client, struct weir_definition which,
+                                      uint32_t timeout_ms, struct arena *arena,
+                                      struct definition_body *out, struct weir_error *error);
 
 /* Asked for each application. True: the tables of its earlier versions are needed too. */
 struct table_updates {

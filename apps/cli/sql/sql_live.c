@@ -306,7 +306,6 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                    .is_over = is_over,
                                    .counts = &running.counts,
                                    .context = &running};
-    struct live_counts counts = {0};
     struct weir_error error;
     struct error wrong;
     if (program->count && args_number(program->count, "--count", 1, UINT64_MAX - 1, &running.most,
@@ -319,19 +318,19 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     if (exit_code == EXIT_CODE_OK) {
         options.from.uncounted |= mode != SHOW_ALL;
         signals_take(NULL);
-        exit_code = live_run(&options, &counts, &error) == WEIR_OK ? EXIT_CODE_OK
-                                                                   : program_error(program, &error);
+        exit_code =
+            live_run(&options, &error) == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
         (void)show_flush(running.show);
-        print_progress(&running, &counts);
+        print_progress(&running, &running.counts);
         warn_of_missing_key(&running);
         warn_of_late_fields(&running);
-        warn_of_gaps(&running, &counts);
+        warn_of_gaps(&running, &running.counts);
         if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
             exit_code =
                 program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
         }
         if (!program->quiet && !running.shows_progress) {
-            print_summary(mode, &counts, show_count(running.show));
+            print_summary(mode, &running.counts, show_count(running.show));
         }
     }
     show_free(running.show);

@@ -12,42 +12,47 @@ struct walk {
     size_t columns[PLAN_INPUTS_MAX]; /* the candidate of each input */
     struct op *order[OPERATORS_MAX]; /* each after all that give it rows */
     size_t ordered;
-    size_t writers[OPERATORS_MAX]; /* of each operator, that are not in `order` yet */
-    const struct op *giver;        /* whose rows have the marks `out` */
+    const struct op *giver; /* whose rows have the marks `out` */
     bool out[MARKS];
     bool mixes_clocks; /* an operator gets rows both by event time and by arrival time */
     struct partition_marks marks[]; /* by op.number */
 };
 
+struct sorting {
+    struct op **order;
+    size_t count;
+    uint32_t writers[PLAN_OPERATORS_MAX]; /* of each operator, that are not in `order` yet */
+};
+
 static void count_writer(struct op *reader, void *context)
 {
-    struct walk *walk = context;
-    walk->writers[reader->number]++;
+    struct sorting *sorting = context;
+    sorting->writers[reader->number]++;
 }
 
 static void drop_writer(struct op *reader, void *context)
 {
-    struct walk *walk = context;
-    if (--walk->writers[reader->number] == 0) {
-        walk->order[walk->ordered++] = reader;
+    struct sorting *sorting = context;
+    if (--sorting->writers[reader->number] == 0) {
+        sorting->order[sorting->count++] = reader;
     }
 }
 
-/* In the plan's own order, a union may stand before its second branch. */
-static void sort_operators(struct walk *walk)
+size_t plan_sort_operators(const struct plan *plan, struct op **out)
 {
-    const struct plan *plan = walk->plan;
+    struct sorting sorting = {.order = out};
     for (size_t i = 0; i < plan->operator_count; i++) {
-        operator_each_reader(plan->operators[i], count_writer, walk);
+        operator_each_reader(plan->operators[i], count_writer, &sorting);
     }
     for (size_t i = 0; i < plan->operator_count; i++) {
-        if (walk->writers[i] == 0) {
-            walk->order[walk->ordered++] = plan->operators[i];
+        if (sorting.writers[i] == 0) {
+            out[sorting.count++] = plan->operators[i];
         }
     }
-    for (size_t i = 0; i < walk->ordered; i++) {
-        operator_each_reader(walk->order[i], drop_writer, walk);
+    for (size_t i = 0; i < sorting.count; i++) {
+        operator_each_reader(out[i], drop_writer, &sorting);
     }
+    return sorting.count;
 }
 
 /* Where several give rows to one reader, all must have the value in the same column. */
@@ -203,7 +208,7 @@ static struct walk *walk_new(struct plan *plan)
             : NULL;
     if (walk) {
         walk->plan = plan;
-        sort_operators(walk);
+        walk->ordered = plan_sort_operators(plan, walk->order);
     }
     return walk;
 }

@@ -19,6 +19,10 @@ bool plan_find_partition(struct plan *plan, uint64_t out_keys[PLAN_INPUTS_MAX]);
 void plan_split(struct plan *plan, struct plan *from, const uint64_t keys[PLAN_INPUTS_MAX],
                 struct task_place from_place, struct task_place place);
 
+/* Puts each operator after all that give it rows; in the plan's own order, a union may stand before its
+ * second branch. Returns their number, which lacks those in or behind a cycle. */
+size_t plan_sort_operators(const struct plan *plan, struct op **out);
+
 /* Whether it joins a table that changes. Then only all of its input rebuilds its state. */
 bool plan_joins_table(const struct plan *plan);
 /* Whether the input's rows must go to all tasks if their column is NULL: a table then takes its key

@@ -58,7 +58,7 @@ static void output_without(struct task *task, size_t stream, const struct batch 
             batch_copy_row(rows, row, rest, rest->count++, 0);
         }
     }
-    if (rest->count > 0 && !task->plan->flow.failed) {
+    if (task->output && rest->count > 0 && !task->plan->flow.failed) {
         task->output(task->context, stream, rest);
     }
 }
@@ -70,10 +70,10 @@ static void on_output(void *context, size_t stream, const struct batch *rows)
     while (row < rows->count && output_admits(task->plan, stream, rows, row)) {
         row++;
     }
-    if (row == rows->count) {
-        task->output(task->context, stream, rows);
-    } else {
+    if (row < rows->count) {
         output_without(task, stream, rows, row);
+    } else if (task->output) {
+        task->output(task->context, stream, rows);
     }
 }
 

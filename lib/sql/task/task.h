@@ -72,8 +72,8 @@ struct task_limits {
 
 struct task;
 
-/* `output` gets the rows of the streams that the plan exports; they are borrowed for the call. Rows of
- * one stream come in the order of operator_clock(). NULL: out of memory. */
+/* `output`, unless it is NULL, gets the rows of the streams that the plan exports; they are borrowed for
+ * the call. Rows of one stream come in the order of operator_clock(). NULL: out of memory. */
 struct task *task_new(struct plan *plan, const struct task_limits *limits,
                       void (*output)(void *context, size_t stream, const struct batch *rows),
                       void *context);

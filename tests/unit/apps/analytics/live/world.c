@@ -194,8 +194,9 @@ static bool migrate(struct world *w, struct version *v, const struct handover_up
     v->attempts += w->course.is_short;
     const struct row_errors errors = {left.count > 0, w->has_errors || w->lacks_rows};
     if (!w->course.is_short && phase_checks(phase)) {
-        update_note_check(&w->update, &w->status.checkpoint,
-                          mismatch_find(diff, transition->checks, transition->checked, errors));
+        update_note_check(
+            &w->update, &w->status.checkpoint,
+            mismatch_find(diff, transition->checks, transition->checked, EVIDENCE_STATE, errors));
         v->mismatched = w->status.checkpoint.mismatched;
         is_done &= v->mismatched == 0;
     }
