@@ -79,7 +79,7 @@ class Site:
     @contextlib.contextmanager
     def browser(self):
         """A new session, which has cached nothing."""
-        browser = Browser(self.cluster.env["WEIR_CONSOLE_URL"], self.user.key)
+        browser = Browser(self.cluster.env["WEIR_CONSOLE_URL"], self.user.key, checks_types=False)  # it may be of a release
         yield browser
         browser("DELETE /session")
 

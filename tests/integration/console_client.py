@@ -57,8 +57,8 @@ def same(found, wanted, what):
 class Browser:
     """browser("GET /streams/:stream", stream="orders") returns the reply, which must have the status `expects`."""
 
-    def __init__(self, url, key=None, tls=None, headers=None):
-        self.url, self.tls = url, tls
+    def __init__(self, url, key=None, tls=None, headers=None, checks_types=True):
+        self.url, self.tls, self.checks_types = url, tls, checks_types
         self.headers = {"Origin": url, "Content-Type": "application/json", "Accept-Encoding": "gzip", **(headers or {})}
         self.response, self.wire_bytes = None, 0
         if key:
@@ -99,7 +99,7 @@ class Browser:
             return data
         reply = json.loads(data)
         check_type(reply, "Envelope" if status == 200 else "ApiError", name)
-        if status == 200:
+        if status == 200 and self.checks_types:
             check_type(reply["items"] if route.reply.endswith("[]") else reply, route.reply, name)
         return reply
 
