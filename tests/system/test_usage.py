@@ -1,16 +1,21 @@
 """`weirctl usage` agrees with the test's own count, whatever is killed, restarted or deleted."""
 import collections
+import contextlib
 import csv
 import datetime
 import io
 import json
+import pathlib
+import sqlite3
 import time
 
 import pytest
-from harness import attempt, policy, wait_for, wait_until
+from harness import ACCOUNT, Cluster, attempt, policy, wait_for, wait_until
 from harness.flows import crash
 from harness.load import Load
 from harness.sql import start_later
+from harness.store import Store
+from old_programs import programs_of
 
 HOUR_MS, KIB, GB = 3600_000, 1 << 10, 1 << 30
 SQL = """CREATE INPUT s ("n" INTEGER) FROM STREAM 'ads-clicks' FORMAT JSON;
@@ -209,3 +214,53 @@ def test_a_past_month_keeps_its_teams(own_cluster, own_admin, monkeypatch):
     if now.day > 1 or now.hour > 0:
         assert put_bytes("--month", f"{now:%Y-%m}") == {"old": 1000, "new": 2000}
     assert cluster.json("weirctl", "usage", "--from", "365d")["total"]["shard_hours"] < 3 * 0.5, "the outage is charged"
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1, settings=["loops=2"])
+def test_a_firehose_stream_is_one_resource(own_cluster, own_admin, subscribers):
+    cluster, firehose = own_cluster, own_admin.firehose
+    cluster.run("weirctl", "team", "set", "web", "--tag", "team=web")
+    cluster.run("weirctl", "delivery", "target", "create", "store", "--s3", subscribers(Store().respond).url.removesuffix("/hook"), "--buckets", "*")
+    firehose.create_delivery_stream(DeliveryStreamName="logs", Tags=[{"Key": "team", "Value": "web"}], ExtendedS3DestinationConfiguration={
+        "RoleARN": f"arn:aws:iam::{ACCOUNT}:role/any", "BucketARN": "arn:aws:s3:::bucket", "BufferingHints": {"IntervalInSeconds": 0, "SizeInMBs": 1}})
+    assert firehose.put_record_batch(DeliveryStreamName="logs", Records=[{"Data": "x" * 10_000}] * 50)["FailedPutCount"] == 0
+    wanted = {("web", "delivery/logs"): {"put_bytes": 500_000, "delivered_bytes": 500_000, "read_bytes": 0, "shard_hours": 0}}
+    assert by_resource(expect_usage(cluster, wanted, tolerance=0.01)).keys() == wanted.keys()
+
+
+@pytest.mark.cluster(controllers=1)
+def test_a_year_comes_in_pages(own_cluster):
+    """The year is written into the database, as rows of days."""
+    cluster, names, today = own_cluster, range(1, 121), int(time.time()) // 86400
+    state = pathlib.Path(cluster.dir, "controller-1", "data", "state.db")
+    cluster.local("term", "controller-1")
+    with contextlib.closing(sqlite3.connect(state)) as db, db:
+        db.executemany("INSERT INTO usage_resources VALUES (?, 0, ?, ?, 0)", [(n, f"s{n}", f"t{n % 3}") for n in names])
+        db.executemany("INSERT INTO usage_rows VALUES (?, 24, ?, 86400000, 1e11, 1e8, 2e11, 24e11, 0, 0, 0, 0)",
+                       [(n, (today - age) * 24) for n in names for age in range(1, 420)])
+    cluster.local("start", "controller-1")
+
+    def year(*options):
+        return cluster.json("weirctl", "usage", "--from", str((today - 365) * 86400), "--until", str(today * 86400), *options)["rows"]
+    assert report(cluster)["recorded_until_ms"] > 0
+    assert {row["name"]: row["shard_hours"] for row in year()} == {f"s{n}": 365 * 24 for n in names}
+    assert [(row["team"], row["put_bytes"]) for row in year("--by", "team", "--every", "day")] == [(f"t{n}", 40 * 10**11) for n in range(3)] * 365
+    assert cluster.json("weirctl", "usage", "--from", "500d")["total"]["shard_hours"] == len(names) * 400 * 24
+
+
+def test_workers_may_be_upgraded_before_the_controllers(bin_dir, tmp_path):
+    with Cluster(programs_of("4891400d"), controllers=1, deliveries=1, analysts=0, archivists=0) as cluster:
+        def put_and_deliver(total):
+            cluster.run("weir", "put", "orders", "--key", "k", stdin=("x" * 99 + "\n") * 10)
+            wait_for("it is counted", 60, lambda: (cluster.json("weirctl", "delivery", "describe", "copy")["counts"] or {}).get("delivered") == total)
+        cluster.create("orders", 1)
+        cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path))
+        cluster.run("weirctl", "delivery", "create", "copy", "--stream", "orders", "--target", "lake", "--from", "trim-horizon", "--interval", "1s")
+        for name in "delivery-1", "broker-1", "broker-2", "broker-3":
+            cluster.local("restart", name, "--bin", bin_dir)
+        put_and_deliver(10)
+        assert "does not speak" in cluster.run(f"{bin_dir}/weirctl", "usage", check=False).stderr
+        cluster.local("restart", "controller-1", "--bin", bin_dir)
+        put_and_deliver(20)
+        cluster.env["PATH"] = f"{bin_dir}:{cluster.env['PATH']}"
+        expect_usage(cluster, {(None, "stream/orders"): {"put_bytes": 2000}, (None, "delivery/copy"): {"delivered_bytes": 990}})
