@@ -49,7 +49,7 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
         return;
     }
     /* Until all controllers know flaws, the counts go on without them. They stay the request's, which is freed whole. */
-    Weir__TableFlaws *flaws[FLOW_INCREMENTS_MAX];
+    Weir__TableFlaws *flaws[FLOW_INCREMENTS_MAX] = {0};
     bool has_flaws = command_version_is_known(c, COMMAND_VERSION_7);
     for (size_t i = 0; i < in->n_increments; i++) {
         flaws[i] = in->increments[i]->flaws;

@@ -58,7 +58,7 @@ const totalOf = (rows: UsageRow[], key: Measure["key"]) => sum(rows.map((row) =>
 
 function Charts({ usage, step }: { usage: Usage; step: number }) {
   const first = Math.floor(Math.max(usage.from_ms, usage.recorded_from_ms) / step) * step;
-  const end = Math.min(usage.until_ms, usage.recorded_until_ms);
+  const end = Math.min(usage.until_ms, serverNow());
   const times = Array.from({ length: Math.max(Math.ceil((end - first) / step), 2) }, (_, i) => first + i * step);
   const steps = times.map((time) => usage.rows.filter(({ from_ms }) => from_ms >= time && from_ms < time + step));
   return (
@@ -88,7 +88,7 @@ interface Group {
 const amountColumns = (usage: Usage): Column<Group>[] =>
   measuresOf(usage).map(({ key, title, format }) => ({
     title,
-    width: 108,
+    width: 100,
     kind: "number",
     minor: key === "put_records",
     cell: ({ rows }) => format(totalOf(rows, key)),
