@@ -58,7 +58,8 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.max_record_kib = in->max_record_kib;
     create.warm_mibps = in->warm_mibps;
     create.spread = in->spread;
-    create.for_firehose = in->for_firehose;
+    /* With it, the stream's own tags would not choose its team. */
+    create.for_firehose = in->for_firehose && call->caller.role != RPC_ROLE_USER;
     create.tags = in->tags;
     create.n_tags = in->n_tags;
     char stream_id[STREAM_ID_TEXT + 1];
