@@ -1,12 +1,17 @@
 """Teams, and their quotas on every protocol."""
+import contextlib
 import functools
 import json
 import os
+import pathlib
 import re
 import time
+import uuid
 
 import pytest
+from bad_input import certificate
 from botocore.exceptions import ClientError
+from wire import CREATE_STREAM, Wire, field
 
 from harness import ACCOUNT, attempt, error_of, policy, tenants, unique, wait_for
 from harness.base import expect_throughout
@@ -193,6 +198,44 @@ def test_tags_take_nothing_out_of_a_team_with_quotas(admin, lake):
     for change in changes:
         change()
     assert team.use()["shards"]["used"] == 0
+
+
+def test_the_manuals_grants_keep_a_team_within_its_quotas(admin):
+    team, free, owner, outside = Team(admin, "--shards", "1"), Team(admin), admin.user(), unique("outside")
+    for verb in "manage", "manage-queue", "manage-topic":
+        admin.run("weirctl", "iam", "allow", owner.name, verb, f"{team.name}-*")
+    own, create_stream = f"{team.name}-own", owner.client("kinesis", attempts=1).create_stream
+    for name in outside, f"{own}-dead":
+        admin.sqs.create_queue(QueueName=name)
+
+    def redrive_to(queue):
+        redrive = json.dumps({"deadLetterTargetArn": tenants.arn("sqs", queue), "maxReceiveCount": 1})
+        return rejection(owner.sqs.set_queue_attributes, QueueUrl=own, Attributes={"RedrivePolicy": redrive})
+
+    wait_for("the grants hold", 30, lambda: not rejection(owner.sns.create_topic, Name=own))
+    owner.sqs.create_queue(QueueName=own)
+    owner.kinesis.create_stream(StreamName=own, ShardCount=1, Tags={"team": free.name})
+    assert "quota of 1" in rejection(create_stream, StreamName=f"{own}-more", ShardCount=1, Tags={"team": free.name})
+    for call, arguments in ((create_stream, {"StreamName": outside, "ShardCount": 1}),
+                            (owner.sqs.create_queue, {"QueueName": f"{outside}-more"}), (owner.sns.create_topic, {"Name": outside})):
+        assert "not authorized" in rejection(call, **arguments)
+    assert not redrive_to(outside) and not redrive_to(f"{own}-dead")
+    admin.run("weirctl", "iam", "least-privilege", "on")
+    try:
+        wait_for("another's queue takes no dead letters", 30,  # only a new one is judged
+                 lambda: not redrive_to(f"{own}-dead") and "not authorized" in str(redrive_to(outside)))
+    finally:
+        admin.run("weirctl", "iam", "least-privilege", "off")
+
+
+def test_a_client_cannot_pass_its_stream_off_as_one_of_firehose(admin, tmp_path):
+    team, cluster = Team(admin, "--shards", "1"), admin.cluster
+    cluster_id = uuid.UUID(cluster.json("weirctl", "cluster", "status")["cluster"])
+    cert, key = certificate(str(tmp_path), f"{cluster.dir}/certs", "ann", f"spiffe://{cluster_id}/user/ann")
+    port = re.search(r"^listen-port = (\d+)$", pathlib.Path(cluster.dir, cluster.active_controller(), "config").read_text(), re.M)[1]
+    tag, for_firehose = field(44, field(1, "team") + field(2, team.name)), field(280, 1)
+    with contextlib.closing(Wire(int(port), cluster.env, cert=cert, key=key, name="ann", cluster=cluster_id.bytes)) as wire:
+        assert b"quota of 1" in wire.call(CREATE_STREAM, field(1, "firehose.mine") + field(2, 2) + tag + for_firehose, number=2)[1]
 
 
 @pytest.mark.parametrize("selector", [pytest.param("tag", marks=pytest.mark.main), "prefix"])
