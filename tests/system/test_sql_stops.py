@@ -87,7 +87,7 @@ def expect_windows(cluster, monkeypatch, records=1, on_started=lambda name: None
 
 
 @pytest.mark.cluster(controllers=1, analysts=2)
-@pytest.mark.parametrize(("before", "after", "step_s"), [("1", "1+1", 0.3), ("1", "1+2", 0.3), ("1+2", "1", 0.6)])
+@pytest.mark.parametrize(("before", "after", "step_s"), [("1", "1+1", 0.3), ("1", "1+2", 0.3), ("1+2", "1+1", 0.3), ("1+2", "1", 0.6)])
 def test_scaling(own_cluster, monkeypatch, before, after, step_s):
     stop_after(own_cluster, lambda name: run(own_cluster, "scale", name, after), step_s, before)
     expect_windows(own_cluster, monkeypatch)
@@ -115,18 +115,6 @@ def test_an_update_that_has_yet_to_migrate(own_cluster, monkeypatch):
 
     stop_after(own_cluster, lambda name: run(own_cluster, "update", name, "-", query=OTHER_KEYS), 0.05, "1+2", records=250_000)
     expect_windows(own_cluster, monkeypatch, records=250_000, on_started=await_window)
-
-
-def test_a_single_task_that_gets_a_reader_during_its_rebuild(own_cluster, monkeypatch):
-    def scale(name):
-        def runs():
-            return own_cluster.log("analyst-1").count(f" {name}: resuming")
-        before = runs()
-        run(own_cluster, "scale", name, "1+1")
-        wait_for("the single task", 60, lambda: runs() > before)
-
-    stop_after(own_cluster, scale, 0.15, "1+2", records=250_000)
-    expect_windows(own_cluster, monkeypatch, records=250_000)
 
 
 def test_a_task_that_replays_a_drain(own_cluster, monkeypatch):
