@@ -2,6 +2,8 @@
 import http.client
 import json
 import pathlib
+import shutil
+import time
 
 import pytest
 from botocore.auth import SigV4Auth
@@ -194,6 +196,35 @@ def test_a_period_is_found_or_said_to_be_gone(own_cluster, own_admin):
     fill(lambda: "payroll" not in (folder / "audit.3.log").read_text())
     late = cluster.run(*search, "--stream", "payroll", check=False)
     assert late.returncode != 0 and "broker-1 no longer retains" in late.stderr
+
+
+@pytest.mark.cluster(brokers=4)
+def test_a_log_that_went_with_a_disk_or_a_process_is_missed(own_cluster, own_admin):
+    cluster = own_cluster
+    cluster.may_exit.add("broker-4")
+
+    def search(*options):
+        return cluster.run("weirctl", "audit", "--action", "DeleteStream", *options, check=False)
+
+    def misses(name):
+        wait_for(f"{name}'s records are missed", 60, lambda: "this is incomplete\n" in (said := search("--from", "1d").stderr)
+                 and f"records of {name} from before" in said)
+        time.sleep(1.1)  # the latest loss is named, by its second
+
+    whole = search("--from", "90d")
+    assert (whole.returncode, whole.stderr) == (0, "")
+    auditor = own_admin.user(policy(["weir:ReadAudit", "weir:DescribeCluster"]))
+    assert "cannot tell" in auditor.run("weirctl", "audit", "--from", "1d").stderr
+    for name in "broker-2", next(name for name in cluster.names()[:3] if name != cluster.active_controller()):
+        cluster.local("term", name)
+        shutil.rmtree(pathlib.Path(cluster.dir, name, "data"))
+        cluster.local("start", name)
+        misses(name)
+    cluster.run("weirctl", "broker", "drain", "broker-4")
+    cluster.run("weirctl", "broker", "remove", "broker-4")
+    misses("broker-4")
+    later = search("--from", str(int(time.time())))
+    assert (later.returncode, later.stderr) == (0, "")
 
 
 def test_a_flood_of_refusals_hides_nobody_else(own_cluster, own_admin):

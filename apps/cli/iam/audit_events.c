@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/cli/iam/iam.h"
+#include "base/date.h"
 #include "proto/schema/audit_line.h"
 
 enum { ANSWER_MS = 10000 };
@@ -124,6 +125,74 @@ int audit_events_read(struct program *program, const Weir__AuditQuery *query,
                                         : EXIT_CODE_OK;
 }
 
+/* A broker's log is on its first disk, and the first that it ever had is generation 1. */
+static bool has_its_first_disk(const struct weir_cluster *cluster, const char *name)
+{
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        if (strcmp(cluster->brokers[i].name, name) == 0) {
+            return cluster->brokers[i].disk_gen == 1;
+        }
+    }
+    return false;
+}
+
+/* Only its stored text tells whether an event took a log away, and whose. */
+static bool takes_a_log(const struct weir_cluster *cluster, const struct weir_event *event,
+                        char out[WEIR_NODE_NAME_BYTES])
+{
+    const char *text = event->text;
+    static_assert(WEIR_NODE_NAME_BYTES > 23, "the formats fit");
+    if (strcmp(event->topic, "member") != 0 ||
+        (sscanf(text, "disk %*s of %23s", out) != 1 && sscanf(text, "%23s", out) != 1)) {
+        return false;
+    }
+    if (strstr(text, " started without disk ") != NULL || strstr(text, " has failed") != NULL) {
+        return !has_its_first_disk(cluster, out);
+    }
+    return strstr(text, " was removed") != NULL || strstr(text, " an empty disk") != NULL ||
+           strstr(text, " an empty or outdated directory") != NULL;
+}
+
+/* These topics have bounds of their own. Events of all others expire in order, with those of members. */
+static bool expires_by_itself(const char *topic)
+{
+    return strcmp(topic, "leader") == 0 || strcmp(topic, "move") == 0 ||
+           strcmp(topic, "queue") == 0 || strcmp(topic, "topic") == 0;
+}
+
+int audit_events_note_losses(struct program *program, const struct weir_cluster *cluster,
+                             uint64_t from_ms, struct events *out)
+{
+    static const struct weir_permission needed = {"weir:ListEvents", "*"};
+    struct weir_identity *identity = NULL;
+    struct weir_events *told = NULL;
+    struct weir_error error;
+    if (weir_identity_get(program->client, &needed, 1, program->timeout_ms, &identity, &error) !=
+        WEIR_OK) {
+        return program_error(program, &error);
+    }
+    bool may_list = identity->allowed[0];
+    weir_identity_free(identity);
+    if (may_list && weir_events_get(program->client, &(struct weir_events_query){0},
+                                    program->timeout_ms, &told, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    out->may_hide_losses = true;
+    for (size_t i = 0; told != NULL && i < told->count; i++) {
+        const struct weir_event *event = &told->events[i];
+        char process[WEIR_NODE_NAME_BYTES], time[DATE_ISO_BYTES];
+        if (event->number == 1 || (event->time_ms < from_ms && !expires_by_itself(event->topic))) {
+            out->may_hide_losses = false;
+        }
+        if (event->time_ms >= from_ms && takes_a_log(cluster, event, process)) {
+            date_write(time, sizeof(time), DATE_ISO, event->time_ms);
+            note_lack(&out->lost, time, process);
+        }
+    }
+    weir_events_free(told);
+    return EXIT_CODE_OK;
+}
+
 /* Whether anything was said. */
 static bool tell_lacks(const struct events *events)
 {
@@ -142,14 +211,24 @@ static bool tell_lacks(const struct events *events)
         (void)fprintf(stderr, "weirctl: the records of %s up to %s did not fit into its answer\n",
                       events->cut.process, events->cut.time);
     }
+    if (events->lost.time[0] != '\0') {
+        (void)fprintf(stderr,
+                      "weirctl: records of %s from before %s are missing: it was removed, or lost "
+                      "a disk\n",
+                      events->lost.process, events->lost.time);
+    }
     return events->deleted.time[0] != '\0' || events->gap.time[0] != '\0' ||
-           events->cut.time[0] != '\0';
+           events->cut.time[0] != '\0' || events->lost.time[0] != '\0';
 }
 
 int audit_events_finish(const struct program *program, const struct events *events, bool needs_all,
                         int code)
 {
     (void)fflush(stdout);
+    if (code == EXIT_CODE_OK && needs_all && events->may_hide_losses) {
+        (void)fprintf(stderr, "weirctl: cannot tell whether a removed process or a lost disk had "
+                              "records: that needs weir:ListEvents, and events as old as --from\n");
+    }
     if (code == EXIT_CODE_OK && tell_lacks(events) && needs_all && events->unread == 0) {
         return program_fail(program, WEIR_EXPIRED, "this is incomplete");
     }

@@ -20,13 +20,17 @@ struct events {
     /* The latest of each among the processes, and one that has it. */
     struct lack {
         char time[AUDIT_TIME_BYTES], process[WEIR_NODE_NAME_BYTES];
-    } deleted, cut, gap;
+    } deleted, cut, gap, lost;
+    bool may_hide_losses; /* the cluster's events do not tell all that `lost` needs */
 };
 
 /* Returns an exit code. Those who do not answer are named; if none does, it fails. The events point
  * into `processes` and `arena`, and the caller frees out->event. */
 int audit_events_read(struct program *program, const Weir__AuditQuery *query,
                       struct processes *processes, struct arena *arena, struct events *out);
+/* Adds the logs that went with a process or a disk since `from_ms`. Returns an exit code. */
+int audit_events_note_losses(struct program *program, const struct weir_cluster *cluster,
+                             uint64_t from_ms, struct events *out);
 /* The exit code, after what was read has been printed. Whoever asks for a period needs all of it. */
 int audit_events_finish(const struct program *program, const struct events *events, bool needs_all,
                         int code);

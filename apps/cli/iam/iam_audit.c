@@ -219,7 +219,7 @@ static bool keep_newest(struct events *events, size_t most)
     }
     events->count = most;
     struct bytes oldest = events->event[most - 1].time;
-    struct lack *const lacks[] = {&events->deleted, &events->cut, &events->gap};
+    struct lack *const lacks[] = {&events->deleted, &events->cut, &events->gap, &events->lost};
     for (size_t i = 0; i < sizeof(lacks) / sizeof(*lacks); i++) {
         if (compare(bytes_of_string(lacks[i]->time), oldest) <= 0) {
             lacks[i]->time[0] = '\0';
@@ -286,6 +286,9 @@ int run_audit(struct program *program, const char *const *words)
     query.changes = values_text(&values, "--changes") != NULL;
     query.most = (uint32_t)most + 1;
     int code = audit_events_read(program, &query, &processes, &arena, &events);
+    if (code == EXIT_CODE_OK) {
+        code = audit_events_note_losses(program, processes.cluster, from_ms, &events);
+    }
     bool has_more = keep_newest(&events, most);
     code = code == EXIT_CODE_OK ? print_audit(program, &events) : code;
     if (code == EXIT_CODE_OK && has_more) {
