@@ -157,6 +157,16 @@ def a_session_lasts_as_long_as_its_role_allows(site):
             same(round((session["expires_ms"] / 1000 - time.time()) / 3600), hours, "the session's hours")
 
 
+def the_longest_idle_person_makes_room(site):
+    with console(site.cluster, *site.options()) as process:
+        people = [site.person(process, f"person-{n}", groups=["ops"]) for n in range(64)]
+        people[0]("GET /session")
+        people.append(site.person(process, "late", groups=["ops"]))
+        people.pop(1)("GET /session", 401)
+        for person in people:
+            person("GET /session")
+
+
 def an_outage_ends_no_session(site):
     with console(site.cluster, *site.options()) as process:
         ann = site.person(process, groups=["ops"])
@@ -184,7 +194,7 @@ def wrong_settings_are_named(site):
 
 def main():
     cases = (groups_choose_the_role, a_code_serves_only_its_own_sign_in, clients_of_every_kind, a_session_lasts_as_long_as_its_role_allows,
-             an_outage_ends_no_session, wrong_settings_are_named)
+             the_longest_idle_person_makes_room, an_outage_ends_no_session, wrong_settings_are_named)
     arguments = arguments_of(__doc__, "--only", main=cases[:2])
     with_boto3()
     with console_cluster(arguments.bin, controllers=1) as cluster, Provider(pathlib.Path(cluster.dir)) as provider:

@@ -228,13 +228,7 @@ void handle_sign_in(struct call *call)
         call->session->calls--;
         call->session = NULL;
     }
-    if (!sessions_add(&call->console->sessions, session)) {
-        call_fail(call, FAULT_TOO_MANY,
-                  "the console has %d sessions, which is its limit: someone has to sign out",
-                  SESSIONS_MAX);
-        user_session_free(session);
-        return;
-    }
+    sessions_add(&call->console->sessions, session);
     trace(TRACE_INFO, "console", "%s signed in from %s", session->identity->arn, call->source);
     call->session = session;
     set_cookie(call, session->id);

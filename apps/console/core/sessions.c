@@ -166,30 +166,28 @@ struct seat {
     uint64_t time_ms;
 };
 
-/* The oldest seat of the owner who has most, with the newcomer's. *out_most is how many. */
-static size_t choose_seat(const struct seat *seats, size_t count, uint32_t newcomer,
-                          size_t *out_most)
+/* The oldest seat of the owner who has most, with the newcomer's. */
+static size_t choose_seat(const struct seat *seats, size_t count, uint32_t newcomer)
 {
-    size_t chosen = 0;
-    *out_most = 0;
+    size_t chosen = 0, most = 0;
     for (size_t i = 0; i < count; i++) {
         size_t own = seats[i].owner == newcomer;
         for (size_t k = 0; k < count; k++) {
             own += seats[k].owner == seats[i].owner;
         }
-        if (own > *out_most || (own == *out_most && seats[i].time_ms < seats[chosen].time_ms)) {
+        if (own > most || (own == most && seats[i].time_ms < seats[chosen].time_ms)) {
             chosen = i;
-            *out_most = own;
+            most = own;
         }
     }
     return chosen;
 }
 
-static bool make_room(struct sessions *sessions, uint32_t newcomer)
+static void make_room(struct sessions *sessions, uint32_t newcomer)
 {
     struct user_session *open[SESSIONS_MAX];
     struct seat seats[SESSIONS_MAX];
-    size_t count = 0, most;
+    size_t count = 0;
     LIST_FOR_EACH (node, &sessions->all) {
         struct user_session *one = CONTAINER_OF(node, struct user_session, node);
         if (!one->has_ended && count < SESSIONS_MAX) {
@@ -197,27 +195,19 @@ static bool make_room(struct sessions *sessions, uint32_t newcomer)
             open[count++] = one;
         }
     }
-    if (count < SESSIONS_MAX) {
-        return true;
+    if (count == SESSIONS_MAX) {
+        open[choose_seat(seats, count, newcomer)]->has_ended = true;
     }
-    size_t chosen = choose_seat(seats, count, newcomer, &most);
-    if (most > 1) {
-        open[chosen]->has_ended = true;
-    }
-    return most > 1;
 }
 
-bool sessions_add(struct sessions *sessions, struct user_session *session)
+void sessions_add(struct sessions *sessions, struct user_session *session)
 {
     LOCKED(&sessions->lock);
     (void)expire(sessions);
-    if (!make_room(sessions, session->owner)) {
-        return false;
-    }
+    make_room(sessions, session->owner);
     session->calls = 1;
     session->used_ms = clock_steady_ms();
     list_push(&sessions->all, &session->node);
-    return true;
 }
 
 struct user_session *sessions_find(struct sessions *sessions, struct bytes id)
@@ -298,12 +288,12 @@ void sessions_add_link(struct sessions *sessions, const struct user_session *ses
 {
     LOCKED(&sessions->lock);
     struct seat seats[LINKS_MAX];
-    size_t at = 0, most;
+    size_t at = 0;
     for (; at < LINKS_MAX && sessions->links[at].until_ms != 0; at++) {
         seats[at] = (struct seat){sessions->links[at].owner, sessions->links[at].until_ms};
     }
     struct sign_in_link *link =
-        &sessions->links[at < LINKS_MAX ? at : choose_seat(seats, at, session->owner, &most)];
+        &sessions->links[at < LINKS_MAX ? at : choose_seat(seats, at, session->owner)];
     link->until_ms = clock_steady_ms() + LINK_MS;
     link->owner = session->owner;
     link->credentials = session->credentials;

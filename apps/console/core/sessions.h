@@ -112,8 +112,8 @@ bool user_session_verify(struct user_session *session);
 
 void sessions_init(struct sessions *sessions, uint64_t idle_ms);
 /* Takes over the session and counts one call. At the limit, it replaces the least recently used one
- * of the owner who has most. False: each is the only one of another owner. */
-bool sessions_add(struct sessions *sessions, struct user_session *session);
+ * of the owner who has most; if all have one, that of any. */
+void sessions_add(struct sessions *sessions, struct user_session *session);
 /* Counts a call, which the caller subtracts again. NULL: unknown, or ended. */
 struct user_session *sessions_find(struct sessions *sessions, struct bytes id);
 size_t sessions_count(struct sessions *sessions);
