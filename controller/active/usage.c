@@ -10,8 +10,8 @@
 #include "proto/schema/command_version.h"
 
 enum {
-    BATCH_ROWS = 3000,
-    BATCHES_MAX = 100, /* then brokers keep their reports */
+    BATCH_ROWS = 1500, /* with one more report, and the longest names, it fits into a command */
+    BATCHES_MAX = 200, /* then brokers keep their reports */
     /* From one commit to the next: for a caller or a deletion, for new counts, and without news. Each
      * account adds a millisecond to the first, and ten to the second. */
     COMMIT_SOON_MS = 200,
