@@ -117,6 +117,8 @@ console:
   # both are optional. The other oidc- keys go into config.
   #   {issuer: "https://login.example", clientId: weir-console, roles: [platform=admin], secretName: weir-oidc, caConfigMap: login-ca}
   oidc: {}
+  # The lines of a price list, for the costs on the page Usage (docs/operating/usage.md): "currency,EUR\nshard_hour,0.01"
+  priceList: ""
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 1Gi}

@@ -174,6 +174,7 @@
     {{- include "weir.env" (list $container (dict "audit-stdout" true)) }}
   {{- end }}
   {{- with $values.oidc }}{{ include "weir.oidc" (list . $pod.spec) }}{{ end }}
+  {{- with $values.priceList }}{{ include "weir.prices" (list . $pod) }}{{ end }}
   {{- if ($values.ingress).enabled }}
     {{- $_ := or (get $values.config "trusted-proxies") (get $values.config "console-cert-file")
           | required "console.ingress needs console.config.trusted-proxies: the addresses of the Ingress controller" }}
@@ -232,6 +233,17 @@
   {{- include "weir.upsert" (list $pod "volumes" (list (dict "name" "stores" "projected" (dict "defaultMode" 0440 "sources" $sources)))) }}
   {{- include "weir.upsert" (list (first $pod.containers) "volumeMounts" (list (dict "name" "stores" "mountPath" "/etc/weir/stores" "readOnly" true))) }}
   {{- include "weir.env" (list (first $pod.containers) (dict "credentials-file" "/etc/weir/stores/targets")) }}
+{{- end }}
+
+{{- /* (console.priceList, pod): the file is an annotation of the pod, so it needs no object of its own. */}}
+{{- define "weir.prices" }}
+  {{- $pod := last . }}
+  {{- $container := first $pod.spec.containers }}
+  {{- $_ := set $pod.metadata "annotations" (merge (dict "weir/price-list" (first .)) ($pod.metadata.annotations | default dict)) }}
+  {{- $file := dict "path" "prices.csv" "fieldRef" (dict "fieldPath" "metadata.annotations['weir/price-list']") }}
+  {{- include "weir.upsert" (list $pod.spec "volumes" (list (dict "name" "prices" "downwardAPI" (dict "items" (list $file))))) }}
+  {{- include "weir.upsert" (list $container "volumeMounts" (list (dict "name" "prices" "mountPath" "/etc/weir/prices" "readOnly" true))) }}
+  {{- include "weir.env" (list $container (dict "price-list" "/etc/weir/prices/prices.csv")) }}
 {{- end }}
 
 {{- /* (console.oidc, pod's spec) */}}
