@@ -102,6 +102,19 @@ def test_counts_forms_and_prices(own_cluster, own_admin, tmp_path):
     assert "weir:ReadUsage" in admin.user(policy("weir:DescribeCluster")).run("weirctl", "usage", check=False).stderr
 
 
+@pytest.mark.main
+@pytest.mark.cluster(controllers=1, deliveries=1)
+def test_what_a_subscription_sends_is_charged_to_the_queue(own_cluster):
+    cluster, lines = own_cluster, "".join(f"{n:0100}\n" for n in range(30)) + "m" * 65 * KIB + "\n"
+    cluster.run("weirctl", "team", "set", "ads", "--prefix", "ads-")
+    cluster.run("weir", "topic", "create", "news")
+    cluster.run("weir", "queue", "create", "ads-inbox")
+    cluster.run("weir", "topic", "subscribe", "news", "ads-inbox", "--raw")
+    cluster.run("weir", "topic", "publish", "news", stdin=lines)
+    messages = {"put_bytes": 3000 + 65 * KIB, "put_records": 31}
+    expect_usage(cluster, {(None, "topic/news"): messages, ("ads", "queue/ads-inbox"): messages | {"requests": 32}})
+
+
 class Clients:
     """They use broker-1, and count what is acknowledged."""
 
@@ -223,9 +236,9 @@ def test_a_firehose_stream_is_one_resource(own_cluster, own_admin, subscribers):
     cluster.run("weirctl", "delivery", "target", "create", "store", "--s3", subscribers(Store().respond).url.removesuffix("/hook"), "--buckets", "*")
     firehose.create_delivery_stream(DeliveryStreamName="logs", Tags=[{"Key": "team", "Value": "web"}], ExtendedS3DestinationConfiguration={
         "RoleARN": f"arn:aws:iam::{ACCOUNT}:role/any", "BucketARN": "arn:aws:s3:::bucket", "BufferingHints": {"IntervalInSeconds": 0, "SizeInMBs": 1}})
-    assert firehose.put_record_batch(DeliveryStreamName="logs", Records=[{"Data": "x" * 10_000}] * 50)["FailedPutCount"] == 0
-    wanted = {("web", "delivery/logs"): {"put_bytes": 500_000, "delivered_bytes": 500_000, "read_bytes": 0, "shard_hours": 0}}
-    assert by_resource(expect_usage(cluster, wanted, tolerance=0.01)).keys() == wanted.keys()
+    assert firehose.put_record_batch(DeliveryStreamName="logs", Records=[{"Data": "x" * 100}] * 500)["FailedPutCount"] == 0
+    wanted = {("web", "delivery/logs"): {"put_bytes": 50_000, "delivered_bytes": 50_000, "read_bytes": 0, "shard_hours": 0}}
+    assert by_resource(expect_usage(cluster, wanted)).keys() == wanted.keys()
 
 
 @pytest.mark.cluster(controllers=1)

@@ -10,6 +10,7 @@
 #include "base/sha256.h"
 #include "broker/gateway/firehose/internal.h"
 #include "broker/gateway/leader_call.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/shard/payload_cache.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/wire/batch.h"
@@ -20,7 +21,7 @@ enum {
     BATCH_MAX = 4 * 1024 * 1024,
     NEW_ROUTE_MS = 200, /* between two looks at the metadata, if they do not change */
     UNKNOWN_MS = 1000,  /* a stream that another broker has just told the client of */
-    KEY_BYTES = 33,
+    KEY_BYTES = METER_FIREHOSE_KEY_BYTES + 1,
     DIGEST_BYTES = 32,
 };
 

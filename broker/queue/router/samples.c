@@ -27,21 +27,27 @@ static uint64_t count_settled(const Weir__QueueSettleReply *reply)
     return count;
 }
 
-/* As SQS bills them: a call is a request, or several if its messages are large. */
+/* As SQS bills them: a call is a request, or several if its messages are large. Each message
+ * of a subscription is a call of its own, so that the bill does not depend on the worker's batches. */
 static void meter_call(struct meter *meter, const struct front_call *call,
                        const ProtobufCMessage *reply)
 {
     uint64_t bytes = 0;
-    if (call->method == RPC_QUEUE_SEND && !call->is_transfer) {
+    if (call->method == RPC_QUEUE_SEND) {
         const Weir__QueueSend *send = (const Weir__QueueSend *)call->request;
         const Weir__QueueSendReply *sent = (const Weir__QueueSendReply *)reply;
-        uint64_t count = 0;
+        uint64_t count = 0, singles = 0;
         for (size_t i = 0; i < sent->n_results && i < send->n_entries; i++) {
             bool is_stored = sent->results[i]->status == STATUS_OK && !sent->results[i]->duplicate;
             bytes += is_stored ? send->entries[i]->body.len : 0;
             count += is_stored;
+            singles += is_stored ? usage_requests(send->entries[i]->body.len) : 0;
         }
         meter_put(meter, USAGE_KIND(QUEUE), call->queue, bytes, count);
+        if (call->is_transfer) {
+            meter_requests(meter, USAGE_KIND(QUEUE), call->queue, singles);
+            return;
+        }
     } else if (call->method == RPC_QUEUE_RECEIVE) {
         const Weir__QueueReceiveReply *received = (const Weir__QueueReceiveReply *)reply;
         for (size_t i = 0; i < received->n_messages; i++) {

@@ -96,7 +96,8 @@ void meter_put(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint
 {
     Weir__UsageRow *row = records == 0 ? NULL : metered_row(meter, kind, id);
     if (row != NULL) {
-        row->amounts[USAGE_PUT_BYTES] += bytes;
+        uint64_t keys = row->kind == USAGE_KIND(DELIVERY) ? records * METER_FIREHOSE_KEY_BYTES : 0;
+        row->amounts[USAGE_PUT_BYTES] += bytes > keys ? bytes - keys : 0;
         row->amounts[USAGE_PUT_RECORDS] += records;
     }
 }

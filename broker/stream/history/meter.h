@@ -8,6 +8,8 @@
 #include "lib/usage/usage.h"
 
 enum { METER_REPORTS_MAX = 128 }; /* beyond that, amounts go on adding up */
+/* The gateway gives each Firehose record a partition key, for which nobody is charged. */
+enum { METER_FIREHOSE_KEY_BYTES = 32 };
 
 struct meter_options {
     uint64_t sender; /* as in UsageReport */
