@@ -118,6 +118,9 @@ def test_only_an_operator_sets_and_deletes_teams(admin):
     assert f"team {team.name} has the prefix" in fails(admin, "weirctl", "team", "set", "other", "--prefix", f"{team.name}-*")
     assert "needs a prefix or a tag" in fails(admin, "weirctl", "team", "set", "other", "--shards", "1")
     assert "a team's name has" in fails(admin, "weirctl", "team", "set", "a\nb", "--prefix", "a")
+    assert not admin.run("weirctl", "team", "set", team.name, "--prefix", f"{team.name}-", "--tag", f"team={team.name}").stderr
+    warnings = admin.run("weirctl", "team", "set", team.name, "--prefix", f"{team.name}-s").stderr
+    assert f"no longer has the prefix {team.name}-*" in warnings and f"no longer has the tag team={team.name}" in warnings
     admin.run("weirctl", "team", "delete", team.name)
     assert "there is no team" in fails(admin, "weirctl", "team", "describe", team.name)
     team.stream(2)

@@ -1,6 +1,7 @@
 /* weirctl team. */
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
@@ -224,6 +225,52 @@ static char *copy_text(struct arena *arena, const char *text, size_t length)
     return admin_text((const char *)arena_copy(arena, bytes_of(text, length)).data);
 }
 
+/* NULL: it is new, or the caller may not see it. */
+static const Weir__Team *find_former(const struct program *program, struct arena *arena,
+                                     const char *name)
+{
+    Weir__Empty request = WEIR__EMPTY__INIT;
+    struct admin_read read = {RPC_TEAMS, &request.base, &weir__teams__descriptor, arena, NULL};
+    struct weir_error error;
+    if (admin_read(program->client, &read, program->timeout_ms, &error) != WEIR_OK) {
+        return NULL;
+    }
+    const Weir__Teams *all = read.reply;
+    for (size_t i = 0; i < all->n_teams; i++) {
+        if (strcmp(all->teams[i]->team->name, name) == 0) {
+            return all->teams[i]->team;
+        }
+    }
+    return NULL;
+}
+
+/* Whoever meant to add a prefix has taken the other resources out of the team's quotas and bill. */
+static void warn_of_dropped(const struct program *program, const Weir__Team *former,
+                            const Weir__Team *team)
+{
+    for (size_t i = 0; i < former->n_prefixes; i++) {
+        bool stays = false;
+        for (size_t k = 0; k < team->n_prefixes; k++) {
+            stays |= strcmp(team->prefixes[k], former->prefixes[i]) == 0;
+        }
+        if (!stays) {
+            (void)fprintf(stderr, "%s: warning: team %s no longer has the prefix %s*\n",
+                          program->name, team->name, former->prefixes[i]);
+        }
+    }
+    for (size_t i = 0; i < former->n_tags; i++) {
+        bool stays = false;
+        for (size_t k = 0; k < team->n_tags; k++) {
+            stays |= strcasecmp(team->tags[k]->key, former->tags[i]->key) == 0 &&
+                     strcmp(team->tags[k]->value, former->tags[i]->value) == 0;
+        }
+        if (!stays) {
+            (void)fprintf(stderr, "%s: warning: team %s no longer has the tag %s=%s\n",
+                          program->name, team->name, former->tags[i]->key, former->tags[i]->value);
+        }
+    }
+}
+
 int run_team_set(struct program *program, const char *const *words)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -254,7 +301,13 @@ int run_team_set(struct program *program, const char *const *words)
     team.write_bytes = read_quota(&values, "--write-bytes", true);
     values_require(&values, !arena.failed, "out of memory");
     int code = values_finish(&values);
+    const Weir__Team *former = code == EXIT_CODE_OK && team.n_prefixes + team.n_tags > 0
+                                   ? find_former(program, &arena, team.name)
+                                   : NULL;
     code = code == EXIT_CODE_OK ? change(program, &team, false) : code;
+    if (code == EXIT_CODE_OK && former != NULL) {
+        warn_of_dropped(program, former, &team);
+    }
     return code == EXIT_CODE_OK ? run_team_describe(program, words) : code;
 }
 
