@@ -93,6 +93,8 @@ static inline bool audit_action_is_change(struct bytes action)
                                          "Generate",
                                          "Consume",
                                          "Simulate",
+                                         "ShowPolicies",
+                                         "CheckPolicies",
                                          "Transact",
                                          "ConditionCheckItem",
                                          "SendMessage",

@@ -118,6 +118,22 @@ def test_an_admin_certificate_leaves_records(cluster, tmp_path):
 
 
 @pytest.mark.main
+def test_a_role_and_its_sessions_are_found(cluster, admin):
+    role, user = unique("loader").ljust(64, "r"), admin.user(policy("sts:AssumeRole"))
+    arn = admin.iam.create_role(RoleName=role, AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": {
+        "Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": f"arn:aws:iam::{ACCOUNT}:root"}}}))["Role"]["Arn"]
+    cluster.run("weirctl", "iam", "allow", f"role/{role}", "put", "other")
+    for session in "ann@example.com", "ann@example.com.au":
+        given = wait_for("a session", 20, lambda name=session: attempt(user.sts.assume_role, RoleArn=arn, RoleSessionName=name))["Credentials"]
+        assert call(cluster, (given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"]), "ListStreams", {}) != 200
+    logged(cluster, "--name", f"role/{role}", count=2)
+    assert [r["userIdentity"]["sessionName"] for r in audit(cluster, "--name", f"role/{role}/ann@example.com")] == ["ann@example.com"]
+    for command in ("audit", "--name"), ("iam", "denied", "--name"), ("iam", "suggest"):
+        assert "was taken for a user" in cluster.run("weirctl", *command, role, check=False).stderr
+    assert logged(cluster, "--action", "ShowPolicies") and not audit(cluster, "--changes", "--action", "ShowPolicies")
+
+
+@pytest.mark.main
 def test_names_stay_text(cluster, admin):
     user = admin.user()
     error_of(user.sts.assume_role, RoleArn=f"arn:aws:iam::{ACCOUNT}:role/x\nFORGED \x1b[2K\x9b\"", RoleSessionName="job")

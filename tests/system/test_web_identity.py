@@ -214,6 +214,8 @@ def test_the_audit_log_names_the_subject(cluster, admin, provider):
     wait_for("both records", 20, lambda: audited(cluster, role) == {("ann", None), ("bob", "AccessDenied")})
     said = cluster.run("weirctl", "audit", "--json").stdout
     assert provider.name in said and token.split(".")[2] not in said
+    rows = map(str.split, cluster.run("weirctl", "audit", "--action", "AssumeRoleWithWebIdentity", "--resource", role).stdout.splitlines()[1:])
+    assert {row[1] for row in rows} == {"subject/ann", "subject/bob"}
 
 
 @pytest.mark.main

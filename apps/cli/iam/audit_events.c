@@ -51,6 +51,7 @@ static void read_line(struct arena *arena, struct events *events, struct bytes l
         .key = text_of(node_get(root, "userIdentity"), "accessKeyId"),
         .source = text_of(root, "sourceIPAddress"),
         .error = text_of(root, "errorCode"),
+        .subject = text_of(node_get(root, "userIdentity"), "subject"),
         .count = 1 + (unsaid.size == 0 ? 0 : strtoull((const char *)unsaid.data, NULL, 10))};
     add_event(events, &event);
 }

@@ -8,6 +8,7 @@
 /* A line of a log. */
 struct event {
     struct bytes time, arn, action, resource, why, statement, line, key, source, error;
+    struct bytes subject; /* of a web identity token */
     uint64_t count;
 };
 

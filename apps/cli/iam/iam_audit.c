@@ -12,7 +12,7 @@
 #include "base/date.h"
 #include "lib/iam/rights/rights.h"
 
-enum { SHOWN = 20, DAYS = 30 };
+enum { SHOWN = 20, DAYS = 30, ABOUT_BYTES = 160 };
 
 static int compare(struct bytes a, struct bytes b)
 {
@@ -69,9 +69,13 @@ static void merge(struct events *events)
 /* "user/ann" of an ARN: what follows its account. */
 static struct bytes last_part(struct bytes arn)
 {
-    const uint8_t *colon = arn.size == 0 ? NULL : memrchr(arn.data, ':', arn.size);
-    const uint8_t *end = arn.data + arn.size;
-    return colon == NULL ? arn : bytes_of(colon + 1, (size_t)(end - colon - 1));
+    for (size_t at = 0, colons = 0; at < arn.size; at++) {
+        colons += arn.data[at] == ':';
+        if (colons == 5) {
+            return bytes_of(arn.data + at + 1, arn.size - at - 1);
+        }
+    }
+    return arn;
 }
 
 /* ---- denied ---- */
@@ -118,19 +122,31 @@ static void print_denied(const struct event *event)
     }
 }
 
-/* What the ARNs of that user, group of certificates or role have in them. */
-static void write_about(const char *name, char out[80])
+/* What the ARNs of that user, group of certificates, role or "role/NAME/SESSION" have in them. */
+static void write_about(const char *name, char out[ABOUT_BYTES])
 {
     struct who who = iam_who(name);
-    bool is_role = who.kind[0] == 'R';
-    (void)snprintf(out, 80, "%s%.60s%s",
-                   is_role              ? ":assumed-role/"
-                   : who.kind[0] == 'G' ? ":certificate/"
-                                        : ":user/",
-                   who.kind[0] == 'G' ? "" : who.name,
-                   is_role              ? "/"
-                   : who.kind[0] == 'G' ? ""
-                                        : "\"");
+    if (who.kind[0] == 'G') {
+        (void)snprintf(out, ABOUT_BYTES, ":certificate/");
+    } else if (who.kind[0] == 'R') {
+        (void)snprintf(out, ABOUT_BYTES, ":assumed-role/%.129s%s", who.name,
+                       strchr(who.name, '/') == NULL ? "/" : "\"");
+    } else {
+        (void)snprintf(out, ABOUT_BYTES, ":user/%.129s\"", who.name);
+    }
+}
+
+/* An empty answer about "loader" must not pass for one about the role of that name. */
+static void explain_bare_name(const struct program *program, const char *name,
+                              const struct events *events, int code)
+{
+    if (code == EXIT_CODE_OK && events->count == 0 && name != NULL && strchr(name, '/') == NULL &&
+        iam_who(name).kind[0] == 'U') {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "%s: %s was taken for a user. Others are role/NAME and role/NAME/SESSION\n",
+                      program->name, name);
+    }
 }
 
 int run_iam_denied(struct program *program, const char *const *words)
@@ -138,7 +154,7 @@ int run_iam_denied(struct program *program, const char *const *words)
     struct processes processes = {0};
     struct events events = {0};
     struct arena arena = {0};
-    char about[80] = "";
+    char about[ABOUT_BYTES] = "";
     (void)words;
     if (program->key_name != NULL) {
         write_about(program->key_name, about);
@@ -163,6 +179,7 @@ int run_iam_denied(struct program *program, const char *const *words)
             (void)printf("nothing was denied\n");
         }
     }
+    explain_bare_name(program, program->key_name, &events, code);
     code = audit_events_finish(program, &events, false, code);
     free(events.event);
     arena_release(&arena);
@@ -175,8 +192,12 @@ int run_iam_denied(struct program *program, const char *const *words)
 static void add_audit_row(struct table *table, const struct event *event)
 {
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->time));
-    table_add(table, TABLE_PLAIN, "%.*s",
-              TEXT(event->arn.size > 0 ? last_part(event->arn) : bytes_of_string("-")));
+    if (event->key.size == 0 && event->subject.size > 0) { /* its ARN is only the provider's */
+        table_add(table, TABLE_PLAIN, "subject/%.*s", TEXT(event->subject));
+    } else {
+        table_add(table, TABLE_PLAIN, "%.*s",
+                  TEXT(event->arn.size > 0 ? last_part(event->arn) : bytes_of_string("-")));
+    }
     table_add(table, TABLE_PLAIN, "%.*s",
               TEXT(event->key.size > 0 ? event->key : bytes_of_string("-")));
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->source));
@@ -256,7 +277,7 @@ int run_audit(struct program *program, const char *const *words)
     struct events events = {0};
     struct arena arena = {0};
     struct values values = {.program = program};
-    char about[80] = "", stream[160], from[DATE_ISO_BYTES], until[DATE_ISO_BYTES];
+    char about[ABOUT_BYTES] = "", stream[160], from[DATE_ISO_BYTES], until[DATE_ISO_BYTES];
     uint64_t from_ms = values_time(&values, "--from", 0);
     uint64_t until_ms = values_time(&values, "--until", 0);
     uint64_t most = values_number(&values, "--count", 1, 1000000, 100);
@@ -291,6 +312,7 @@ int run_audit(struct program *program, const char *const *words)
     }
     bool has_more = keep_newest(&events, most);
     code = code == EXIT_CODE_OK ? print_audit(program, &events) : code;
+    explain_bare_name(program, program->key_name, &events, code);
     if (code == EXIT_CODE_OK && has_more) {
         (void)fflush(stdout);
         (void)fprintf(stderr, "weirctl: there are older events: raise --count, or give --until\n");
@@ -400,13 +422,14 @@ int run_iam_suggest(struct program *program, const char *const *words)
     struct events events = {0};
     struct arena arena = {0};
     struct json json = {0};
-    char about[80], since[DATE_ISO_BYTES];
+    char about[ABOUT_BYTES], since[DATE_ISO_BYTES];
     write_about(words[0], about);
     write_time(clock_unix_ms() - (uint64_t)DAYS * DAY_S * 1000, since);
     Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
     query.about = query.caller = about;
     query.from = since;
     int code = audit_events_read(program, &query, &processes, &arena, &events);
+    explain_bare_name(program, words[0], &events, code);
     keep_used(&events, &arena);
     merge(&events);
     if (code == EXIT_CODE_OK && events.count == 0 && events.unread == 0) {
