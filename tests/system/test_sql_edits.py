@@ -2,6 +2,7 @@
 
 Each kind of query gets a new WHERE, a further column and, if it has one, a longer window. Every row has a time t.
 """
+import itertools
 import json
 import pathlib
 import re
@@ -10,7 +11,7 @@ import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
-from harness.sql import Application, expire_input, lines, output, restart_later, rows_of, stamp
+from harness.sql import Application, checkpointed, expire_input, lines, output, restart_later, rows_of, stamp
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -226,3 +227,33 @@ def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
         assert last("s") == dict.fromkeys(keys, (3 + 4 + 1, 5, 4)) | {-1: (None, 1, 0)}
         assert last("p") == {"seven": (3 + 4 + 1, 5)}
         assert "--accept-loss" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql("", "WHERE v <> 5"), check=False).stderr
+
+
+def test_edits_behind_a_table_whose_records_have_expired(own_cluster, monkeypatch):
+    """The joined stream retains all its records, but a rebuild would not find a row that has been replaced."""
+    c = own_cluster
+    joined = "SELECT e.k, SUM(v) AS n FROM e JOIN names FOR SYSTEM_TIME AS OF PROCTIME() ON e.k = names.k GROUP BY e.k"
+    sql = (TABLE + "CREATE TABLE names (k STRING PRIMARY KEY, name STRING);" + output("totals", joined)
+           + output("minutes", joined + ", TUMBLE(ts, INTERVAL '1' MINUTE)"))
+    for name in "e", "totals", "minutes":
+        c.create(name, 1)
+    c.run("weirctl", "stream", "create", "names", "--shards", "1", "--retention", "1h")
+    c.run("weir", "put", "names", stdin=lines([{"k": "a", "name": "A"}]))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+    wait_for("the table", 60, lambda: checkpointed(c) == 1)
+    restart_later(c, monkeypatch, "+3h")
+    filtered, seconds = sql.replace("GROUP", "WHERE v > 0 GROUP"), itertools.count(0, 100)
+
+    def update(new, *options):
+        return c.run("weirctl", "sql", "update", "a", "-", *options, stdin=new, check=False)
+
+    def has_recent_window():
+        c.run("weir", "put", "e", stdin=lines([{"k": "a", "v": 1, "w": 1, "ts": stamp(next(seconds))}]))
+        return re.search(r"rebuilt +window", update(filtered, "--dry-run").stdout)
+
+    wait_for("a window of retained records", 60, has_recent_window)
+    refusal = update(sql.replace("SUM(v)", "SUM(w)", 1))
+    assert refusal.returncode != 0 and "running aggregate of line 1 would be lost" in refusal.stderr
+    accepted = update(filtered)
+    assert accepted.returncode == 0, accepted.stderr
+    assert re.findall(r"so the rebuilt (.*) of line 1 may lack", accepted.stderr) == ["window"]

@@ -181,6 +181,24 @@ static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *
     }
 }
 
+/* Of a window or total behind a join with a table, which keeps only its present rows. */
+static void warn_of_replaced_rows(const struct outlook *o, const struct op_diff *own,
+                                  struct forecast *out)
+{
+    const struct plan *plan = o->diff->after.plan;
+    const bool is_filled = (shape_is_window(own->op) || own->op->kind->carry) &&
+                           (!op_diff_continues(own) || own->rereads);
+    for (size_t i = 0; is_filled && i < plan->input_count; i++) {
+        const struct plan_input *input = &plan->inputs[i];
+        if ((own->inputs >> i & 1) && input->is_table && find_expired(o, input)) {
+            sql_error_add(
+                &out->warnings, input->source_place, NULL,
+                "warning: records of this table have expired, so the rebuilt %s of line %u may lack rows whose partner has since been replaced or deleted",
+                own->op->kind->name, own->op->line);
+        }
+    }
+}
+
 /* Of a rebuilt window of a fixed length. */
 static void warn_of_long_window(const struct outlook *o, const struct op_diff *own,
                                 struct forecast *out)
@@ -266,6 +284,7 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     for (size_t i = 0; i < after->plan->operator_count; i++) {
         const struct op_diff *own = &after->operators[i];
         warn_of_expired_rows(o, own, out);
+        warn_of_replaced_rows(o, own, out);
         warn_of_long_window(o, own, out);
         warn_of_partial_totals(o, own, out);
         if (own->is_carried || (op_diff_continues(own) && !own->rereads &&

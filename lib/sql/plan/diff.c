@@ -388,8 +388,8 @@ static void find_restatements(const struct traced *t)
     }
 }
 
-/* What follows such a table of the old plan loses nothing by its input's expiry, since a rebuild inherits
- * the table's rows. The new plan still reads all their retained versions. */
+/* A rebuild inherits the present rows of such a table of the old plan. So what follows it needs only the
+ * table's changes within its own reach. The new plan still reads all retained ones. */
 static bool passes_on_table(const struct traced *t, const struct op_diff *own)
 {
     return t->side == &t->diff->before && !t->diff->forbids_heirs &&
@@ -401,13 +401,11 @@ static void pass_reach(struct op *reader, unsigned side, void *context)
     const struct edge_walk *walk = context;
     struct op_diff *next = diff_of(walk->traced, reader);
     const bool fills_table = reader->held && side == lineage_of(walk->traced, reader)->held.side;
-    if (fills_table && passes_on_table(walk->traced, next)) {
-        return;
-    }
-    next->reach_ms =
-        walk->writer->reach_ms > next->reach_ms ? walk->writer->reach_ms : next->reach_ms;
+    const bool is_inherited = fills_table && passes_on_table(walk->traced, next);
+    const int64_t reach_ms = is_inherited ? 0 : walk->writer->reach_ms;
+    next->reach_ms = reach_ms > next->reach_ms ? reach_ms : next->reach_ms;
     next->inputs |= walk->writer->inputs;
-    next->may_be_older |= walk->writer->may_be_older;
+    next->may_be_older |= !is_inherited && walk->writer->may_be_older;
     next->table_inputs |= fills_table ? walk->writer->inputs : 0;
 }
 

@@ -332,7 +332,7 @@ static void check_reach(const char *query, int64_t reach_ms, bool may_be_older)
     const struct op_diff *last = &diff.before.operators[output->number];
     assert_int_equal(last->reach_ms, reach_ms);
     assert_int_equal(last->may_be_older, may_be_older);
-    assert_int_equal(last->inputs, 1);
+    assert_int_equal(last->inputs, (1U << old.plan->input_count) - 1);
     stop(&old);
     stop(&next);
     arena_release(&diff.arena);
