@@ -193,6 +193,55 @@ def test_edits_of_stopped_applications_with_further_state(own_cluster, monkeypat
     assert [(row["name"], row["s"]) for row in day.added("named-column")] == [("A", 18), ("B", 18)] * 2 + [("C", 1)]
 
 
+def test_the_window_of_a_day_needs_only_its_own_records(own_cluster, monkeypatch):
+    def sql(where=""):
+        return ("CREATE TABLE f (v INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts);" +
+                output("s", f"SELECT SUM(v) AS total FROM f {where} GROUP BY TUMBLE(ts, INTERVAL '1' DAY)"))
+
+    def edit(*options):
+        return own_cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql("WHERE v <> 4"), check=False)
+
+    app = Application(own_cluster, sql(), {"v": 1, "ts": stamp(0)})
+    expire_input(own_cluster, monkeypatch)
+    for second in 1, 2, 3:
+        app.put({"v": 2, "ts": stamp(second)})
+    assert "--accept-loss" in edit().stderr
+    for v in 4, 8:
+        app.put({"v": v, "ts": stamp(DAYS + v)})
+    wait_for("the age of the new window", 30, lambda: "lost" not in edit("--dry-run").stdout)
+    result = edit()
+    assert (result.returncode, result.stderr) == (0, "")
+    wait_for("the update", 60, lambda: "the update keeps" in own_cluster.log("analyst-1"))
+    app.put({"v": 16, "ts": stamp(DAYS + 16)}, {"v": 0, "ts": stamp(2 * DAYS)})
+    assert rows_of(own_cluster, "s") == [(1 + 3 * 2,), (8 + 16,)]
+
+
+def test_warnings_behind_a_table_whose_records_have_expired(own_cluster, monkeypatch):
+    def sql(added="", length="'1' MINUTE"):
+        joined = f"SELECT tier, COUNT(*) AS n {added} FROM f JOIN tiers FOR SYSTEM_TIME AS OF PROCTIME() ON f.k = tiers.k GROUP BY tier"
+        return ("CREATE TABLE f (k INT, v INT); CREATE TABLE tiers (k INT PRIMARY KEY, tier STRING);\n" +
+                output("s", joined) + "\n" + output("p", f"{joined}, TUMBLE(PROCTIME(), INTERVAL {length})"))
+
+    def set_tier(tier):
+        c.run("weir", "put", "tiers", stdin=lines([{"k": 1, "tier": tier}]))
+        app.records += 1
+        app.put({"k": 1, "v": 1})
+
+    c = own_cluster
+    c.run("weirctl", "stream", "create", "tiers", "--shards", "1", "--retention", "1h")
+    app = Application(c, sql(), {"k": 0})
+    set_tier("basic")
+    restart_later(c, monkeypatch, "+90m")
+    wait_for("the expiry", 30, lambda: not c.run("weir", "get", "tiers").stdout)
+    set_tier("gold")
+    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql(", SUM(v) AS total", "'2' HOUR")).stderr
+    assert re.findall(r"line (\d) may lack rows whose partner", warnings) == ["2", "3"]
+    # The stream f has all its records.
+    assert "longer than this input is retained" not in warnings
+    assert "partial_totals" not in c.json("weirctl", "sql", "describe", "a")
+    wait_for("the new totals", 60, lambda: {("basic", 1, None), ("gold", 1, 1)} <= set(rows_of(c, "s")))
+
+
 def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
     keys = range(3000)
 

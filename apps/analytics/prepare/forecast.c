@@ -89,14 +89,17 @@ static int64_t state_from_ms(const struct outlook *o)
                : (int64_t)max_u64((uint64_t)last->reread_ms, (uint64_t)last->rewind_ms);
 }
 
-/* A window in event time stays open while its input is quiet or slow. Only its task knows since when. */
+/* A window in event time stays open while its input is quiet or slow. Only its task knows since when.
+ * Behind a watermark, that is all that counts: at 9:00, the window of a day holds only nine hours. */
 static bool is_retained(const struct outlook *o, const struct op_diff *old,
                         const struct retained *r)
 {
     if (r->from_ms == 0 || old->reach_ms == TIME_NEVER) {
         return r->from_ms == 0;
     }
-    if (o->report.time_ms - old->reach_ms < r->from_ms) {
+    const bool is_traced =
+        old->may_be_older && old->op->follows_watermark && o->report.from_ms != FROM_MS_DRAINED;
+    if (!is_traced && o->report.time_ms - old->reach_ms < r->from_ms) {
         return false;
     }
     return !old->may_be_older || o->leaves_age_to_worker || state_from_ms(o) >= r->from_ms;
@@ -199,18 +202,32 @@ static void warn_of_replaced_rows(const struct outlook *o, const struct op_diff 
     }
 }
 
-/* Of a rebuilt window of a fixed length. */
+/* Whether the query has had a window of that length, and all its records are retained. */
+static bool was_as_long(const struct outlook *o, struct op *window)
+{
+    bool was = false;
+    for (size_t i = 0; o->has_snapshots && i < o->diff->before.plan->operator_count; i++) {
+        const struct op_diff *old = &o->diff->before.operators[i];
+        was |= old->op->kind == window->kind && strcmp(old->op->pump, window->pump) == 0 &&
+               operator_reach(old->op, 0) == operator_reach(window, 0) && !is_lost(o, old);
+    }
+    return was;
+}
+
+/* Of a rebuilt window of a fixed length. The rows of a table outlive their records. */
 static void warn_of_long_window(const struct outlook *o, const struct op_diff *own,
                                 struct forecast *out)
 {
     const struct plan *plan = o->diff->after.plan;
-    if (op_diff_continues(own) || !shape_is_window(own->op) || shape_is_session(own->op)) {
+    if (op_diff_continues(own) || !shape_is_window(own->op) || shape_is_session(own->op) ||
+        was_as_long(o, own->op)) {
         return;
     }
     const int64_t from_ms = o->p->now_ms - operator_reach(own->op, o->p->now_ms);
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct retained *r = find_expired(o, &plan->inputs[i]);
-        if ((own->inputs >> i & 1) && r && r->created_ms != 0 && r->from_ms > from_ms) {
+        if ((own->inputs >> i & 1) && !plan->inputs[i].is_table && r && r->created_ms != 0 &&
+            r->from_ms > from_ms) {
             sql_error_add(
                 &out->warnings, plan->inputs[i].source_place, NULL,
                 "warning: the window of line %u is longer than this input is retained, so its first results may lack expired records",
@@ -230,7 +247,8 @@ static void warn_of_partial_totals(const struct outlook *o, const struct op_diff
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct retained *r = own->inputs >> i & 1 ? find_expired(o, &plan->inputs[i]) : NULL;
         place = r ? plan->inputs[i].source_place : place;
-        if (r && is_filled && r->created_ms != 0 && r->from_ms > out->totals_since_ms) {
+        if (r && is_filled && !plan->inputs[i].is_table && r->created_ms != 0 &&
+            r->from_ms > out->totals_since_ms) {
             out->totals_since_ms = r->from_ms;
         }
     }
