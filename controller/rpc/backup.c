@@ -21,6 +21,7 @@ struct backup_call {
     struct raft_node_request request;
     struct controller *controller;
     struct session_call *call;
+    uint64_t id;
 };
 
 struct backup_copy {
@@ -30,6 +31,7 @@ struct backup_copy {
     char state[BACKUP_PATH_BYTES], path[BACKUP_PATH_BYTES];
     bool under_way;
     uint64_t number;
+    uint64_t request; /* that it was made for; 0: it had no id */
     struct backup_head head;
     struct error error;
 };
@@ -131,7 +133,7 @@ static void copy_done(uv_work_t *work, int code)
     copy_free(copy);
 }
 
-static void copy_start(struct controller *c, struct session_call *call)
+static void copy_start(struct controller *c, struct session_call *call, uint64_t request)
 {
     enum backup_slot slot = slot_of(call);
     if (c->node->backup[slot] != NULL && c->node->backup[slot]->under_way) {
@@ -156,6 +158,7 @@ static void copy_start(struct controller *c, struct session_call *call)
     copy->controller = c;
     copy->call = call;
     copy->number = before + 1;
+    copy->request = request;
     copy->head.term = raft_node_term(c->engine->raft);
     copy->head.time_ms = net_wall_ms();
     memcpy(copy->head.cluster, c->cluster, CLUSTER_ID_BYTES);
@@ -177,7 +180,7 @@ static void barrier_passed(struct raft_node_request *request, enum status status
     struct backup_call *b = CONTAINER_OF(request, struct backup_call, request);
     struct controller *c = b->controller;
     if (status == STATUS_OK && !c->engine->closing) {
-        copy_start(c, b->call);
+        copy_start(c, b->call, b->id);
     } else {
         reply_not_active(c, b->call);
     }
@@ -185,7 +188,7 @@ static void barrier_passed(struct raft_node_request *request, enum status status
 }
 
 /* What was acknowledged anywhere before must be in it. */
-static void begin(struct controller *c, struct session_call *call)
+static void begin(struct controller *c, struct session_call *call, uint64_t request)
 {
     struct backup_call *b = calloc(1, sizeof(*b));
     if (b == NULL) {
@@ -194,22 +197,37 @@ static void begin(struct controller *c, struct session_call *call)
     }
     b->controller = c;
     b->call = call;
+    b->id = request;
     if (raft_node_read_barrier(c->engine->raft, &b->request, barrier_passed) != STATUS_OK) {
         reply_not_active(c, call);
         free(b);
     }
 }
 
+/* A client repeats its call every few seconds, and the copy of a large state takes longer. */
+static void rejoin_copy(struct backup_copy *copy, struct session_call *call)
+{
+    if (copy->under_way) {
+        session_reply_error(copy->call, STATUS_BUSY, NULL, "the call was repeated");
+        copy->call = call;
+    } else {
+        reply_piece(copy, call, 0);
+    }
+}
+
 void handle_backup(struct controller *c, struct session_call *call, Weir__GetBackup *in)
 {
     enum backup_slot slot = slot_of(call);
-    const struct backup_copy *copy = c->node->backup[slot];
+    struct backup_copy *copy = c->node->backup[slot];
+    uint64_t request = in->request.len == DB_REQUEST_BYTES ? get_u64(in->request.data) : 0;
     if (slot == BACKUP_FOR_WORKERS && watch_settings(c->watch)->archive == NULL) {
         session_reply_error(call, STATUS_DENIED, NULL,
                             "workers get the controllers' state only for an archive, and the "
                             "cluster has none");
+    } else if (in->copy == 0 && request != 0 && copy != NULL && copy->request == request) {
+        rejoin_copy(copy, call);
     } else if (in->copy == 0) {
-        begin(c, call);
+        begin(c, call, request);
     } else if (copy == NULL || copy->under_way || copy->number != in->copy ||
                in->offset >= BACKUP_HEAD_BYTES + copy->head.bytes) {
         session_reply_error(call, STATUS_EXPIRED, NULL,

@@ -458,6 +458,21 @@ TEST_IN(set_up, tear_down, a_workers_backup_does_not_replace_an_administrators)
                      more.copy);
 }
 
+TEST_IN(set_up, tear_down, a_repeated_call_for_a_backup_gets_the_same_copy)
+{
+    struct rig *rig = *state;
+    uint8_t id[DB_REQUEST_BYTES] = {1};
+    uint64_t copies[3];
+    Weir__GetBackup get = WEIR__GET_BACKUP__INIT;
+    get.request = (ProtobufCBinaryData){sizeof(id), id};
+    for (int i = 0; i < 3; i++) {
+        id[0] = i < 2 ? 1 : 2;
+        assert_int_equal(rig_call(rig, RPC_BACKUP, &get.base), STATUS_OK);
+        copies[i] = ((const Weir__Backup *)reply_as(rig, &weir__backup__descriptor))->copy;
+    }
+    assert_true(copies[0] == copies[1] && copies[1] != copies[2]);
+}
+
 static bool is_restored(struct rig *rig)
 {
     return status_of(rig)->shards_restoring == 0;
