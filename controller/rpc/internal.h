@@ -38,6 +38,7 @@ struct node {
 
     struct backup_copy *backup[BACKUP_SLOTS]; /* NULL: none was asked for */
     struct checkpoint *checkpoint;            /* under way on another thread, or NULL */
+    uint32_t checkpointed_pages;              /* of the database's log, after the last one */
     struct net_timer gather_timer;            /* set while entries wait for their commit */
     struct net_timer rest_timer;              /* set while writes of items wait for more */
 

@@ -249,7 +249,7 @@ static void one_step(struct run *r)
     } else if (what < 89 && r->snapshot.index > 0) {
         install(r);
     } else if (what < 92) {
-        CHECK(db_checkpoint(r->script.path, NULL) == STATUS_OK);
+        CHECK(db_checkpoint(r->script.path, NULL, NULL) == STATUS_OK);
     } else {
         wait_durable(r);
     }
@@ -287,7 +287,7 @@ static void work(struct run *r, const struct settings *settings)
     open_state(r);
     r->digest[0] = digest_of(r->script.path);
     if (!settings->plain) {
-        CHECK(db_checkpoint(r->script.path, NULL) == STATUS_OK);
+        CHECK(db_checkpoint(r->script.path, NULL, NULL) == STATUS_OK);
     }
     r->schema_to = r->trace.count;
     while (r->trace.count < r->schema_to + settings->steps) {

@@ -5,7 +5,7 @@
 #include "base/formats.h"
 #include "controller/state/db/internal.h"
 
-enum status db_checkpoint(const char *path, struct error *error)
+enum status db_checkpoint(const char *path, uint32_t *out_pages, struct error *error)
 {
     sqlite3 *sql = NULL;
     enum status status = db_connect(path, DB_USE_SCAN, &sql, error);
@@ -13,7 +13,11 @@ enum status db_checkpoint(const char *path, struct error *error)
         return status;
     }
     /* PASSIVE: does what it can without making the home thread wait. */
-    int code = sqlite3_wal_checkpoint_v2(sql, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    int pages = 0;
+    int code = sqlite3_wal_checkpoint_v2(sql, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, &pages);
+    if (out_pages != NULL) {
+        *out_pages = pages > 0 ? (uint32_t)pages : 0;
+    }
     if (code != SQLITE_OK && code != SQLITE_BUSY) {
         status = error_set(error, STATUS_IO, "%s: checkpoint: %s", path, sqlite3_errmsg(sql));
     }

@@ -11,8 +11,9 @@ struct db;
  * another thread now and then (a checkpoint syncs, a commit must not). */
 uint32_t db_wal_pages(const struct db *db);
 
-/* Any thread, with a connection of its own. IO. */
-NODISCARD enum status db_checkpoint(const char *path, struct error *error);
+/* Any thread, with a connection of its own. *out_pages, unless NULL: how many of the log's pages are
+ * in the database now. A reader holds back those that are newer than its view. IO. */
+NODISCARD enum status db_checkpoint(const char *path, uint32_t *out_pages, struct error *error);
 
 /* ANY THREAD, while the home thread goes on: a consistent copy of the database at `path` in the new
  * file `target`, and the index that it has applied. IO, CORRUPT. */

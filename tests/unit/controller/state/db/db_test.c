@@ -211,7 +211,7 @@ TEST_IN(script_set_up, script_tear_down, the_wal_grows_until_a_checkpoint)
     (void)script_run(script, rows);
     uint32_t pages = db_wal_pages(script->db);
     assert_true(pages > 0);
-    assert_int_equal(db_checkpoint(script->path, NULL), STATUS_OK);
+    assert_int_equal(db_checkpoint(script->path, NULL, NULL), STATUS_OK);
     (void)script_run(script, "> producers\n");
     assert_true(db_wal_pages(script->db) < pages);
 }
