@@ -90,7 +90,7 @@ void handle_search(struct call *call)
             (void)queues_each(call, on_queue, &results);
         }
         if (results.has_topics) {
-            (void)topics_each(call, NULL, on_topics, &results);
+            (void)topics_each(call, on_topics, &results);
         }
     }
     json_array_begin(&call->json, "results");

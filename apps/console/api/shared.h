@@ -79,7 +79,6 @@ const struct node *sso_credentials(struct call *call, uint64_t *out_expires_ms);
 enum weir_status queues_each(struct call *call,
                              void (*visit)(const struct weir_queue *queue, void *context),
                              void *context);
-/* Topics, or the subscriptions of the one that is named. */
-enum weir_status topics_each(struct call *call, const char *name,
+enum weir_status topics_each(struct call *call,
                              void (*visit)(const struct weir_topics *page, void *context),
                              void *context);

@@ -1,12 +1,17 @@
 /* Topics, their subscriptions, and publishing. */
 #include "apps/console/api/shared.h"
 #include "apps/status/counts.h"
+#include "base/minmax.h"
 #include "base/url.h"
 #include "lib/topics/filter.h"
 
-enum weir_status topics_each(struct call *call, const char *name,
-                             void (*visit)(const struct weir_topics *page, void *context),
-                             void *context)
+/* A search or a trial of filters ends after so many subscriptions: a topic may have millions. */
+enum { SEARCHED_MAX = 50000 };
+
+/* `name` NULL: of topics. It ends early once *is_enough, which may be NULL. */
+static enum weir_status read_pages(struct call *call, const char *name,
+                                   void (*visit)(const struct weir_topics *page, void *context),
+                                   void *context, const bool *is_enough)
 {
     struct weir_topics *page = NULL;
     enum weir_status status;
@@ -22,9 +27,16 @@ enum weir_status topics_each(struct call *call, const char *name,
         if (status == WEIR_OK) {
             visit(page, context);
         }
-    } while (status == WEIR_OK && page->next_size > 0);
+    } while (status == WEIR_OK && page->next_size > 0 && (is_enough == NULL || !*is_enough));
     weir_topics_free(page);
     return status;
+}
+
+enum weir_status topics_each(struct call *call,
+                             void (*visit)(const struct weir_topics *page, void *context),
+                             void *context)
+{
+    return read_pages(call, NULL, visit, context, NULL);
 }
 
 struct listing {
@@ -33,7 +45,20 @@ struct listing {
     struct weir_topic topic;       /* whose subscriptions are listed */
     struct filter_message message; /* that they are tried with */
     uint64_t passed;
+    uint64_t wanted, read, unread; /* subscriptions */
+    bool is_enough;
 };
+
+static void note_subscriptions(struct listing *listing, const struct weir_topics *page)
+{
+    if (page->count > 0) {
+        listing->topic = page->topics[0];
+    }
+    uint64_t all = (uint64_t)listing->topic.confirmed + listing->topic.pending;
+    listing->read += page->subscription_count;
+    listing->unread = page->next_size == 0 ? 0 : max_u64(all, listing->read + 1) - listing->read;
+    listing->is_enough = listing->read >= listing->wanted;
+}
 
 static void write_list(struct listing *listing, const char *key,
                        void (*visit)(const struct weir_topics *page, void *context))
@@ -41,7 +66,8 @@ static void write_list(struct listing *listing, const char *key,
     struct call *call = listing->call;
     if (call->fault == FAULT_NONE && call_require_controller(call)) {
         json_array_begin(&call->json, key);
-        (void)call_ok(call, topics_each(call, params_text(&call->params, "topic"), visit, listing));
+        (void)call_ok(call, read_pages(call, params_text(&call->params, "topic"), visit, listing,
+                                       &listing->is_enough));
         json_array_end(&call->json);
     }
 }
@@ -87,9 +113,7 @@ static void on_subscriptions(const struct weir_topics *page, void *context)
     bool knows_lag = !listing->call->collector->topics_lack_leader;
     AUTO(counts_release) struct counts_list all = {0};
     bool has_counts = false; /* they are fetched only for a page that is shown */
-    if (page->count > 0) {
-        listing->topic = page->topics[0];
-    }
+    note_subscriptions(listing, page);
     for (size_t i = 0; i < page->subscription_count; i++) {
         const struct weir_topic_subscription *one = &page->subscriptions[i];
         if (!page_takes(&listing->page, one->endpoint)) {
@@ -131,8 +155,12 @@ void handle_topic(struct call *call)
 {
     struct listing listing = {.call = call};
     if (page_open(&listing.page, call)) {
+        bool searches = listing.page.query != NULL && listing.page.query[0] != '\0';
+        listing.wanted = searches ? SEARCHED_MAX : listing.page.first + listing.page.limit;
         write_list(&listing, "subscriptions", on_subscriptions);
+        listing.page.total += searches ? 0 : listing.unread;
         page_write(&listing.page, call);
+        json_number(&call->json, "unsearched", searches ? listing.unread : 0);
         write_topic(params_text(&call->params, "topic"), &listing.topic, &call->json);
         json_string(&call->json, "arn", arn_of(call));
     }
@@ -166,6 +194,7 @@ static void on_filters(const struct weir_topics *page, void *context)
 {
     struct listing *listing = context;
     struct json *json = &listing->call->json;
+    note_subscriptions(listing, page);
     for (size_t i = 0; i < page->subscription_count; i++) {
         const struct weir_topic_subscription *one = &page->subscriptions[i];
         struct filter *filter = NULL;
@@ -192,10 +221,12 @@ static void on_filters(const struct weir_topics *page, void *context)
 
 void handle_match(struct call *call)
 {
-    struct listing listing = {.call = call, .page.limit = PAGE_MAX, .message = message_of(call)};
+    struct listing listing = {
+        .call = call, .page.limit = PAGE_MAX, .message = message_of(call), .wanted = SEARCHED_MAX};
     write_list(&listing, "subscriptions", on_filters);
     json_number(&call->json, "total", listing.page.total);
     json_number(&call->json, "passed", listing.passed);
+    json_number(&call->json, "unsearched", listing.unread);
 }
 
 static void write_publish(struct call *call, struct json *json)

@@ -52,6 +52,7 @@ function Matches({ topic, values }: { topic: string; values: typeof BLANK_MESSAG
     <Notice tone="info">
       <b>
         It would reach {count(data.passed)} of {plural(data.total, "subscription")}.
+        {data.unsearched > 0 && ` ${count(data.unsearched)} more were not tried.`}
       </b>
       {data.subscriptions.slice(0, MATCHES_SHOWN).map(({ id, endpoint, passes }) => (
         <Status key={id} tone={passes ? "good" : "idle"}>

@@ -157,6 +157,11 @@ export function TopicPage({ name }: { name: string }) {
                 empty={page.q ? <Empty title="No subscription matches." /> : NONE}
               />
               <Pager page={data} shown={data.subscriptions.length} noun="subscription" />
+              {data.unsearched > 0 && (
+                <div className="card-bar">
+                  {count(data.unsearched)} more were not searched. <code>weirctl topic export</code> writes them all.
+                </div>
+              )}
             </>
           )}
         </Loaded>
