@@ -43,7 +43,7 @@ LAYERS = {
     "lib/gzip": "",
     "lib/record": "lib/gzip",
     "lib/record/file": "lib/gzip lib/record",
-    "lib/topics": "proto/schema",
+    "lib/topics": "lib/aws proto/schema",
     "lib/delivery/name": "lib/record",
     "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file",
     "lib/process": "lib/http proto/net proto/schema",

@@ -35,7 +35,7 @@ weir_library(client_program
             sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c usage/command.c usage/report.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c topic/topic.c
-            topic/call.c topic/manage.c topic/publish.c cluster/space.c
+            topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec record_search topics usage_prices)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

@@ -148,7 +148,7 @@ uint64_t worker_count_as(struct worker_process *process, const Weir__FlowIncreme
                          enum count_priority priority)
 {
     struct count_outbox *box = &runtime_of(process)->counts;
-    if (flow_increment_is_empty(increment)) {
+    if (flow_increment_is_empty(increment) && increment->exceptions.len == 0) {
         return 0;
     }
     (void)pthread_mutex_lock(&box->lock);
@@ -194,6 +194,15 @@ bool worker_count_wait(struct worker_process *process, uint64_t ticket, uint32_t
 bool worker_counts_are_refused(struct worker_process *process)
 {
     return worker_count_wait(process, UINT64_MAX, 0); /* no such ticket is ever stored */
+}
+
+size_t worker_counts_waiting(struct worker_process *process)
+{
+    struct count_outbox *box = &runtime_of(process)->counts;
+    (void)pthread_mutex_lock(&box->lock);
+    size_t count = box->is_refused ? 0 : box->waiting.count;
+    (void)pthread_mutex_unlock(&box->lock);
+    return count;
 }
 
 /* ---- the thread; all with the lock ---- */

@@ -26,3 +26,5 @@ uint64_t worker_counts_flush(struct worker_process *process);
  * as during their upgrade from 1.0. */
 bool worker_count_wait(struct worker_process *process, uint64_t ticket, uint32_t ms);
 bool worker_counts_are_refused(struct worker_process *process);
+/* Increments that are not sent yet; 0 while they are refused. */
+size_t worker_counts_waiting(struct worker_process *process);

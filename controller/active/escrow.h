@@ -35,7 +35,7 @@ bool escrow_is_authentic(const struct controller *c, const Weir__EscrowPage *pag
 
 /* ---- escrow_feed.c ---- */
 
-/* Every copy is written anew. */
+/* While there are former cluster keys: every copy is written anew. */
 void escrow_feed_restart(struct controller *c);
 
 /* ---- escrow_return.c ---- */

@@ -1,7 +1,9 @@
 /* ESCROW: each broker gets all rows, and then their changes as soon as they are applied.
  *
  * Queues, topics and subscriptions have revisions. The other rows have none, so a list in memory
- * names all of them, and then each one that changes. With a new list every copy begins anew.
+ * names all of them, and then each one that changes. With a new list, as after an election, a copy gets
+ * those rows again. It begins anew only if it has something that is gone, since subscriptions may be
+ * gigabytes.
  *
  * A change keeps its packed row for a while, so that all brokers share it. If that is outdated, a
  * later change in the list replaces it before any copy is complete. */
@@ -17,6 +19,7 @@
 #include "base/stream_name.h"
 #include "controller/active/escrow.h"
 #include "controller/active/flows.h"
+#include "controller/state/secret/secret.h"
 
 enum { POLL_MS = 10000, CACHE_MS = 30000, CHANGES_MAX = 100000 };
 
@@ -353,6 +356,36 @@ static void add_change(const struct controller *c, struct change *change, struct
     }
 }
 
+/* The same for all controllers with the same cluster key. */
+static uint64_t signer_of(const struct controller *c)
+{
+    bool has_several = c->options.secrets != NULL && secret_has_former_keys(c->options.secrets);
+    return has_several ? 0 : reseal_first_key(c) | 2;
+}
+
+/* Whether the rows of a new list replace all that a copy has of its former one. */
+static bool can_continue(const struct controller *c, const Weir__EscrowPosition *at)
+{
+    size_t count = 0, staying = 0;
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        staying += streams[i]->id < at->next_stream;
+    }
+    return at->next_stream != 0 && staying == at->streams && at->signer != 0 &&
+           at->signer == signer_of(c) &&
+           at->ring_version == watch_settings(c->watch)->ring_version &&
+           at->revision <= db_queue_totals(c->db)->version;
+}
+
+static void note_list(const struct controller *c, Weir__EscrowPosition *at)
+{
+    size_t count = 0;
+    (void)watch_streams(c->watch, &count);
+    at->next_stream = at->change == own(c)->count ? db_meta(c->db)->next_stream : 0;
+    at->streams = (uint32_t)count;
+    at->ring_version = watch_settings(c->watch)->ring_version;
+}
+
 static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
                       struct escrow_rows *rows)
 {
@@ -362,15 +395,21 @@ static void read_rows(const struct controller *c, Weir__EscrowPosition *at,
     if (feed->id == 0) {
         make_list(c);
     }
+    if (at->feed != feed->id && can_continue(c, at)) {
+        at->feed = feed->id;
+        at->change = 0;
+    }
     if (at->feed != feed->id || max_u64(at->revision, at->first_revision) < totals->forgotten) {
         weir__escrow_position__init(at);
         at->feed = feed->id;
         at->copy = random_u64();
         at->first_revision = totals->version;
+        at->signer = signer_of(c);
     }
     for (; at->change < feed->count && escrow_has_room(rows); at->change++) {
         add_change(c, &feed->changes[at->change], rows);
     }
+    note_list(c, at);
     at->revision = escrow_add_since(rows, c->db, at->revision);
     at->is_complete = has_all(c, at);
     db_reads_end(c->db);

@@ -13,6 +13,7 @@
 enum {
     EVERY_MS = 100,
     PATIENCE_MS = 8000,      /* with brokers that are missing, or silent */
+    CLEARED_AT_ONCE = 2000,  /* subscriptions of the backup */
     FIRST_SHARDS_MAX = 2000, /* in the row of a new stream, which must fit a command */
 };
 
@@ -36,7 +37,12 @@ struct fetched {
     uint64_t copy, pages, revision, ring_version;
     struct arena arena;
     struct row *rows;
-    size_t count, capacity, proposed;
+    size_t count, capacity;
+    /* The versions of subscriptions that were current when they were written. They may be millions, so
+     * they are not sorted; and an import's are stored fastest in the order of the copy. */
+    struct row *current;
+    size_t current_count, current_capacity;
+    size_t proposed; /* of `rows`, and then of `current` */
     bool is_complete;
     uint32_t needed_version; /* of commands, before which its rows are not proposed */
 };
@@ -61,6 +67,7 @@ static void discard(struct fetched *f)
 {
     arena_release(&f->arena);
     free(f->rows);
+    free(f->current);
     *f = (struct fetched){0};
 }
 
@@ -257,6 +264,24 @@ static void note_needed_version(const struct controller *c, const Weir__EscrowRo
     }
 }
 
+/* False: out of memory. */
+static bool keep_row(struct fetched *f, const Weir__EscrowRow *row, struct bytes packed)
+{
+    const struct row kept = {row->kind_case, id_of(row), f->count, packed};
+    if (row->kind_case == WEIR__ESCROW_ROW__KIND_SUBSCRIPTION && row->subscription->until == 0) {
+        if (!ARRAY_ROOM(f->current, f->current_count, f->current_capacity)) {
+            return false;
+        }
+        f->current[f->current_count++] = kept;
+        return true;
+    }
+    if (!ARRAY_ROOM(f->rows, f->count, f->capacity)) {
+        return false;
+    }
+    f->rows[f->count++] = kept;
+    return true;
+}
+
 /* Returns why not, or NULL. */
 static const char *take_page(struct controller *c, const Weir__EscrowPage *page)
 {
@@ -273,11 +298,9 @@ static const char *take_page(struct controller *c, const Weir__EscrowPage *page)
             arena_copy(&f->arena, bytes_of(page->rows[i].data, page->rows[i].len));
         const Weir__EscrowRow *row =
             weir__escrow_row__unpack(IN_ARENA(&arena), packed.size, packed.data);
-        if (row == NULL || f->arena.failed || !ARRAY_ROOM(f->rows, f->count, f->capacity)) {
+        if (row == NULL || f->arena.failed || !keep_row(f, row, packed)) {
             return "a row is malformed, or out of memory";
         }
-        f->rows[f->count] = (struct row){row->kind_case, id_of(row), f->count, packed};
-        f->count++;
         note_needed_version(c, row);
     }
     f->copy = page->copy;
@@ -349,29 +372,65 @@ static void on_proposed(struct pipeline_request *request, const struct db_result
     }
 }
 
+/* Whether a later page has the end of this version. */
+static bool has_ended(const struct fetched *f, struct row version)
+{
+    version.number = 0;
+    ARRAY_SEARCH(size_t, at, f->count, by_kind_and_id(&f->rows[at], &version) < 0);
+    return at < f->count && f->rows[at].kind == version.kind && f->rows[at].id == version.id;
+}
+
+/* Returns how many rows are proposed with these. */
+static size_t next_rows(const struct fetched *f, struct escrow_rows *rows)
+{
+    size_t at = f->proposed;
+    for (; at < f->count + f->current_count && at < f->proposed + ESCROW_PAGE_ROWS &&
+           escrow_has_room(rows);
+         at++) {
+        const struct row *row = at < f->count ? &f->rows[at] : &f->current[at - f->count];
+        if (at < f->count || !has_ended(f, *row)) {
+            rows->packed[rows->count++] =
+                (ProtobufCBinaryData){row->packed.size, (uint8_t *)(uintptr_t)row->packed.data};
+            rows->bytes += row->packed.size;
+        }
+    }
+    return at;
+}
+
+/* One command for all of the backup's subscriptions could outlast the election timeout. Once that has
+ * begun their topics are gone, so it is finished even without a copy. */
+static bool must_clear(const struct controller *c, const struct fetched *f)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    return f->proposed == 0 && (f->broker != 0 || db_topic_totals(c->db)->bytes == 0) &&
+           command_version_is_known(c, COMMAND_VERSION_7) &&
+           db_subscription_since(c->db, 0, &arena) != NULL;
+}
+
 static void propose(struct controller *c)
 {
     struct escrow_return *r = own(c);
     struct fetched *f = &r->fetched;
     struct escrow_rows rows = {0};
-    while (f->proposed + rows.count < f->count && escrow_has_room(&rows)) {
-        struct bytes packed = f->rows[f->proposed + rows.count].packed;
-        rows.packed[rows.count++] =
-            (ProtobufCBinaryData){packed.size, (uint8_t *)(uintptr_t)packed.data};
-        rows.bytes += packed.size;
-    }
     Weir__CmdQueue__Escrow escrow = WEIR__CMD_QUEUE__ESCROW__INIT;
+    size_t proposed = 0;
+    if (must_clear(c, f)) {
+        escrow.clears = CLEARED_AT_ONCE;
+    } else {
+        proposed = next_rows(f, &rows);
+        escrow.is_first = f->broker != 0 && f->proposed == 0;
+        escrow.is_last = proposed == f->count + f->current_count;
+    }
     escrow.rows = rows.packed;
     escrow.n_rows = rows.count;
-    escrow.is_first = f->broker != 0 && f->proposed == 0;
-    escrow.is_last = f->proposed + rows.count == f->count;
     escrow.revision = f->revision;
     escrow.ring_version = f->ring_version;
     Weir__CmdQueue command = WEIR__CMD_QUEUE__INIT;
     command.escrow = &escrow;
-    r->is_proposing = command_submit(c, &COMMAND(QUEUE, queue, &command), 1 + (uint32_t)rows.count,
-                                     &r->request, on_proposed) == STATUS_OK;
-    f->proposed += r->is_proposing ? rows.count : 0;
+    r->is_proposing = command_submit(c, &COMMAND(QUEUE, queue, &command),
+                                     1 + escrow.clears + (uint32_t)rows.count, &r->request,
+                                     on_proposed) == STATUS_OK;
+    f->proposed = r->is_proposing ? proposed : f->proposed;
 }
 
 /* ---- the duty ---- */

@@ -53,6 +53,7 @@ struct lease_lanes {
     struct flow *flow;
     uint64_t hold_ms;
     bool has_own_pace, is_paused;
+    bool has_memos; /* a new one is progress too */
 };
 /* A lane for each lease. False: there is no such application. */
 bool flows_add_leases(struct flows *all, const char *application, struct lease_lanes options);

@@ -166,10 +166,11 @@ static void add_delivery(struct flows *all, const Weir__Definition *row,
         flow->skipped = skipped;
     }
     (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%s", row->name);
-    bool has_begun = settings->from_queue ||
-                     flows_add_leases(all, application,
-                                      (struct lease_lanes){flow, settings->hold_ms,
-                                                           settings->calls_function, row->paused});
+    bool has_begun =
+        settings->from_queue ||
+        flows_add_leases(all, application,
+                         (struct lease_lanes){flow, settings->hold_ms, settings->calls_function,
+                                              row->paused, false});
     whole.has_work = whole.is_unattended || whole.waiting > 0 || !has_begun;
     if (!row->paused) {
         flow_track_lane(&all->tracker, flow, &whole);

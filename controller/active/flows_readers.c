@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
@@ -118,6 +119,12 @@ static bool add_lease(const struct db_lease *lease, void *context)
     }
     struct flow_lane lane = flows_shard_lane(walk->all, lease->shard, &lease->checkpoint);
     lane.id = flows_lease_lane(lease->application, lease->shard);
+    if (walk->options.has_memos && lane.has_work) {
+        uint8_t memo[DB_LEASE_NOTE_BYTES];
+        size_t size =
+            db_lease_note_get(c->db, lease->application, lease->shard | DB_LEASE_MEMO, memo);
+        lane.position += crc32c(0, memo, size);
+    }
     lane.hold_ms = walk->options.hold_ms;
     lane.has_own_pace = walk->options.has_own_pace;
     lane.tenure = lease->counter;

@@ -213,7 +213,8 @@ static void add_fan_out(struct flows *all, const Weir__TopicStream *stream, stru
     for (uint32_t slice = 0; slice < stream->slices; slice++) {
         char application[DB_LEASE_NAME_BYTES];
         command_topic_application(stream->stream, slice, application);
-        all_have_begun &= flows_add_leases(all, application, (struct lease_lanes){.flow = flow});
+        all_have_begun &= flows_add_leases(all, application,
+                                           (struct lease_lanes){.flow = flow, .has_memos = true});
     }
     for (uint32_t i = 0; !all_have_begun && i < row->shard_count; i++) {
         struct flow_lane lane = flows_shard_lane(all, db_shard_id(row->id, i),

@@ -245,7 +245,7 @@ static void set_defaults(struct controller_options *options)
         options->topics = (struct topic_options){.shards = 4,
                                                  .retention_hours = 24,
                                                  .topics_max = 100000,
-                                                 .subscriptions_max = 1000000,
+                                                 .subscriptions_max = 12500000,
                                                  .bytes = 512 << 20};
     }
     if (options->replace_after_ms == 0) {

@@ -5,11 +5,11 @@
 #include "base/cleanup.h"
 #include "base/hex.h"
 #include "base/random.h"
-#include "base/sha256.h"
 #include "base/trace.h"
 #include "controller/rpc/topics.h"
+#include "proto/schema/fingerprint.h"
 
-enum { PIECES = SECRET_PEM_BYTES / SECRET_PLAIN_MAX };
+enum { PIECES = SECRET_PEM_BYTES / SECRET_PLAIN_MAX, ORDERED_ID_BYTES = 3 };
 
 /* ---- the signing key ---- */
 
@@ -131,21 +131,18 @@ bool topics_open_key(const struct controller *c, const Weir__TopicSigningKey *ke
 /* With a password it is keyed, so that a backup is no help in guessing that. */
 static enum status set_fingerprint(const struct controller *c, Weir__SubscriptionRow *row)
 {
-    uint8_t key[SECRET_KEY_BYTES] = {0}, protocol = (uint8_t)row->protocol;
+    uint8_t key[SECRET_KEY_BYTES] = {0};
     uint32_t key_id;
-    const struct bytes parts[] = {bytes_of(&protocol, 1),
-                                  bytes_of(row->endpoint, strlen(row->endpoint) + 1),
-                                  bytes_of(row->secret.data, row->secret.len)};
     enum status status = row->secret.len == 0
                              ? STATUS_OK
                              : secret_derive(c->options.secrets, 0, PURPOSE_PASSWORD, &key_id, key);
-    sha256_mac(bytes_of(key, sizeof(key)), parts, row->secret.len == 0 ? 2 : 3, key);
-    row->fingerprint = (get_u64(key) >> 2) + 1;
+    row->fingerprint = subscription_fingerprint(row, bytes_of(key, sizeof(key)));
+    secret_wipe(key, sizeof(key));
     return status;
 }
 
 enum status topics_prepare_subscription(const struct controller *c,
-                                        const Weir__SubscriptionRow *given,
+                                        const Weir__SubscriptionRow *given, bool in_order,
                                         struct new_subscription *out)
 {
     char name[UUID_TEXT_BYTES];
@@ -158,6 +155,9 @@ enum status topics_prepare_subscription(const struct controller *c,
     out->id[6] = (out->id[6] & 0x0f) | 0x40; /* a UUID of version 4 */
     out->id[8] = (out->id[8] & 0x3f) | 0x80;
     enum status status = set_fingerprint(c, &out->row);
+    for (int i = 0; in_order && i < ORDERED_ID_BYTES; i++) {
+        out->id[i] = (uint8_t)((out->row.fingerprint - 1) >> (FINGERPRINT_BITS - 8 * (i + 1)));
+    }
     if (status != STATUS_OK || given->secret.len == 0) {
         return status;
     }

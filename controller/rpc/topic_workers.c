@@ -26,6 +26,9 @@ static Weir__SubscriptionRow *opened(const struct controller *c, Weir__Subscript
 
 /* ---- changes ---- */
 
+/* Messages of all topics wait until a worker has all changes, so it has to gain on an import. */
+enum { CHANGES_PAGE_ROWS = 3 * TOPIC_PAGE_ROWS };
+
 static const char *public_url(const struct controller *c)
 {
     return c->options.topics.public_url != NULL ? c->options.topics.public_url : "";
@@ -74,7 +77,7 @@ static void read_changes(struct controller *c, Weir__TopicChanges *reply, struct
     Weir__TopicRow *topic = db_topic_since(c->db, false, reply->revision, arena);
     Weir__SubscriptionRow *row = db_subscription_since(c->db, reply->revision, arena);
     while ((reply->more = topic != NULL || row != NULL) &&
-           reply->n_topics + reply->n_subscriptions < TOPIC_PAGE_ROWS &&
+           reply->n_topics + reply->n_subscriptions < CHANGES_PAGE_ROWS &&
            arena->taken < TOPIC_PAGE_BYTES) {
         if (row != NULL && (topic == NULL || row->changed < topic->version)) {
             reply->revision = row->changed;
@@ -93,8 +96,8 @@ static void reply_changes(struct controller *c, struct session_call *call, uint6
 {
     AUTO(arena_release) struct arena arena = {0};
     struct setup setup;
-    Weir__TopicRow *topics[TOPIC_PAGE_ROWS];
-    Weir__SubscriptionRow *subscriptions[TOPIC_PAGE_ROWS];
+    Weir__TopicRow *topics[CHANGES_PAGE_ROWS];
+    Weir__SubscriptionRow *subscriptions[CHANGES_PAGE_ROWS];
     Weir__TopicChanges reply = WEIR__TOPIC_CHANGES__INIT;
     reply.topics = topics;
     reply.subscriptions = subscriptions;
@@ -291,12 +294,12 @@ void handle_topic_cursors(struct controller *c, struct session_call *call, Weir_
         Weir__TopicCursorsReply reply = WEIR__TOPIC_CURSORS_REPLY__INIT;
         reply.has_passed = has_passed(c, in->has_passed);
         queues_reply(c, call, &reply.base);
-    } else if (in->n_writes > 0) {
+    } else if (in->n_writes > 0 || in->progress[0] != '\0') {
         bool is_counting = command_version_is_known(c, COMMAND_VERSION_6);
         for (size_t i = 0; !is_counting && i < in->n_writes; i++) {
             in->writes[i]->undecided = 0;
         }
-        command_for_call(c, call, &command, 4 * (uint32_t)in->n_writes, on_cursors_written);
+        command_for_call(c, call, &command, 1 + 4 * (uint32_t)in->n_writes, on_cursors_written);
     } else if (command_topic_lease_holds(c->db,
                                          in)) { /* so we have all that earlier owners wrote */
         read_cursors(c, call, in);

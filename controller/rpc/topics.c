@@ -180,7 +180,7 @@ static bool list_of_topic(struct view *v, const Weir__TopicControl *in, const We
             v->reply.next = (ProtobufCBinaryData){.len = POSITION_BYTES, .data = v->position};
             return false;
         }
-        if (!in->with_status) {
+        if (!in->with_status && in->action != WEIR__TOPIC_CONTROL__ACTION__EXPORT) {
             row->settings->filter_policy = nothing;
         }
         v->subscriptions[v->reply.n_subscriptions++] =
@@ -205,6 +205,12 @@ static void list_subscriptions(struct view *v, const Weir__TopicControl *in)
     }
 }
 
+static bool lists_subscriptions(const Weir__TopicControl *in)
+{
+    return in->action == WEIR__TOPIC_CONTROL__ACTION__LIST_SUBSCRIPTIONS ||
+           in->action == WEIR__TOPIC_CONTROL__ACTION__EXPORT;
+}
+
 static void read_rows(struct view *v, const Weir__TopicControl *in)
 {
     struct db *db = v->c->db;
@@ -219,7 +225,7 @@ static void read_rows(struct view *v, const Weir__TopicControl *in)
         add_subscription(v, add_topic(v, in->topic, in->name),
                          in->subscription != NULL ? in->subscription->id : (ProtobufCBinaryData){0},
                          false);
-    } else if (in->action == WEIR__TOPIC_CONTROL__ACTION__LIST_SUBSCRIPTIONS) {
+    } else if (lists_subscriptions(in)) {
         list_subscriptions(v, in);
     } else {
         for (Weir__TopicStream *s = db_topic_stream_seek(db, 0, &v->arena); s != NULL;
@@ -238,7 +244,9 @@ static void reply_change(struct controller *c, struct session_call *call,
     struct view v;
     view_begin(&v, c);
     v.reply.existed = result->existed;
-    if (result->subscription.len > 0) {
+    if (result->imported != NULL) {
+        v.reply.imported = result->imported;
+    } else if (result->subscription.len > 0) {
         add_subscription(&v, add_topic(&v, result->topic, ""), result->subscription, true);
     } else if (result->topic != 0) {
         (void)add_topic(&v, result->topic, "");
@@ -264,7 +272,7 @@ static void change(struct controller *c, struct session_call *call, Weir__TopicC
     queues_prepare(c, &queue);
     enum status status = STATUS_OK;
     if (control.action == WEIR__TOPIC_CONTROL__ACTION__SUBSCRIBE && control.subscription != NULL) {
-        status = topics_prepare_subscription(c, control.subscription, &subscription);
+        status = topics_prepare_subscription(c, control.subscription, false, &subscription);
         control.subscription = &subscription.row;
     }
     if (status != STATUS_OK) {
@@ -289,12 +297,12 @@ static enum status check(const struct controller *c, const Weir__TopicControl *i
                                                      ? &weir__subscription_settings__descriptor
                                                      : &weir__topic_settings__descriptor;
     uint32_t unknown = in->given >> (settings->n_fields + 1);
-    if (in->action == WEIR__TOPIC_CONTROL__ACTION__NONE ||
-        (unsigned)in->action > WEIR__TOPIC_CONTROL__ACTION__STATUS || unknown != 0) {
+    if (in->action == WEIR__TOPIC_CONTROL__ACTION__NONE || unknown != 0 ||
+        protobuf_c_enum_descriptor_get_value(&weir__topic_control__action__descriptor,
+                                             (int)in->action) == NULL) {
         return error_set(error, STATUS_UNSUPPORTED, "the controllers do not know this request yet");
     }
-    if (in->action == WEIR__TOPIC_CONTROL__ACTION__LIST_SUBSCRIPTIONS && in->after.len != 0 &&
-        in->after.len != POSITION_BYTES) {
+    if (lists_subscriptions(in) && in->after.len != 0 && in->after.len != POSITION_BYTES) {
         return error_set(error, STATUS_INVALID, "NextToken");
     }
     bool may_be_first = in->action == WEIR__TOPIC_CONTROL__ACTION__CREATE ||
@@ -305,9 +313,10 @@ static enum status check(const struct controller *c, const Weir__TopicControl *i
 void handle_topic_control(struct controller *c, struct session_call *call, Weir__TopicControl *in)
 {
     struct error error;
+    bool imports = in->action == WEIR__TOPIC_CONTROL__ACTION__IMPORT;
     if (check(c, in, &error) != STATUS_OK) {
         session_reply_error(call, error.status, NULL, "%s", error.text);
-    } else if (in->action >= WEIR__TOPIC_CONTROL__ACTION__GET) {
+    } else if (in->action >= WEIR__TOPIC_CONTROL__ACTION__GET && !imports) {
         struct view v;
         view_begin(&v, c);
         read_rows(&v, in);
@@ -316,6 +325,8 @@ void handle_topic_control(struct controller *c, struct session_call *call, Weir_
         return;
     } else if (in->action == WEIR__TOPIC_CONTROL__ACTION__ROTATE_KEY) {
         topics_rotate_key(c, call, in->request);
+    } else if (imports) {
+        topics_import(c, call, in);
     } else {
         change(c, call, *in);
     }

@@ -1,6 +1,7 @@
 /* Private to controller/rpc: what the calls on topics share.
  *
  *     topics.c         TOPIC_CONTROL
+ *     topic_import.c   its action IMPORT
  *     topic_workers.c  what workers read and write
  *     topic_status.c   how far subscribers and streams are behind
  *     topic_secrets.c  the signing key, and passwords */
@@ -15,6 +16,11 @@ enum { TOPIC_PAGE_ROWS = 1000, TOPIC_PAGE_BYTES = 2 * 1024 * 1024 };
 
 /* A command_answer. */
 void topics_acknowledge(struct controller *c, struct session_call *call, struct bytes body);
+
+/* ---- topic_import.c ---- */
+
+/* Replies. It needs a cluster key. */
+void topics_import(struct controller *c, struct session_call *call, const Weir__TopicControl *in);
 
 /* ---- topic_status.c: these fill in the fields of status ---- */
 
@@ -35,9 +41,11 @@ struct new_subscription {
     Weir__SubscriptionRow row;
     uint8_t id[DB_SUBSCRIPTION_ID_BYTES], sealed[SECRET_SEALED_MAX];
 };
-/* Adds the id and the fingerprint, and seals the password. INVALID: that is too long. */
+/* Adds the id and the fingerprint, and seals the password. INVALID: that is too long.
+ * With `in_order` the id begins like the fingerprint, so rows that come by rising fingerprint fill the
+ * pages of both their indexes one after another. 98 of its bits stay random. */
 NODISCARD enum status topics_prepare_subscription(const struct controller *c,
-                                                  const Weir__SubscriptionRow *given,
+                                                  const Weir__SubscriptionRow *given, bool in_order,
                                                   struct new_subscription *out);
 
 /* False: our cluster key does not open it. The password is opened in its place. */

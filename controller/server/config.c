@@ -94,7 +94,7 @@ static const struct config_key keys[] = {
     KEY("queues-bytes", CONFIG_BYTES, queues_bytes, "256MiB",
         "maximum total size of the attributes, policies and tags of all queues"),
     KEY("topics-max", CONFIG_U32, topics_max, "100000", "maximum number of topics"),
-    KEY("subscriptions-max", CONFIG_U32, subscriptions_max, "1000000",
+    KEY("subscriptions-max", CONFIG_U32, subscriptions_max, "12500000",
         "maximum number of subscriptions of all topics"),
     KEY("topics-bytes", CONFIG_BYTES, topics_bytes, "512MiB",
         "maximum total size of the attributes of all topics and subscriptions"),

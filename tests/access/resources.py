@@ -327,6 +327,13 @@ class Scene(contextlib.ExitStack):
         return target
 
     folder = value(lambda self: tempfile.mkdtemp(dir=self.site.cluster.dir))
+
+    @value
+    def subscribers(self):
+        with tempfile.NamedTemporaryFile("w", dir=self.folder, delete=False) as file:
+            file.write(json.dumps({"Protocol": "http", "Endpoint": self.url}))
+        return file.name
+
     address = value(lambda self: self.url.split("/")[2])
     new_target = resource("TARGET", lambda self: self.definition("weir", "target/"))
     target = resource("TARGET", lambda self: self.create_target("--folder {folder}"))

@@ -1,10 +1,10 @@
 /* Forms of the query protocol, decoded as each request of SQS and SNS, and the names and attributes in them. */
-#include "broker/gateway/sns/endpoint.h"
 #include "broker/gateway/sns/shapes.h"
 #include "broker/gateway/sqs/shapes.h"
 #include "lib/aws/body.h"
 #include "lib/aws/message_attribute.h"
 #include "lib/aws/message_names.h"
+#include "lib/topics/endpoint.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct shape *const inputs[] = {

@@ -13,6 +13,7 @@
 #include "base/hex.h"
 #include "base/minmax.h"
 #include "base/url.h"
+#include "proto/schema/fingerprint.h"
 
 static int ask(const struct program *program, const struct weir_topic_request *request,
                struct weir_topics **out)
@@ -349,6 +350,33 @@ static bool has_endpoint(const struct weir_topic_subscription *subscription, con
            strcmp(subscription->endpoint, url_shown(word).text) == 0;
 }
 
+/* A listing is by fingerprint, so that of a URL says where to look among millions. A position is a
+ * topic's id, which does not matter here, and a fingerprint. */
+static bool find_url(const struct program *program, const char *topic, const char *word,
+                     char out[UUID_TEXT_BYTES])
+{
+    Weir__SubscriptionRow row = WEIR__SUBSCRIPTION_ROW__INIT;
+    row.protocol = strncmp(word, "https:", strlen("https:")) == 0
+                       ? WEIR__SUBSCRIPTION_ROW__PROTOCOL__HTTPS
+                       : WEIR__SUBSCRIPTION_ROW__PROTOCOL__HTTP;
+    row.endpoint = (char *)(uintptr_t)word;
+    uint8_t position[2 * sizeof(uint64_t)] = {0};
+    put_u64(position + sizeof(uint64_t), subscription_fingerprint(&row, bytes_of_string("")));
+    const struct weir_topics before = {.next = position, .next_size = sizeof(position)};
+    const struct weir_topic_request request = {
+        .action = WEIR_TOPIC_SUBSCRIPTIONS, .name = topic, .after = &before};
+    struct weir_topics *page = NULL;
+    bool is_found =
+        strstr(word, "://") != NULL && strchr(word, '*') == NULL &&
+        weir_topic_admin(program->client, &request, program->timeout_ms, &page, NULL) == WEIR_OK &&
+        page->subscription_count > 0 && strcmp(page->subscriptions[0].endpoint, word) == 0;
+    if (is_found) {
+        memcpy(out, page->subscriptions[0].id, UUID_TEXT_BYTES);
+    }
+    weir_topics_free(page);
+    return is_found;
+}
+
 int topic_find_subscription(const struct program *program, const char *topic, const char *word,
                             char out[UUID_TEXT_BYTES])
 {
@@ -356,6 +384,9 @@ int topic_find_subscription(const struct program *program, const char *topic, co
     const char *last = strstr(word, ":sns:") != NULL ? topic_name_of(word) : word;
     if (uuid_read(last, strlen(last), id)) {
         uuid_write(id, out);
+        return EXIT_CODE_OK;
+    }
+    if (find_url(program, topic, word, out)) {
         return EXIT_CODE_OK;
     }
     struct weir_topic_request request = {.action = WEIR_TOPIC_SUBSCRIPTIONS, .name = topic};

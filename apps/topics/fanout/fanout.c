@@ -167,6 +167,11 @@ void fanout_pass_advance(struct fanout_pass *pass, uint64_t next)
     pass->next = next;
 }
 
+void fanout_pass_note_progress(struct fanout_pass *pass, uint64_t offset)
+{
+    pass->under_way = offset + 1;
+}
+
 void fanout_pass_close(struct fanout_pass *pass)
 {
     pass->is_closing = true;
@@ -241,6 +246,11 @@ uint64_t fanout_oldest(const struct fanout_source *source)
     }
     const struct spans *spans = &source->parked.spans;
     return spans->count > 0 ? min_u64(oldest, spans->items[0].from) : oldest;
+}
+
+bool fanout_is_exposed(const struct fanout_source *source, uint64_t offset)
+{
+    return !source->has_cursor && source->writing != FANOUT_PUT && fanout_oldest(source) <= offset;
 }
 
 uint64_t fanout_retried(const struct fanout_source *source)
@@ -428,7 +438,9 @@ static bool needs_its_cursor(const struct fanout_source *source, uint64_t now_ms
     if (source->is_detached) {
         return fanout_oldest(source) != FANOUT_NONE;
     }
-    return is_behind(source) || is_stalled(source, now_ms) || source->next > pass->next ||
+    bool is_done = source->next == pass->under_way && fanout_oldest(source) == FANOUT_NONE;
+    return is_behind(source) || is_stalled(source, now_ms) ||
+           (source->next > pass->next && !is_done) ||
            (fanout_oldest(source) < pass->checkpoint && !MUTANT_IS(MUTANT_CURSOR_DELETED_EARLY));
 }
 

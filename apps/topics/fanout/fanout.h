@@ -1,5 +1,5 @@
 /* Decides what each subscriber of a shard is sent next, who is left behind, which cursors must be
- * stored, and how far the checkpoint may move. The rules F1 to F6 are in docs/internals/topics.md.
+ * stored, and how far the checkpoint may move. The rules F1 to F7 are in docs/internals/topics.md.
  *
  * A pass reads the shard once and offers each message to the sources that it matches. A source is
  * one subscription's progress in the shard, and exists only while something is owed to it. One that
@@ -40,6 +40,7 @@ struct fanout_pass {
     struct list sources;
     uint64_t next;       /* everything below was offered to all that it matches */
     uint64_t checkpoint; /* the highest that the caller may have stored */
+    uint64_t under_way;  /* one more than the offset of the last fanout_pass_note_progress() */
     bool is_closing;
 };
 
@@ -115,6 +116,9 @@ bool fanout_offer(struct fanout_source *source, uint64_t now_ms, struct fanout_m
 /* In place of an offer: the source reads the message from the log, and skips it unless it matches. */
 void fanout_defer(struct fanout_source *source, uint64_t now_ms, uint64_t offset);
 void fanout_pass_advance(struct fanout_pass *pass, uint64_t next);
+/* The caller stores how far it is within this message (F7). So a source that has got it needs no cursor
+ * until all others have it too. */
+void fanout_pass_note_progress(struct fanout_pass *pass, uint64_t offset);
 /* Nothing more will be offered, so cursors are stored without waiting for a stall. */
 void fanout_pass_close(struct fanout_pass *pass);
 /* The offset at which the next owner may begin. Looks at every source. */
@@ -134,6 +138,8 @@ bool fanout_is_idle(const struct fanout_source *source);
 void fanout_source_release(struct fanout_source *source);
 /* The lowest offset that is owed, or FANOUT_NONE. */
 uint64_t fanout_oldest(const struct fanout_source *source);
+/* Whether it may owe the message at this offset, and has no cursor once its write is stored. */
+bool fanout_is_exposed(const struct fanout_source *source, uint64_t offset);
 /* How many messages are owed, at most. 0 unless some are parked and it keeps up with the others. */
 uint64_t fanout_retried(const struct fanout_source *source);
 

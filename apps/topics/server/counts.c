@@ -2,7 +2,8 @@
  *
  * Matching never visits the subscriptions that filter a message out. So a topic counts such messages,
  * each subscription counts those of them that it has matched, and the difference is taken now and then.
- * For a large topic the controllers take it, from one count for each bucket of subscriptions. */
+ * For a large topic the controllers take it, from one count for each bucket of subscriptions. Then only
+ * those are visited that have matched or changed. */
 #include <stdlib.h>
 
 #include "apps/topics/server/internal.h"
@@ -17,6 +18,8 @@ enum { SMALL_TOPIC_SUBSCRIPTIONS = 100 };  /* up to here, it is also taken for e
 enum { LARGE_TOPIC_SUBSCRIPTIONS = 1000 }; /* above this, it counts by bucket */
 enum { AWAITED_PAUSE_MS = 5000 };          /* the longest, since checkpoints wait for it */
 enum { STORED_POLL_MS = 10 };
+enum { RECENT_CHANGES_MAX = 4096 }; /* of a large topic, in a slice */
+enum { FEW_ONE_IN = 4 };            /* fewer of its subscriptions are visited by their keys */
 
 struct filtering {
     struct list node; /* topics.filterings */
@@ -27,11 +30,16 @@ struct filtering {
         uint64_t revision, messages;
     } * runs; /* by revision */
     size_t run_count, run_capacity;
+    uint64_t *matched; /* the keys of the subscriptions that have matched any */
+    size_t matched_count, matched_capacity;
 };
 
-struct count_bucket {
-    size_t filtering;      /* subscriptions that have filtered any message */
-    struct buf exceptions; /* as in FlowIncrement */
+struct visits {
+    struct visit {
+        uint32_t rank;
+        struct subscription *subscription;
+    } * items;
+    size_t count, capacity;
 };
 
 static void count_for(struct subscription *subscription, enum flow_outcome outcome, uint64_t count,
@@ -72,6 +80,16 @@ static struct filtering *filtering_of(struct topic *topic)
     return topic->filtering;
 }
 
+static void note_match(struct subscription *subscription)
+{
+    struct filtering *f = subscription->topic->filtering;
+    if (subscription->matched++ == 0) {
+        bool has_room = ARRAY_ROOM(f->matched, f->matched_count, f->matched_capacity);
+        CHECK(has_room); /* a restart loses nothing */
+        f->matched[f->matched_count++] = subscription->node.key;
+    }
+}
+
 /* Leaves the message to the sources that count for themselves. Returns how many were not offered it. */
 static size_t leave_to_undecided(const struct pass *pass)
 {
@@ -87,7 +105,7 @@ static size_t leave_to_undecided(const struct pass *pass)
             subscription_at(source->subscription, message->record->revision);
         if (version != NULL && !version->is_pending) {
             source->undecided.unread++;
-            source->subscription->matched++;
+            note_match(source->subscription);
             count++;
         }
     }
@@ -120,7 +138,7 @@ void counts_add_filtered(const struct pass *pass)
     }
     f->runs[at - 1].messages++;
     for (size_t i = 0; i < pass->match_count; i++) {
-        pass->matches[i].subscription->matched++;
+        note_match(pass->matches[i].subscription);
     }
     size_t others = pass->match_count + leave_to_undecided(pass);
     TALLY(pass->message, FILTERED, max_u64(topic->receivers, others) - others);
@@ -152,46 +170,174 @@ static uint64_t share_of(const struct filtering *f, const struct subscription *s
     return version == NULL || version->is_pending ? 0 : messages_before(f, UINT64_MAX);
 }
 
-static void add_to_bucket(const struct filtering *f, const struct subscription *subscription,
-                          struct count_bucket *bucket)
+/* What its bucket's count does not give it. */
+static void count_singly(const struct filtering *f, struct subscription *subscription,
+                         uint64_t share)
 {
-    uint64_t filtered = filtered_by(f, subscription), share = share_of(f, subscription);
-    bucket->filtering += filtered > 0;
-    if (filtered < share) {
-        uint8_t exception[FLOW_EXCEPTION_BYTES];
-        memcpy(exception, subscription->id, SUBSCRIPTION_ID_BYTES);
-        put_u64(exception + SUBSCRIPTION_ID_BYTES, share - filtered);
-        enum status status = buf_append(&bucket->exceptions, exception, sizeof(exception));
-        CHECK(status == STATUS_OK); /* a restart loses nothing */
+    uint64_t filtered = filtered_by(f, subscription);
+    if (filtered > share) {
+        count_for(subscription, OUTCOME_FILTERED, filtered - share, NULL);
+    }
+    subscription->matched = 0;
+}
+
+/* ---- large topics ---- */
+
+static bool is_large(const struct topic *topic)
+{
+    return topic->subscriptions.count > LARGE_TOPIC_SUBSCRIPTIONS;
+}
+
+void counts_note_change(struct subscription *subscription, uint64_t revision)
+{
+    struct topic *topic = subscription->topic;
+    if (topic->recent.count == RECENT_CHANGES_MAX) {
+        topic->recent.count /= 2;
+        for (size_t i = 0; i < topic->recent.count; i++) {
+            topic->recent.after = max_u64(topic->recent.after, topic->recent.items[i].revision);
+            topic->recent.items[i] = topic->recent.items[topic->recent.count + i];
+        }
+    }
+    if (topic->is_loaded && is_large(topic) &&
+        ARRAY_ROOM(topic->recent.items, topic->recent.count, topic->recent.capacity)) {
+        topic->recent.items[topic->recent.count++] =
+            (struct recent_change){subscription->node.key, revision};
+    } else {
+        topic->recent.after = max_u64(topic->recent.after, revision);
     }
 }
 
-/* Counts for those buckets where that changes fewer rows. A slice has whole buckets. */
-static void count_buckets(const struct filtering *f, bool is_counted[FLOW_BUCKETS])
+/* `node` may be NULL. */
+static void add_visit(struct visits *visits, struct idmap_node *node)
 {
-    struct topic *topic = f->topic;
-    struct worker_process *process = topic->slice->topics->options.process;
-    struct count_bucket buckets[FLOW_BUCKETS] = {0};
-    bool is_refused = worker_counts_are_refused(process); /* counting has not begun */
-    IDMAP_FOR_EACH (node, &topic->subscriptions) {
-        const struct subscription *subscription = CONTAINER_OF(node, struct subscription, node);
-        add_to_bucket(f, subscription, &buckets[subscription->id[0]]);
-    }
-    for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
-        Weir__FlowIncrement increment = increment_of(topic->node.key);
-        increment.filtered = messages_before(f, UINT64_MAX);
-        increment.revision = f->known_revision;
-        increment.bucket = i;
-        increment.exceptions =
-            (ProtobufCBinaryData){buckets[i].exceptions.size, buckets[i].exceptions.data};
-        is_counted[i] =
-            flow_increment_rows(&increment) < min_u64(buckets[i].filtering, FLOW_EXCEPTIONS_MAX);
-        if (is_counted[i] && !is_refused) {
-            topic->buckets_ticket = worker_count_as(process, &increment, COUNT_URGENT);
-        }
-        buf_release(&buckets[i].exceptions);
+    if (node != NULL) {
+        struct subscription *subscription = CONTAINER_OF(node, struct subscription, node);
+        bool has_room = ARRAY_ROOM(visits->items, visits->count, visits->capacity);
+        CHECK(has_room); /* a restart loses nothing */
+        visits->items[visits->count++] =
+            (struct visit){subscription_rank(subscription), subscription};
     }
 }
+
+/* True: they are only a few, and each of the others has filtered exactly its share. */
+static bool choose_visits(const struct filtering *f, struct visits *out)
+{
+    const struct topic *topic = f->topic;
+    uint64_t oldest = f->run_count > 0 ? f->runs[0].revision : 0;
+    if (oldest < topic->recent.after || oldest > f->known_revision ||
+        f->matched_count > topic->subscriptions.count / FEW_ONE_IN) {
+        IDMAP_FOR_EACH (node, &topic->subscriptions) {
+            add_visit(out, node);
+        }
+        return false;
+    }
+    for (size_t i = 0; i < f->matched_count; i++) {
+        add_visit(out, idmap_find(&topic->subscriptions, f->matched[i]));
+    }
+    for (size_t i = 0; i < topic->recent.count; i++) {
+        const struct recent_change *change = &topic->recent.items[i];
+        struct idmap_node *node =
+            change->revision > oldest ? idmap_find(&topic->subscriptions, change->key) : NULL;
+        add_visit(out, node);
+    }
+    return true;
+}
+
+static int by_visit(const void *a, const void *b)
+{
+    const struct visit *x = a, *y = b;
+    return x->rank != y->rank
+               ? (x->rank > y->rank) - (x->rank < y->rank)
+               : memcmp(x->subscription->id, y->subscription->id, SUBSCRIPTION_ID_BYTES);
+}
+
+/* By rank, each once. */
+static void order_visits(struct visits *visits)
+{
+    size_t kept = 0;
+    array_sort(visits->items, visits->count, sizeof(*visits->items), by_visit);
+    for (size_t i = 0; i < visits->count; i++) {
+        if (kept == 0 || visits->items[kept - 1].subscription != visits->items[i].subscription) {
+            visits->items[kept++] = visits->items[i];
+        }
+    }
+    visits->count = kept;
+}
+
+/* Whether a count for their bucket changes fewer rows than one for each. */
+static bool gains_by_bucket(const struct filtering *f, const struct visit *visits, size_t count)
+{
+    size_t filtering = 0, exceptions = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t filtered = filtered_by(f, visits[i].subscription);
+        filtering += filtered > 0;
+        exceptions += filtered < share_of(f, visits[i].subscription);
+    }
+    return 1 + exceptions < filtering;
+}
+
+/* A further increment for the bucket has only exceptions. */
+static void send_for_bucket(struct topic *topic, Weir__FlowIncrement *increment)
+{
+    struct worker_process *process = topic->slice->topics->options.process;
+    if (!worker_counts_are_refused(process)) { /* or counting has not begun */
+        topic->buckets_ticket =
+            max_u64(topic->buckets_ticket, worker_count_as(process, increment, COUNT_URGENT));
+    }
+    increment->filtered = increment->exceptions.len = 0;
+}
+
+static void count_bucket(const struct filtering *f, uint32_t bucket, const struct visit *visits,
+                         size_t count)
+{
+    uint8_t exceptions[(FLOW_EXCEPTIONS_MAX - 1) * FLOW_EXCEPTION_BYTES];
+    Weir__FlowIncrement increment = increment_of(f->topic->node.key);
+    increment.filtered = messages_before(f, UINT64_MAX);
+    increment.revision = f->known_revision;
+    increment.bucket = bucket;
+    increment.exceptions.data = exceptions;
+    for (size_t i = 0; i < count; i++) {
+        const struct subscription *subscription = visits[i].subscription;
+        uint64_t filtered = filtered_by(f, subscription), share = share_of(f, subscription);
+        if (filtered < share) {
+            memcpy(exceptions + increment.exceptions.len, subscription->id, SUBSCRIPTION_ID_BYTES);
+            put_u64(exceptions + increment.exceptions.len + SUBSCRIPTION_ID_BYTES,
+                    share - filtered);
+            increment.exceptions.len += FLOW_EXCEPTION_BYTES;
+        }
+        if (increment.exceptions.len == sizeof(exceptions)) {
+            send_for_bucket(f->topic, &increment);
+        }
+    }
+    send_for_bucket(f->topic, &increment);
+}
+
+/* A slice has whole buckets. */
+static void count_large(const struct filtering *f)
+{
+    const struct slice *slice = f->topic->slice;
+    struct visits all = {0};
+    bool are_few = choose_visits(f, &all);
+    order_visits(&all);
+    for (size_t bucket = 0, from = 0, to = 0; bucket < FLOW_BUCKETS; bucket++, from = to) {
+        while (to < all.count && all.items[to].subscription->id[0] == bucket) {
+            to++;
+        }
+        const struct visit *visits = to > from ? &all.items[from] : NULL;
+        bool is_counted = are_few ? bucket * slice->count / FLOW_BUCKETS == slice->index
+                                  : gains_by_bucket(f, visits, to - from);
+        if (is_counted) {
+            count_bucket(f, (uint32_t)bucket, visits, to - from);
+        }
+        for (size_t i = from; i < to; i++) {
+            struct subscription *subscription = all.items[i].subscription;
+            count_singly(f, subscription, is_counted ? share_of(f, subscription) : 0);
+        }
+    }
+    free(all.items);
+}
+
+/* ---- when they are taken ---- */
 
 void counts_flush(struct topic *topic)
 {
@@ -202,32 +348,36 @@ void counts_flush(struct topic *topic)
     for (size_t i = 1; i < f->run_count; i++) {
         f->runs[i].messages += f->runs[i - 1].messages;
     }
-    bool is_counted[FLOW_BUCKETS] = {false};
-    if (topic->subscriptions.count > LARGE_TOPIC_SUBSCRIPTIONS && f->known_revision != 0) {
-        count_buckets(f, is_counted);
-    }
-    IDMAP_FOR_EACH (node, &topic->subscriptions) {
-        struct subscription *subscription = CONTAINER_OF(node, struct subscription, node);
-        uint64_t filtered = filtered_by(f, subscription);
-        uint64_t share = is_counted[subscription->id[0]] ? share_of(f, subscription) : 0;
-        if (filtered > share) {
-            count_for(subscription, OUTCOME_FILTERED, filtered - share, NULL);
+    if (is_large(topic) && f->known_revision != 0) {
+        count_large(f);
+    } else {
+        IDMAP_FOR_EACH (node, &topic->subscriptions) {
+            count_singly(f, CONTAINER_OF(node, struct subscription, node), 0);
         }
-        subscription->matched = 0;
     }
     topic->filtering = NULL;
     list_remove(&f->node);
     free(f->runs);
+    free(f->matched);
     free(f);
+}
+
+/* For each bucket the controllers read all changes after `known_revision`, and an import makes many. */
+static void flush_as_of_now(struct filtering *f)
+{
+    if (f->topic->is_loaded) {
+        f->known_revision = f->topic->slice->topics->revision;
+    }
+    counts_flush(f->topic);
 }
 
 void counts_tick(struct topics *topics)
 {
     LIST_FOR_EACH_SAFE (node, &topics->filterings) {
-        const struct filtering *f = CONTAINER_OF(node, struct filtering, node);
+        struct filtering *f = CONTAINER_OF(node, struct filtering, node);
         if (net_now_ms(topics->loop) >= f->due_ms &&
             worker_count_wait(topics->options.process, f->topic->buckets_ticket, 0)) {
-            counts_flush(f->topic);
+            flush_as_of_now(f);
         }
     }
 }
@@ -255,10 +405,10 @@ uint64_t counts_ticket(const struct pass *pass)
 {
     struct topics *topics = pass->slice->topics;
     LIST_FOR_EACH_SAFE (node, &topics->filterings) {
-        const struct filtering *f = CONTAINER_OF(node, struct filtering, node);
+        struct filtering *f = CONTAINER_OF(node, struct filtering, node);
         if (f->topic->slice == pass->slice &&
             (pass->own.core.is_closing || net_now_ms(topics->loop) >= f->due_ms)) {
-            counts_flush(f->topic);
+            flush_as_of_now(f);
         }
     }
     return worker_counts_flush(topics->options.process);

@@ -4,6 +4,7 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
@@ -20,6 +21,7 @@ struct cursor_call {
     uint64_t ticket; /* of the counts that are stored before these writes */
     Weir__TopicCursors request;
     uint8_t id[REQUEST_ID_BYTES];
+    struct lease_memo progress;
 
     Weir__TopicCursorsReply *page; /* of a list; the next request points into it */
     size_t restored, state_bytes;
@@ -215,6 +217,9 @@ static void add_write(struct cursor_call *call, struct source *source, enum fano
     row->subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, write->subscription};
     row->replay = source->replay;
     row->gone = change == FANOUT_DELETE;
+    if (row->gone) {
+        progress_note_deletion(source);
+    }
     uint64_t undecided = counts_settle_undecided(source);
     row->undecided = undecided == FANOUT_NONE ? 0 : undecided + 1;
     source->undecided.is_stored &= row->undecided != 0;
@@ -258,11 +263,11 @@ static void gather(struct cursor_call *call, struct list *sources, uint64_t now_
 
 void cursors_write(struct pass *pass)
 {
-    bool has_sources = false;
+    bool may_change = pass->progress.is_kept;
     LIST_FOR_EACH (node, &pass->logs) {
-        has_sources |= !list_empty(&CONTAINER_OF(node, struct shard_log, node)->core.sources);
+        may_change |= !list_empty(&CONTAINER_OF(node, struct shard_log, node)->core.sources);
     }
-    if (!has_sources || pass->call != NULL || pass->must_list || new_call(pass) == NULL) {
+    if (!may_change || pass->call != NULL || pass->must_list || new_call(pass) == NULL) {
         return;
     }
     struct cursor_call *call = pass->call;
@@ -270,10 +275,14 @@ void cursors_write(struct pass *pass)
         gather(call, &CONTAINER_OF(node, struct shard_log, node)->core.sources,
                net_now_ms(pass->slice->topics->loop));
     }
-    if (call->request.n_writes == 0) {
+    call->progress = progress_text(pass);
+    uint32_t hash = crc32c(0, call->progress.text, strlen(call->progress.text));
+    if (call->request.n_writes == 0 && (!pass->progress.is_kept || hash == pass->progress.stored)) {
         free_call(call);
         return;
     }
+    pass->progress.stored = hash;
+    call->request.progress = call->progress.text;
     call->ticket = counts_ticket(pass);
     random_fill(call->id, sizeof(call->id));
     call->request.request = (ProtobufCBinaryData){sizeof(call->id), call->id};

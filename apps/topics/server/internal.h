@@ -6,6 +6,7 @@
  *     slice.c          an application of leases
  *     pass.c           a lease: reading, matching, checkpoints
  *     cursors.c        its cursors at the controllers
+ *     progress.c       how far it is within a message for very many subscribers
  *     rollback.c       those that a rollback of the shard has overtaken
  *     catch_up.c       reading for those who are behind
  *     matcher.c        their filters; slow ones run on another thread
@@ -30,6 +31,7 @@
 #include "apps/worker/counts.h"
 #include "base/hex.h"
 #include "base/idmap.h"
+#include "client/consumer/memo.h"
 #include "client/handle/handle.h"
 #include "lib/topics/index.h"
 #include "proto/schema/history.pb-c.h"
@@ -43,6 +45,7 @@ enum {
     TROUBLES_MAX = 1000, /* in one report */
     CHUNKS_MAX = 8,
     SMALL_BATCH_BYTES = 2048,
+    LONG_MESSAGE_MATCHES = 256, /* from here on they are offered by rank, and progress is stored */
 };
 
 struct topics_stats {
@@ -91,6 +94,7 @@ struct topics {
     Weir__TopicChanges__Setup *setup; /* never NULL while there are slices */
     struct push_key *key;             /* NULL: none yet */
 
+    uint64_t pruned_ms;       /* a slice of a topic's own stream was last pruned */
     uint64_t matching_us;     /* that matcher.c has taken of the loop in this tick */
     struct list slow_tests;   /* that are running */
     struct list slow_waiting; /* source.slow.node */
@@ -129,8 +133,15 @@ struct topic {
     bool is_loaded, is_fifo, is_deleted, signs_for_queues;
     struct topic_load *load;
     struct filtering *filtering; /* counts.c; may be NULL */
-    struct list undecided;       /* source.undecided.node */
-    uint64_t buckets_ticket;     /* counts.c: of its last increment for a bucket */
+    struct {                     /* counts.c: all changes of subscriptions above `after` */
+        struct recent_change {
+            uint64_t key, revision;
+        } * items;
+        size_t count, capacity;
+        uint64_t after;
+    } recent;
+    struct list undecided;   /* source.undecided.node */
+    uint64_t buckets_ticket; /* counts.c: of its last increment for a bucket */
     struct filter_index *index;
     struct idmap subscriptions;
     struct copy_line {
@@ -162,7 +173,7 @@ enum version_text {
     TEXT_COUNT
 };
 
-/* A SubscriptionRow, small enough to have a million. */
+/* A SubscriptionRow, small enough to have millions. */
 struct version {
     struct filter_member member;
     struct version *older;
@@ -220,10 +231,18 @@ struct pass {
     struct message *message;
     struct match {
         struct subscription *subscription;
+        uint32_t rank;     /* subscription_rank() */
         bool is_undecided; /* its filter is slow, and is tested while it catches up */
     } * matches;
     size_t match_count, match_capacity, offered;
     bool lacks_memory;
+
+    struct progress {
+        bool is_kept;
+        uint64_t offset, arrival_ms; /* of the message */
+        uint64_t inherited;          /* earlier owners have dealt with the ranks below it */
+        uint32_t stored;             /* a hash of what the last write had */
+    } progress;
 
     struct cursor_call *call; /* one at a time */
     bool must_list, is_listing;
@@ -307,6 +326,13 @@ static inline struct topics *topics_of(const struct source *source)
     return source->log->pass->slice->topics;
 }
 
+/* In this order the controllers store their counts, so neighbours share pages there. */
+static inline uint32_t subscription_rank(const struct subscription *subscription)
+{
+    const uint8_t *id = subscription->id;
+    return (uint32_t)id[0] << 24 | (uint32_t)id[1] << 16 | (uint32_t)id[2] << 8 | id[3];
+}
+
 static inline bool message_is_barrier(const struct message *message)
 {
     return message->record->kind == WEIR__TOPIC_RECORD__KIND__BEGIN;
@@ -358,6 +384,16 @@ struct shard_log *pass_log(struct pass *pass, uint64_t shard); /* NULL: out of m
 void cursors_run(struct pass *pass);
 void cursors_write(struct pass *pass);
 void cursors_cancel(struct pass *pass);
+
+/* progress.c */
+void progress_inherit(struct pass *pass); /* before its first checkpoint */
+/* Whether an earlier owner has dealt with this match of the pass's message. */
+bool progress_covers(const struct pass *pass, struct match found);
+/* Before a write, with the checkpoint that is stored. */
+void progress_update(struct pass *pass, uint64_t checkpoint);
+void progress_note_deletion(struct source *source); /* of its cursor */
+/* What holds together with the cursors that are being written; may be empty. */
+struct lease_memo progress_text(const struct pass *pass);
 
 /* rollback.c */
 void rollback_note_cursor(struct source *source,
@@ -438,6 +474,8 @@ void counts_add(const struct send *send, uint32_t index, enum flow_outcome outco
 void counts_add_gap(struct subscription *subscription, const char *reason); /* as one given up */
 /* The pass has offered its message: all subscriptions but its matches have filtered it out. */
 void counts_add_filtered(const struct pass *pass);
+/* A version has begun or ended at this revision. */
+void counts_note_change(struct subscription *subscription, uint64_t revision);
 void counts_flush(struct topic *topic); /* before it is freed */
 void counts_tick(struct topics *topics);
 /* Until the source has caught up, its catch-up counts the filtered messages from this offset on. */

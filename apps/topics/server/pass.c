@@ -21,6 +21,8 @@ enum {
     SOURCE_BYTES = 2048,   /* with its first request, unless copies.c counts that */
     SHARED_SHARE = 16,     /* of the memory, for the new sources of a shared stream */
     OWN_SHARE = 64,
+    KEPT_MATCHES = 65536,    /* room for more is freed after its message */
+    WAITING_COUNTS = 100000, /* beyond them, long messages wait for the controllers */
 };
 
 static void init_log(struct pass *pass, struct shard_log *log, uint64_t shard, uint64_t checkpoint)
@@ -48,10 +50,11 @@ struct shard_log *pass_log(struct pass *pass, uint64_t shard)
 
 /* ---- matching ---- */
 
-static void add_match(struct pass *pass, struct match found)
+static void add_match(struct pass *pass, struct subscription *subscription, bool is_undecided)
 {
     if (ARRAY_ROOM(pass->matches, pass->match_count, pass->match_capacity)) {
-        pass->matches[pass->match_count++] = found;
+        pass->matches[pass->match_count++] =
+            (struct match){subscription, subscription_rank(subscription), is_undecided};
     } else {
         pass->lacks_memory = true;
     }
@@ -61,7 +64,7 @@ static void add_member(struct pass *pass, struct filter_member *member, bool is_
 {
     const struct version *version = CONTAINER_OF(member, struct version, member);
     if (fanout_version_covers(version->since, version->until, pass->message->record->revision)) {
-        add_match(pass, (struct match){version->subscription, is_undecided});
+        add_match(pass, version->subscription, is_undecided);
         pass->slice->topics->stats.matches += !is_undecided;
     }
 }
@@ -82,6 +85,11 @@ static void end_message(struct pass *pass)
         pass->message->topic->offers--;
         message_drop(pass->message);
     }
+    if (pass->match_capacity > KEPT_MATCHES) {
+        free(pass->matches);
+        pass->matches = NULL;
+        pass->match_capacity = 0;
+    }
     pass->message = NULL;
     pass->match_count = pass->offered = 0;
     pass->lacks_memory = false;
@@ -93,14 +101,14 @@ static bool match(struct pass *pass)
     const struct message *message = pass->message;
     if (message_is_barrier(message)) {
         IDMAP_FOR_EACH (node, &message->topic->subscriptions) {
-            add_match(pass, (struct match){CONTAINER_OF(node, struct subscription, node), false});
+            add_match(pass, CONTAINER_OF(node, struct subscription, node), false);
         }
         return !pass->lacks_memory;
     }
     if (message->record->kind != WEIR__TOPIC_RECORD__KIND__MESSAGE) {
         struct subscription *one = subscription_find(message->topic, message->record->subscription);
         if (one != NULL) {
-            add_match(pass, (struct match){one, false});
+            add_match(pass, one, false);
         }
         return !pass->lacks_memory;
     }
@@ -110,6 +118,23 @@ static bool match(struct pass *pass)
                                             pass, &stats->candidates);
     stats->messages++;
     return status == STATUS_OK && !pass->lacks_memory;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct match *x = a, *y = b;
+    return (x->rank > y->rank) - (x->rank < y->rank);
+}
+
+/* Those of a load are in order already. */
+static void sort_matches(struct pass *pass)
+{
+    for (size_t i = 1; pass->match_count >= LONG_MESSAGE_MATCHES && i < pass->match_count; i++) {
+        if (pass->matches[i - 1].rank > pass->matches[i].rank) {
+            array_sort(pass->matches, pass->match_count, sizeof(*pass->matches), by_rank);
+            return;
+        }
+    }
 }
 
 static void prefetch_topics(struct pass *pass)
@@ -148,6 +173,7 @@ static bool begin_message(struct pass *pass, const struct weir_read_record *reco
         end_message(pass);
         return false;
     }
+    sort_matches(pass);
     return true;
 }
 
@@ -196,11 +222,21 @@ static bool offer(struct pass *pass, struct match found)
     return true;
 }
 
+/* The next tick asks again. Without this, the counts of a long message could fill the memory. */
+static bool awaits_counts(const struct pass *pass)
+{
+    return pass->offered > 0 && pass->match_count >= LONG_MESSAGE_MATCHES &&
+           worker_counts_waiting(pass->slice->topics->options.process) > WAITING_COUNTS;
+}
+
 /* True: all records of the job are offered. */
 static bool offer_records(struct pass *pass)
 {
     const struct weir_delivery *delivery = &pass->lease->delivery;
     uint64_t until_ms = clock_steady_ms() + TURN_MS;
+    if (awaits_counts(pass)) {
+        return false;
+    }
     for (unsigned work = 0; pass->record < delivery->count; work++) {
         const struct weir_read_record *record = &delivery->records[pass->record];
         if (work == WORK_PER_TURN ||
@@ -210,6 +246,10 @@ static bool offer_records(struct pass *pass)
         }
         if (pass->message == NULL && !begin_message(pass, record)) {
             return false;
+        }
+        while (pass->offered < pass->match_count &&
+               progress_covers(pass, pass->matches[pass->offered])) {
+            pass->offered++;
         }
         if (pass->offered == pass->match_count) {
             counts_add_filtered(pass);
@@ -232,10 +272,15 @@ static void on_checkpointed(const struct weir_error *error, void *context)
     (void)error, (void)context; /* the next sweep sees what is stored */
 }
 
-static bool is_stored(const struct pass *pass, uint64_t offset)
+static uint64_t stored_checkpoint(const struct pass *pass)
 {
     const struct mark *stored = &pass->lease->core.stored;
-    return offset == 0 || (stored->kind == MARK_AT && stored->offset >= offset);
+    return stored->kind == MARK_AT ? stored->offset : 0;
+}
+
+static bool is_stored(const struct pass *pass, uint64_t offset)
+{
+    return stored_checkpoint(pass) >= offset;
 }
 
 static void choose_checkpoint(struct pass *pass)
@@ -291,6 +336,7 @@ static void sweep(struct pass *pass)
             source_sweep(CONTAINER_OF(member, struct source, core.node));
         }
     }
+    progress_update(pass, stored_checkpoint(pass));
     cursors_write(pass);
     choose_checkpoint(pass);
 }
@@ -438,6 +484,7 @@ static struct pass *new_pass(struct slice *slice, struct weir_lease *lease)
         list_init(&pass->logs);
         init_log(pass, &pass->own, lease->core.shard, lease->start.fresh ? 0 : lease->start.offset);
         pass->rollback.start = pass->own.core.next;
+        progress_inherit(pass);
         net_turn_init(&pass->turn, on_turn);
         list_push(&slice->passes, &pass->node);
         weir_lease_set_data(lease, pass);

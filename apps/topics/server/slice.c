@@ -5,7 +5,13 @@
 #include "apps/topics/server/internal.h"
 #include "base/trace.h"
 
-enum { HOUR_MS = 3600 * 1000, PRUNE_MS = 60000, LEAVE_MS = 4000, PREFETCH_SHARE = 32 };
+enum {
+    HOUR_MS = 3600 * 1000,
+    PRUNE_MS = 60000,
+    PRUNE_PAUSE_MS = 200,
+    LEAVE_MS = 4000,
+    PREFETCH_SHARE = 32
+};
 
 /* pass_execute() has dealt with the records by then. */
 static enum weir_processed on_records(struct weir_lease *lease,
@@ -134,8 +140,11 @@ void slice_tick(struct slice *slice)
     LIST_FOR_EACH (node, &slice->passes) {
         pass_tick(CONTAINER_OF(node, struct pass, node));
     }
-    if (now_ms >= slice->pruned_ms + PRUNE_MS) {
+    /* It may visit all subscriptions of a large topic, so its slices take turns. */
+    if (now_ms >= slice->pruned_ms + PRUNE_MS &&
+        (slice->is_shared || now_ms >= slice->topics->pruned_ms + PRUNE_PAUSE_MS)) {
         slice->pruned_ms = now_ms;
+        slice->topics->pruned_ms = slice->is_shared ? slice->topics->pruned_ms : now_ms;
         subscriptions_prune(slice);
     }
     if (slice->has_stopped) {

@@ -5,6 +5,7 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/hash.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 
 enum {
@@ -96,7 +97,7 @@ static struct version *new_version(const Weir__SubscriptionRow *row)
         [TEXT_DEAD_LETTER_QUEUE] = bytes_of_string(settings->dead_letter_queue),
         [TEXT_DELIVERY_POLICY] = bytes_of_string(settings->delivery_policy),
         [TEXT_FILTER_POLICY] = bytes_of_string(settings->filter_policy)};
-    size_t size = sizeof(struct version);
+    size_t size = offsetof(struct version, texts);
     for (size_t i = 0; i < TEXT_COUNT; i++) {
         size += texts[i].size + 1;
     }
@@ -240,6 +241,7 @@ static bool take_subscription(struct topic *topic, const Weir__SubscriptionRow *
         topic->closed_versions++;
         topic->receivers -= !row->pending;
     }
+    counts_note_change(subscription, max_u64(row->since, row->until));
     return true;
 }
 
@@ -298,6 +300,7 @@ static void free_topic(struct topic *topic)
     }
     idmap_remove(&topic->slice->loaded, &topic->node);
     filter_index_free(topic->index);
+    free(topic->recent.items);
     free(topic->name);
     free(topic->delivery_policy);
     free(topic);
@@ -506,6 +509,7 @@ void subscriptions_prune(struct slice *slice)
     IDMAP_FOR_EACH (node, &slice->loaded) {
         struct topic *topic = CONTAINER_OF(node, struct topic, node);
         bool is_tight =
+            slice->is_shared && /* a large topic takes minutes to load */
             topics->stats.subscriptions * SUBSCRIPTION_BYTES > topics->options.memory / 2;
         if (topic->users == 0 && now_ms > topic->used_ms + (is_tight ? IDLE_TIGHT_MS : IDLE_MS)) {
             free_topic(topic);

@@ -6,9 +6,9 @@
 #include "base/stream_name.h"
 #include "base/url.h"
 #include "broker/gateway/dev.h"
-#include "broker/gateway/sns/endpoint.h"
 #include "broker/gateway/sns/private.h"
 #include "broker/gateway/targets.h"
+#include "lib/topics/endpoint.h"
 
 static const struct protocol {
     const char *name;

@@ -146,8 +146,8 @@ void escrow_restore(struct queue_change *c)
         command_refuse(c->result, STATUS_STALE, "no restore waits for the escrow");
         return;
     }
-    if (in->is_first) {
-        db_queues_clear(c->db, in->revision);
+    if (in->is_first || in->clears > 0) {
+        db_queues_clear(c->db, in->revision, in->is_first ? (uint64_t)INT64_MAX : in->clears);
     }
     for (size_t i = 0; i < in->n_rows; i++) {
         const Weir__EscrowRow *row =

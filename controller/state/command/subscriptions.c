@@ -1,5 +1,7 @@
 /* Subscriptions. A change ends one version and begins the next at the same revision, so every message
  * has at most one. */
+#include <stdio.h>
+
 #include "base/hex.h"
 #include "controller/state/command/topics.h"
 #include "proto/schema/command_version.h"
@@ -85,8 +87,9 @@ static bool fits(struct queue_change *c, const Weir__TopicRow *topic,
     const Weir__SubscriptionSettings *s = row->settings;
     bool is_queue = row->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__SQS;
     bool is_fifo_queue = is_queue && is_fifo(row->endpoint);
-    uint64_t skew_ms = command_has_reached(c->db, COMMAND_VERSION_5) ? (uint64_t)CLIENT_CLOCK_MS
-                                                                     : COMMAND_QUEUE_CLOCK_MS;
+    uint64_t skew_ms = s->replay_from_ms != 0 && command_has_reached(c->db, COMMAND_VERSION_5)
+                           ? (uint64_t)CLIENT_CLOCK_MS
+                           : COMMAND_QUEUE_CLOCK_MS;
     const char *problem = NULL;
     if (row->endpoint[0] == '\0' || strlen(row->endpoint) > ENDPOINT_BYTES_MAX) {
         problem = "Endpoint must have 1 to 2048 bytes";
@@ -142,12 +145,12 @@ static Weir__SubscriptionRow *find_equal(struct queue_change *c, uint64_t topic,
 
 /* ---- actions ---- */
 
-static void isolate_if_large(struct queue_change *c, Weir__TopicRow *topic)
+static void isolate_if_large(struct queue_change *c, Weir__TopicRow *topic, uint32_t added)
 {
     Weir__TopicInfo counts;
     db_topic_counts(c->db, topic->id, &counts);
     uint32_t count = counts.confirmed + counts.pending;
-    if (count <= SHARED_MAX || count % ISOLATE_EVERY != 1) {
+    if (count <= SHARED_MAX || (count - 1) % ISOLATE_EVERY >= added) {
         return;
     }
     const Weir__TopicStream *stream =
@@ -195,7 +198,7 @@ static void subscribe(struct queue_change *c, Weir__TopicRow *topic, Weir__Queue
     if (fits(c, topic, &row) && may_add(c, &row)) {
         begin_version(c, topic, &row, row.settings->replay_from_ms != 0);
         record_event(c, topic, &row, "has the new subscription ");
-        isolate_if_large(c, topic);
+        isolate_if_large(c, topic, 1);
     }
 }
 
@@ -270,4 +273,70 @@ void subscription_change(struct queue_change *c, Weir__TopicRow *topic, Weir__Qu
         end_version(c, topic, *row, true);
         record_event(c, topic, row, "no longer has the subscription ");
     }
+}
+
+/* ---- imports ---- */
+
+/* False: it is refused. `left` rows of the import follow it. */
+static bool import_row(struct queue_change *c, const Weir__TopicRow *topic,
+                       Weir__SubscriptionRow row, uint64_t left, Weir__TopicImported *out)
+{
+    const Weir__SubscriptionRow *old = find_equal(c, topic->id, row.fingerprint);
+    if (old == NULL) {
+        row.topic = topic->id;
+        row.created_ms = c->now_ms;
+        row.since = row.changed = next_revision(c);
+        if (!topic_has_room_for_all(c, weir__subscription_row__get_packed_size(&row), 1 + left) ||
+            !fits(c, topic, &row) || !may_add(c, &row)) {
+            return false;
+        }
+        begin_version(c, topic, &row, false);
+        out->added++;
+        return true;
+    }
+    const uint32_t compared =
+        ~(SUBSCRIPTION_GIVEN(MAY_SEND_DEAD_LETTERS) | SUBSCRIPTION_GIVEN(REPLAY_POLICY) |
+          SUBSCRIPTION_GIVEN(REPLAY_FROM) | SUBSCRIPTION_GIVEN(REPLAY_UNTIL));
+    Weir__SubscriptionSettings settings = *old->settings;
+    if (topic_copy_settings(&settings.base, &row.settings->base, compared)) {
+        out->differing++;
+    } else if (old->pending) {
+        Weir__SubscriptionRow confirmed = *old;
+        confirmed.pending = false;
+        confirmed.authenticated = row.authenticated;
+        end_version(c, topic, *old, false);
+        begin_version(c, topic, &confirmed, old->settings->replay_from_ms != 0);
+        out->added++;
+    }
+    return true;
+}
+
+void subscriptions_import(struct queue_change *c, const Weir__TopicImport *in,
+                          Weir__TopicImported *out)
+{
+    Weir__TopicRow *topic = db_topic_find(c->db, in->topic, "", &c->arena);
+    if (topic == NULL) {
+        command_refuse(c->result, STATUS_NOT_FOUND, COMMAND_NO_TOPIC);
+        return;
+    }
+    for (size_t i = 0; i < in->n_rows; i++) {
+        Weir__SubscriptionRow row = *in->rows[i];
+        uint32_t differing = out->differing;
+        row.principal = in->principal;
+        row.base_url = in->base_url;
+        if (!import_row(c, topic, row, in->n_rows - 1 - i + in->after, out)) {
+            break;
+        }
+        out->differing_line = out->differing > differing ? in->lines[i] : out->differing_line;
+    }
+    if (c->result->status != STATUS_OK) {
+        return;
+    }
+    if (in->before == 0 || in->after == 0) {
+        char detail[sizeof(" an import of 18446744073709551615 subscriptions")];
+        (void)snprintf(detail, sizeof(detail), " an import of %zu subscriptions",
+                       in->n_rows + in->before + in->after);
+        topic_event(c, topic, in->after == 0 ? "has finished" : "has begun", detail);
+    }
+    isolate_if_large(c, topic, out->added);
 }

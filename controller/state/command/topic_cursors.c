@@ -43,6 +43,21 @@ static bool is_obsolete(struct queue_change *c, const Weir__TopicCursor *cursor)
     return row == NULL || row->until != 0 || row->replay != cursor->replay;
 }
 
+/* A worker that knows nothing of it may delete a cursor that the progress relies on. */
+static void keep_progress(struct db *db, const Weir__TopicCursors *in)
+{
+    char name[DB_LEASE_NAME_BYTES];
+    uint8_t old[DB_LEASE_NOTE_BYTES];
+    struct db_application application;
+    size_t size = strnlen(in->progress, DB_LEASE_NOTE_BYTES);
+    command_topic_application((uint32_t)(in->shard >> 32), in->slice, name);
+    if (db_application_find(db, name, &application) &&
+        (size > 0 || db_lease_note_get(db, application.id, in->shard | DB_LEASE_MEMO, old) > 0)) {
+        db_lease_note_put(db, application.id, in->shard | DB_LEASE_MEMO,
+                          bytes_of(in->progress, size));
+    }
+}
+
 void topic_write_cursors(struct queue_change *c, const Weir__TopicCursors *in)
 {
     if (!command_topic_lease_holds(c->db, in)) {
@@ -64,6 +79,7 @@ void topic_write_cursors(struct queue_change *c, const Weir__TopicCursors *in)
             db_cursor_put(c->db, in->writes[i], in->slice);
         }
     }
+    keep_progress(c->db, in);
 }
 
 struct replay {

@@ -10,6 +10,7 @@ enum {
     MESSAGE_BYTES = 256 * 1024, /* the default */
     ROW_BYTES_MAX = 320 * 1024, /* the largest filter policy fits */
     EXPIRED_AT_ONCE_MAX = 500,
+    MIB = 1024 * 1024,
 };
 
 void topic_store(struct queue_change *c, Weir__TopicRow *row)
@@ -28,20 +29,29 @@ void topic_event(struct queue_change *c, const Weir__TopicRow *row, const char *
     db_event(c->db, DB_TOPIC_TOPIC, "", "topic %s %s%s", row->name, what, detail);
 }
 
+/* The memory is that of docs/reference/sizing.md. */
+bool topic_has_room_for_all(struct queue_change *c, size_t bytes, uint64_t count)
+{
+    uint64_t max = c->command->topic->bytes_max, used = db_topic_totals(c->db)->bytes;
+    uint64_t wanted = count == 1 ? 2 * max : used + bytes * count;
+    unsigned long long mib = (wanted + wanted / 16) / MIB + 1; /* later rows may be longer */
+    return used + bytes <= max ||
+           QUEUE_REJECT(
+               c, STATUS_LIMIT,
+               "Topics and subscriptions, with recently deleted ones, have reached %llu "
+               "bytes: raise topics-bytes in the controllers' configuration. %lluMiB needs "
+               "%llu MiB of memory at each controller, and %llu MiB at the delivery workers.",
+               (unsigned long long)max, mib, mib * 5 / 2, mib * 2);
+}
+
 bool topic_has_room(struct queue_change *c, const ProtobufCMessage *row, size_t old_bytes)
 {
     size_t bytes = protobuf_c_message_get_packed_size(row);
-    uint64_t max = c->command->topic->bytes_max;
     if (bytes > ROW_BYTES_MAX) {
         return QUEUE_REJECT(c, STATUS_INVALID, "The attributes exceed %d bytes together.",
                             ROW_BYTES_MAX);
     }
-    return bytes <= old_bytes || db_topic_totals(c->db)->bytes + bytes - old_bytes <= max ||
-           QUEUE_REJECT(c, STATUS_LIMIT,
-                        "Topics and subscriptions have reached the limit of %llu bytes: "
-                        "raise topics-bytes in the controllers' configuration. "
-                        "Deleted ones count until their messages have expired.",
-                        (unsigned long long)max);
+    return bytes <= old_bytes || topic_has_room_for_all(c, bytes - old_bytes, 1);
 }
 
 /* ---- settings ---- */
@@ -204,7 +214,7 @@ static void control(struct queue_change *c, Weir__QueueResult *out)
 
 /* ---- upkeep ---- */
 
-/* One step: a deleted topic may have a million subscriptions. */
+/* One step: a deleted topic may have millions of subscriptions. */
 static void expire_topic(struct queue_change *c, Weir__TopicRow *row)
 {
     const Weir__SubscriptionRow *subscription;
@@ -262,11 +272,15 @@ void topic_command(struct queue_change *c)
 {
     const Weir__CmdTopic *in = c->command->topic;
     Weir__QueueResult out = WEIR__QUEUE_RESULT__INIT;
+    Weir__TopicImported imported = WEIR__TOPIC_IMPORTED__INIT;
     for (size_t i = 0; i < c->command->n_retry_keys; i++) {
         retry_key(c, c->command->retry_keys[i]);
     }
     if (in->control != NULL) {
         control(c, &out);
+    } else if (in->bulk != NULL) {
+        subscriptions_import(c, in->bulk, &imported);
+        out.imported = &imported;
     } else if (in->free != NULL) {
         topic_free_stream(c, in->free);
     } else if (in->cursors != NULL) {

@@ -27,6 +27,8 @@ void topic_store(struct queue_change *c, Weir__TopicRow *row);
 void topic_event(struct queue_change *c, const Weir__TopicRow *row, const char *what,
                  const char *detail);
 bool topic_has_room(struct queue_change *c, const ProtobufCMessage *row, size_t old_bytes);
+/* Whether the first of `count` new rows of this size has room. If not, the rejection says what all need. */
+bool topic_has_room_for_all(struct queue_change *c, size_t bytes, uint64_t count);
 /* Copies the numbers, flags and strings that `given` names. Returns whether any was different. */
 bool topic_copy_settings(ProtobufCMessage *to, const ProtobufCMessage *from, uint32_t given);
 
@@ -46,6 +48,8 @@ void topic_free_stream(struct queue_change *c, const Weir__CmdTopic__Free *in);
 
 /* The actions from SUBSCRIBE to UNSUBSCRIBE. */
 void subscription_change(struct queue_change *c, Weir__TopicRow *topic, Weir__QueueResult *out);
+void subscriptions_import(struct queue_change *c, const Weir__TopicImport *in,
+                          Weir__TopicImported *out);
 void subscription_expire(struct queue_change *c, Weir__SubscriptionRow *row);
 
 /* ---- flows.c ---- */

@@ -105,6 +105,10 @@ static const struct since {
     {&weir__flow_increment__descriptor, 750 /* flaws */, 7},
     {&weir__rights_row__descriptor, 1040 /* provider */, 7},
     {&weir__cmd_move_begin__descriptor, 710 /* by_bytes */, 7},
+    {&weir__cmd_topic__descriptor, 1160 /* bulk */, 7},
+    {&weir__topic_control__descriptor, 1160 /* bulk */, 7},
+    {&weir__topic_cursors__descriptor, 1160 /* progress */, 7},
+    {&weir__cmd_queue__escrow__descriptor, 1160 /* clears */, 7},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

@@ -348,6 +348,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
                      "flow_counts, flow_lanes, flow_minutes, flow_losses, "
                      "usage_resources, usage_rows, usage_marks, "
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
+                     "SELECT 1 " DB_FROM_PASSWORDS " LIMIT 0; "
                      "SELECT 1 " DB_FROM_MENTIONS("topics", "row") " LIMIT 0",
                      NULL, NULL, NULL) != SQLITE_OK) {
         enum status status = db_upgrade(db, error);

@@ -93,11 +93,12 @@ void db_queues_renew(struct db *db)
     }
 }
 
-void db_queues_clear(struct db *db, uint64_t version)
+void db_queues_clear(struct db *db, uint64_t version, uint64_t subscriptions)
 {
+    DB_RUN(db, DB_SUBSCRIPTIONS_CLEAR, subscriptions);
     if (sqlite3_exec(db->sql,
                      "DELETE FROM queues; DELETE FROM ledgers; DELETE FROM topics;"
-                     "DELETE FROM topic_counts; DELETE FROM subscriptions;"
+                     "DELETE FROM topic_counts;"
                      "DELETE FROM topic_streams; UPDATE topic_totals SET topics = 0,"
                      "fifo_topics = 0, subscriptions = 0, pending = 0, bytes = 0",
                      NULL, NULL, NULL) != SQLITE_OK) {

@@ -50,9 +50,9 @@ void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms);
 void db_queues_renew(struct db *db);
 /* True once: the backup was restored by a release with the escrow, and its brokers are not lost. */
 bool db_escrow_take_due(struct db *db);
-/* Removes all queues, ledgers, topics, subscriptions and rows of topics' streams. Versions go on
- * above `version`. */
-void db_queues_clear(struct db *db, uint64_t version);
+/* Removes all queues, ledgers, topics and rows of topics' streams, and up to so many subscriptions.
+ * Versions go on above `version`. */
+void db_queues_clear(struct db *db, uint64_t version, uint64_t subscriptions);
 
 /* ---- ledgers ---- */
 

@@ -120,10 +120,16 @@ static void walk_signing_keys(struct walk *w)
     }
 }
 
+static Weir__SubscriptionRow *next_with_password(struct walk *w, uint64_t after)
+{
+    return db_message_in(w->db, DB_USE(w->db, DB_SUBSCRIPTION_WITH_PASSWORD, after),
+                         &weir__subscription_row__descriptor, &w->arena);
+}
+
 static void walk_passwords(struct walk *w)
 {
     Weir__SubscriptionRow *row;
-    for (uint64_t at = 0; (row = db_subscription_since(w->db, at, &w->arena)) != NULL;) {
+    for (uint64_t at = 0; (row = next_with_password(w, at)) != NULL;) {
         char name[UUID_TEXT_BYTES];
         uuid_write(row->id.data, name);
         at = row->changed;

@@ -38,6 +38,8 @@ const char *const db_schema_topics =
     "  WHERE fingerprint <> 0;\n"
     "CREATE INDEX IF NOT EXISTS subscriptions_by_expiry ON subscriptions (expires_ms)\n"
     "  WHERE expires_ms > 0;\n"
+    "CREATE INDEX IF NOT EXISTS subscriptions_with_password ON subscriptions (changed)\n"
+    "  WHERE " DB_HAS_PASSWORD ";\n"
 
     "CREATE TABLE IF NOT EXISTS topic_streams (\n"
     "  stream INTEGER PRIMARY KEY,\n"

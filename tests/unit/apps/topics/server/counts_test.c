@@ -62,3 +62,43 @@ TEST(a_ticket_covers_what_a_very_large_topic_has_filtered)
     now_ms = due_ms;
     assert_int_equal(counts_ticket(&pass), FLOW_BUCKETS);
 }
+
+/* All are in one bucket, and have a version from revision 1 on. */
+TEST(a_very_large_topic_visits_those_that_have_matched_or_changed_and_splits_their_exceptions)
+{
+    enum { MATCHES = FLOW_EXCEPTIONS_MAX - 1, CHANGED = MATCHES, UNSEEN = MATCHES + 1 };
+    static struct worker_runtime runtime;
+    static struct subscription subscriptions[SUBSCRIPTIONS];
+    static struct match matches[MATCHES];
+    static struct version first = {.since = 1}, late = {.since = 7};
+    static struct topics topics = {.options.process = &runtime.process, .revision = 7};
+    static struct slice slice = {.topics = &topics, .count = 64};
+    static struct topic topic = {.slice = &slice, .is_loaded = true};
+    open_outbox(&runtime.counts);
+    list_init(&topics.filterings);
+    list_init(&topic.undecided);
+    for (uint64_t i = 0; i < SUBSCRIPTIONS; i++) {
+        bool is_late = i == CHANGED || i == UNSEEN; /* a visit would make either an exception */
+        subscriptions[i] = (struct subscription){
+            .node.key = i, .topic = &topic, .versions = is_late ? &late : &first};
+        put_u64(subscriptions[i].id + 1, i);
+        idmap_insert(&topic.subscriptions, &subscriptions[i].node);
+    }
+    for (size_t i = 0; i < MATCHES; i++) {
+        matches[i].subscription = &subscriptions[i];
+    }
+    counts_note_change(&subscriptions[CHANGED], late.since);
+    counts_note_change(&subscriptions[0], late.since);
+    Weir__TopicRecord record = {.kind = WEIR__TOPIC_RECORD__KIND__MESSAGE, .revision = 5};
+    struct message message = {.topic = &topic, .record = &record};
+    struct pass pass = {.slice = &slice, .message = &message, .matches = matches};
+    /* With the changed one, the exceptions first fill one increment, and then need a second. */
+    for (size_t more = 0; more < 2; more++) {
+        uint64_t before = runtime.counts.tickets;
+        pass.match_count = MATCHES - 1 + more;
+        counts_add_filtered(&pass);
+        counts_flush(&topic);
+        assert_int_equal(worker_counts_flush(&runtime.process) - before,
+                         FLOW_BUCKETS / slice.count + more);
+    }
+}

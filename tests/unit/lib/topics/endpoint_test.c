@@ -1,4 +1,4 @@
-#include "broker/gateway/sns/endpoint.h"
+#include "lib/topics/endpoint.h"
 
 #include "tests/support/test.h"
 

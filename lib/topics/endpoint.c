@@ -1,4 +1,4 @@
-#include "broker/gateway/sns/endpoint.h"
+#include "lib/topics/endpoint.h"
 
 #include <stdlib.h>
 
