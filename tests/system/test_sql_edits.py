@@ -217,7 +217,7 @@ def test_the_window_of_a_day_needs_only_its_own_records(own_cluster, monkeypatch
 
 
 def test_warnings_behind_a_table_whose_records_have_expired(own_cluster, monkeypatch):
-    def sql(added="", length="'1' MINUTE"):
+    def sql(added="", length="'2' HOUR"):
         joined = f"SELECT tier, COUNT(*) AS n {added} FROM f JOIN tiers FOR SYSTEM_TIME AS OF PROCTIME() ON f.k = tiers.k GROUP BY tier"
         return ("CREATE TABLE f (k INT, v INT); CREATE TABLE tiers (k INT PRIMARY KEY, tier STRING);\n" +
                 output("s", joined) + "\n" + output("p", f"{joined}, TUMBLE(PROCTIME(), INTERVAL {length})"))
@@ -228,13 +228,13 @@ def test_warnings_behind_a_table_whose_records_have_expired(own_cluster, monkeyp
         app.put({"k": 1, "v": 1})
 
     c = own_cluster
-    c.run("weirctl", "stream", "create", "tiers", "--shards", "1", "--retention", "1h")
+    c.run("weirctl", "stream", "create", "tiers", "--shards", "1", "--retention", "3h")
     app = Application(c, sql(), {"k": 0})
     set_tier("basic")
-    restart_later(c, monkeypatch, "+90m")
+    restart_later(c, monkeypatch, "+210m")
     wait_for("the expiry", 30, lambda: not c.run("weir", "get", "tiers").stdout)
     set_tier("gold")
-    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql(", SUM(v) AS total", "'2' HOUR")).stderr
+    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql(", SUM(v) AS total", "'4' HOUR")).stderr
     assert re.findall(r"line (\d) may lack rows whose partner", warnings) == ["2", "3"]
     # The stream f has all its records.
     assert "longer than this input is retained" not in warnings
