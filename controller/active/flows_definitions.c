@@ -250,7 +250,7 @@ static void add_stopped_sql(struct flows *all, const char *name, const char *tro
     }
 }
 
-/* Every worker reports on the whole application, but only its own gaps. */
+/* The coordinator reports on the whole application, and every worker its own gaps. */
 static void add_sql(struct flows *all, const Weir__Definition *row, const struct settings *settings)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -262,7 +262,7 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
         const struct node *report = parse(from.body, &arena);
         add_gaps(&whole, &from, number_of(report, "gaps", &arena),
                  number_of(report, "gap_ms", &arena));
-        if (from.age_ms < newest_ms) {
+        if (from.age_ms < newest_ms && number_of(report, "is_for_gaps", &arena) == 0) {
             newest = report;
             newest_ms = from.age_ms;
         }

@@ -7,7 +7,7 @@ from old_programs import programs_of
 
 from harness import Cluster, wait_for
 from harness.base import wait_until
-from harness.sql import Application, control, delete_snapshots, describe, expire_input, has_tasks, output, row, rows_of, start_late, stopped
+from harness.sql import Application, control, delete_snapshots, describe, expire_input, has_tasks, health, lines, output, row, rows_of, start_late, stopped
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -86,7 +86,9 @@ def test_a_split_is_interrupted(own_cluster, monkeypatch, event):
     if event == "lost snapshots":
         delete_snapshots(own_cluster)
     own_cluster.local("start", "analyst-1")
-    wait_for("the tasks", 60, lambda: has_tasks(app, "1+3") and describe(own_cluster)["state"] == "RUNNING")
+    if event == "lost snapshots":
+        wait_for("the finding", 60, lambda: "the last scaling has failed" in health(own_cluster))
+    wait_for("the tasks", 60, lambda: has_tasks(app, "1+3") and describe(own_cluster)["state"] == "RUNNING" and not app.trouble())
     app.put(*each_key(2, 10))
     expect_sums(app, -11 if event == "update" else 11)
 
@@ -109,3 +111,28 @@ def test_scaling_during_and_after_an_upgrade_from_1_1(bin_dir, monkeypatch):
         scale(app, "1+2")
         app.put(*each_key(30, 100))
         expect_sums(app, 111)
+
+
+@pytest.mark.cluster(controllers=1, analysts=2)
+def test_every_worker_reports_its_gaps(own_cluster, monkeypatch):
+    c, names = own_cluster, "abcd"
+
+    def states():
+        return [c.json("weirctl", "sql", "describe", name) for name in names]
+
+    c.create("f", 1)
+    for name in names:
+        c.create(name, 1)
+        c.run("weirctl", "sql", "create", name, "-", "--from", "trim-horizon", stdin=WATERMARKED + output(name, "SELECT k FROM f"))
+    c.run("weir", "put", "f", stdin=lines([row(1)]))
+    wait_for("the checkpoints", 60, lambda: all(s["counts"]["read"] - s["counts"]["pending"] == 1 for s in states()))
+    for name in names:
+        c.run("weirctl", "sql", "stop", name)
+    wait_for("the end of all reports", 60, lambda: not any(s["records"] for s in states()))
+    c.run("weir", "put", "f", stdin=lines([row(2)]))
+    expire_input(c, monkeypatch)
+    for name in names:
+        c.run("weirctl", "sql", "start", name)
+    wait_for("the gaps", 60, lambda: all(s["gaps"] == 1 and s["state"] == "RUNNING" for s in states()))
+    assert len({s["tasks"][0]["worker"] for s in states()}) == 2
+    wait_for("the findings", 60, lambda: all(f"SQL application {name} " in health(c) for name in names))

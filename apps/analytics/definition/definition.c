@@ -258,6 +258,7 @@ static void code_report(struct codec *c, void *object)
     NUMBER(c, "put", report->put);
     NUMBER(c, "gaps", report->gaps);
     NUMBER(c, "gap_ms", report->gap_ms);
+    OPTIONAL_NUMBER(c, "is_for_gaps", report->is_for_gaps);
     NUMBER(c, "time_ms", report->time_ms);
     NUMBER(c, "version", report->version);
     NUMBER(c, "from_ms", report->from_ms);

@@ -136,6 +136,7 @@ struct definition_report {
     bool is_advice;                         /* it runs in spite of `trouble` */
     bool lacks_correction;                  /* as in its plan */
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
+    bool is_for_gaps;      /* it is not the coordinator's, so only its gaps count */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
     bool is_undrained;     /* as in its checkpoint */
     uint32_t spared;       /* likewise, of the outputs of `version` */

@@ -14,10 +14,11 @@ static const struct weir_report *newest_report(const struct weir_definitions *li
     for (size_t i = 0; i < list->report_count; i++) {
         const struct weir_report *from = &list->reports[i];
         struct definition_report report;
-        if (from->definition == id) {
-            const struct bytes body = bytes_of(from->body, from->body_size);
-            newest = !newest || from->age_ms < newest->age_ms ? from : newest;
-            *gaps += definition_report_read(body, arena, &report) == STATUS_OK ? report.gaps : 0;
+        const struct bytes body = bytes_of(from->body, from->body_size);
+        if (from->definition == id && definition_report_read(body, arena, &report) == STATUS_OK) {
+            bool is_newer = !newest || from->age_ms < newest->age_ms;
+            newest = is_newer && !report.is_for_gaps ? from : newest;
+            *gaps += report.gaps;
         }
     }
     return newest;

@@ -86,7 +86,8 @@ static bool find_reported_rules(const struct weir_definitions *list, struct aren
         struct definition_report report;
         if (from->age_ms < age_ms && is_about_application(list, from) &&
             definition_report_read(bytes_of(from->body, from->body_size), arena, &report) ==
-                STATUS_OK) {
+                STATUS_OK &&
+            !report.is_for_gaps) {
             age_ms = from->age_ms;
             *out = report.revision;
         }

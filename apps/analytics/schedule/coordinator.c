@@ -132,6 +132,20 @@ static bool waits_to_settle(const struct round *r, struct scheduled_app *app, ui
     return r->schedule->clock_ms < app->update_due_ms - (is_stuck ? SETTLE_MS - STUCK_MS : 0);
 }
 
+static void note_failed_split(const struct round *r, struct scheduled_app *app)
+{
+    struct failed_split *split = &app->failed_split;
+    *split = (struct failed_split){0};
+    for (uint32_t i = 0; i < layout_tasks(&app->layout); i++) {
+        const struct task_status *status = &app->tasks[i].status;
+        if (status->has_gap && split->cause[0] == '\0') {
+            split->retry_ms = r->schedule->clock_ms + SPLIT_PAUSE_MS;
+            split->epoch = app->fallback.epoch;
+            memcpy(split->cause, status->trouble, sizeof(split->cause));
+        }
+    }
+}
+
 static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t version)
 {
     bool has_gap = false, is_stuck = false;
@@ -144,7 +158,7 @@ static void choose_layout(struct round *r, struct scheduled_app *app, uint32_t v
     }
     if ((version != app->layout.version || has_gap) && app_has_fallback(app)) {
         resize(r, app, &app->fallback.layout); /* for an update, or for other snapshots */
-        app->split_due_ms = has_gap ? r->schedule->clock_ms + SPLIT_PAUSE_MS : 0;
+        note_failed_split(r, app);
     } else if (version != app->layout.version &&
                (!has_gap || is_stuck || app->layout.writers == 1)) {
         update(r, app, version, is_stuck);

@@ -205,6 +205,13 @@ struct load_trend {
     uint32_t writers, readers; /* before an update, to return to; 0: none */
 };
 
+/* The coordinator's latest return to a fallback that was not for an update. It is not replicated. */
+struct failed_split {
+    int64_t retry_ms; /* on the schedule's clock; 0: there is none */
+    uint32_t epoch;   /* of that fallback */
+    char cause[DEFINITION_TROUBLE_BYTES];
+};
+
 /* The writers from which keys have moved, until all new ones have split their snapshots and stored their
  * own. Those ask for no later limit meanwhile, so these can resume as if nothing had happened. */
 struct fallback {
@@ -247,11 +254,11 @@ struct scheduled_app {
     int64_t crashed_ms;
     int64_t prepared_ms; /* when the last layout was; 0: unknown. No entry's effect depends on it */
     struct load_trend trend;
+    struct failed_split failed_split;
     struct input_gaps {
         uint64_t count, at_ms; /* steady */
     } gaps;                    /* that this worker's tasks have met; not replicated */
     int64_t update_due_ms;     /* the coordinator's, on the schedule's clock; 0: no update waits */
-    int64_t split_due_ms;      /* likewise: when to try again after a split has failed */
     bool awaits_migration;     /* an update waits for the rebuild after a drain */
     int64_t rebuilt_ms;        /* how far that rebuild was when the deadline was set */
     bool has_reread;           /* it has started over once, as after a check for repeated errors */

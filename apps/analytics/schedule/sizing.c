@@ -7,7 +7,8 @@
 enum {
     LAG_MS = 10000, /* a task that is further behind lags */
     IDLE_PERIODS = 10,
-    CATCH_UP_PERIODS = 10, /* tasks that will catch up within so many are not split */
+    CATCH_UP_PERIODS = 10,    /* tasks that will catch up within so many are not split */
+    FAILED_SPLIT_MS = 600000, /* for which one is reported, unless a later one succeeds */
 };
 
 struct size {
@@ -186,7 +187,7 @@ struct layout sizing_layout(const struct schedule *schedule, struct scheduled_ap
     }
     /* Writers store the snapshots to split when they reach the limit, so they must be on their way. */
     bool moves_keys = size.writers != app->layout.writers && profile->division != DIVISION_BY_SHARD;
-    bool can_split = app_may_move_keys(app) && schedule->clock_ms >= app->split_due_ms &&
+    bool can_split = app_may_move_keys(app) && schedule->clock_ms >= app->failed_split.retry_ms &&
                      (app->limit_ms == 0 || app_checkpoint(app).time_ms < app->limit_ms);
     /* The old version may have to recover or drain, and cannot read the rows of new readers. */
     if ((moves_keys && !can_split) ||
@@ -241,6 +242,14 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
             out->is_advice = status->is_advice;
             memcpy(out->trouble, status->trouble, sizeof(out->trouble));
         }
+    }
+    const struct failed_split *split = &app->failed_split;
+    if (out->trouble[0] == '\0' && schedule->clock_ms < split->retry_ms + FAILED_SPLIT_MS &&
+        split->epoch == (app_has_fallback(app) ? app->fallback.epoch : app->epoch)) {
+        out->is_advice = true;
+        (void)snprintf(out->trouble, sizeof(out->trouble),
+                       "it keeps its compute tasks, because the last scaling has failed: %.180s",
+                       split->cause[0] != '\0' ? split->cause : "rows between tasks were lost");
     }
     if (app_keeps_keys(app)) {
         out->version = app->next.version;

@@ -1,4 +1,4 @@
-/* Asks the controllers which applications there are. The coordinator sends its reports along. */
+/* Asks the controllers which applications there are, and sends the reports along. */
 #include <stdio.h>
 
 #include "apps/analytics/server/server.h"
@@ -18,21 +18,24 @@ static bool report_unsaved(const struct server *server, const struct scheduled_a
     return wanted && wanted->is_paused && app_is_unsaved(app);
 }
 
-/* With the server's lock. */
+/* With the server's lock. Other workers than the coordinator report only where they have met gaps,
+ * but in full, since releases up to 1.1 take the status from the newest report. */
 static void write_reports(struct server *server)
 {
     const struct schedule *schedule = &server->log.schedule;
     for (size_t i = 0; i < schedule->app_count; i++) {
+        const struct scheduled_app *app = &schedule->apps[i];
         struct definition_report report;
         struct json text = {.compact = true};
-        if (app_report(schedule, &schedule->apps[i], &server->scaling, &report) ||
-            report_unsaved(server, &schedule->apps[i], &report)) {
-            report.gaps = schedule->apps[i].gaps.count;
-            report.gap_ms =
-                report.gaps > 0 ? clock_steady_ms() - schedule->apps[i].gaps.at_ms + 1 : 0;
+        if ((server->term != 0 || app->gaps.count > 0) &&
+            (app_report(schedule, app, &server->scaling, &report) ||
+             report_unsaved(server, app, &report))) {
+            report.is_for_gaps = server->term == 0;
+            report.gaps = app->gaps.count;
+            report.gap_ms = report.gaps > 0 ? clock_steady_ms() - app->gaps.at_ms + 1 : 0;
             definition_report_write(&report, &text);
             if (!text.failed) {
-                worker_report(&server->watch, schedule->apps[i].id, buf_bytes(&text.out));
+                worker_report(&server->watch, app->id, buf_bytes(&text.out));
             }
         }
         json_release(&text);
@@ -101,9 +104,7 @@ void definitions_poll(void *context)
     (void)pthread_mutex_lock(&server->lock);
     uint64_t term = server->term;
     bool has_schedule = server->log.generation != 0;
-    if (term != 0) {
-        write_reports(server);
-    }
+    write_reports(server);
     (void)pthread_mutex_unlock(&server->lock);
     server->is_cut_off = !worker_poll(&server->watch);
     if (server->is_cut_off || !server->watch.is_current) {

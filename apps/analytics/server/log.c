@@ -172,6 +172,7 @@ static void replace(struct schedule_log *log, struct schedule_log *fresh, uint32
         struct scheduled_app *app = schedule_app(&fresh->schedule, log->schedule.apps[i].id);
         if (app) {
             app->trend = log->schedule.apps[i].trend;
+            app->failed_split = log->schedule.apps[i].failed_split;
             app->gaps = log->schedule.apps[i].gaps;
         }
     }

@@ -1,7 +1,7 @@
 /* The inside of weir-analyst (docs/internals/sql-tasks.md):
  *
  *     keeper.c       follows the schedule: starts and stops tasks, reports, coordinates   one thread
- *     definitions.c  fetches the definitions, and sends the coordinator's reports         one thread
+ *     definitions.c  fetches the definitions, and sends reports                           one thread
  *     slots.c        shares positions with workers of 557dabd                             the same
  *     streams.c      the coordinator creates and deletes internal streams                 one thread
  *     tasks.c        one task at work (run.h)                                             a thread each

@@ -42,6 +42,39 @@ TEST(former_writers_resume_if_the_new_ones_cannot_split_their_snapshots)
     ASSERT_TASKS(1, 3);
 }
 
+static bool reports_failed_split(void)
+{
+    struct definition_report shown;
+    (void)app_report(&s.schedule, s.schedule.apps, &scaling, &shown);
+    assert_false(report_is_blocked(&shown));
+    return strstr(shown.trouble, "the last scaling has failed") != NULL;
+}
+
+TEST(a_failed_split_is_reported_until_one_succeeds_or_none_is_wanted)
+{
+    for (uint32_t succeeds = 0; succeeds <= 1; succeeds++) {
+        begin(1, 1, DIVISION_BY_KEY);
+        s.snapshot_ms = 7;
+        move_keys(2);
+        pass(3);
+        move_keys(3);
+        assert_false(reports_failed_split());
+        s.snapshot_ms = 0;
+        s.never_splits = true;
+        for (int i = 0, failures = 0; i < 100 || app_has_fallback(s.schedule.apps); i++) {
+            s.has_gap = app_has_fallback(s.schedule.apps);
+            pass(1);
+            failures += s.has_gap && !app_has_fallback(s.schedule.apps);
+            assert_true(failures == 0 ? i < 20 : reports_failed_split());
+        }
+        s.has_gap = s.never_splits = false;
+        s.profile.parallelism = (struct parallelism){3 + succeeds, 2 + succeeds};
+        pass(succeeds ? 40 : 700);
+        ASSERT_TASKS(1, 2 + succeeds);
+        assert_false(reports_failed_split());
+    }
+}
+
 TEST(keys_move_while_drained_windows_are_open)
 {
     begin(1, 1, DIVISION_BY_KEY);
