@@ -160,10 +160,12 @@ static void write_api(const struct measured *of, struct metrics *m)
     struct api_stats stats;
     api_stats(of->api, &stats);
     measured_write_commits(of->api, m);
-    metrics_one(
-        m, "weir_put_received_bytes_total", METRIC_COUNTER,
-        "Bytes of batches in puts, compressed or not, including rejected and repeated ones.",
-        (double)stats.put_bytes);
+    metrics_one(m, "weir_put_received_bytes_total", METRIC_COUNTER,
+                "Bytes of batches in puts, including rejected and repeated ones.",
+                (double)stats.put_bytes);
+    metrics_one(m, "weir_put_saved_bytes_total", METRIC_COUNTER,
+                "Of those, the bytes that brokers saved by compressing the batches.",
+                (double)stats.put_saved_bytes);
     metrics_one(m, "weir_referred_reads_total", METRIC_COUNTER,
                 "Reads that a leader referred to this broker's own replica, and that it served.",
                 (double)stats.referred_reads);

@@ -27,6 +27,11 @@ def noise(count, size=1000):
     return [os.urandom(size) for _ in range(count)]
 
 
+def compressed_bytes(cluster):
+    """That have reached all leaders."""
+    return sum(metric(cluster, "weir_put_received_bytes_total")) - sum(metric(cluster, "weir_put_saved_bytes_total"))
+
+
 class Stream:
     """Of one shard. `leader` and `follower` count from 0."""
 
@@ -47,11 +52,11 @@ class Stream:
 
     def put(self, records, each=500):
         """Returns the bytes that reached the leader for each byte of data."""
-        before = sum(metric(self.cluster, "weir_put_received_bytes_total"))
+        before = compressed_bytes(self.cluster)
         for at in range(0, len(records), each):
             reply = self.kinesis.put_records(StreamName=self.name, Records=[{"PartitionKey": "k", "Data": d} for d in records[at:at + each]])
             assert reply["FailedRecordCount"] == 0
-        return (sum(metric(self.cluster, "weir_put_received_bytes_total")) - before) / sum(map(len, records))
+        return (compressed_bytes(self.cluster) - before) / sum(map(len, records))
 
     def iterator(self):
         return self.kinesis.get_shard_iterator(StreamName=self.name, ShardId=SHARD, ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
@@ -83,7 +88,9 @@ class Stream:
 @pytest.mark.parametrize("encrypted", [pytest.param(False, marks=pytest.mark.main), True])
 def test_every_reader_gets_the_records_that_were_put(admin, encrypted):
     stream, text, rest = Stream(admin, encrypted), clicks(1500), noise(100) + [b"small"]
+    received = sum(metric(admin.cluster, "weir_put_received_bytes_total"))
     assert stream.put(text) < 0.25
+    assert sum(metric(admin.cluster, "weir_put_received_bytes_total")) - received > sum(map(len, text))
     assert 1 < stream.put(rest[:-1]) < 1.05
     stream.put(rest[-1:])
     for read in (stream.get, lambda: stream.get(limit=333), lambda: stream.subscribe(len(text + rest))):
@@ -113,10 +120,10 @@ def test_firehose_records_are_compressed(admin, tmp_path):
     admin.run("weirctl", "delivery", "target", "create", name, "--folder", str(tmp_path))
     admin.firehose.create_delivery_stream(DeliveryStreamName=name, ExtendedS3DestinationConfiguration={
         "RoleARN": f"arn:aws:iam::000000000000:role/{name}", "BucketARN": "arn:aws:s3:::logs"})
-    before = sum(metric(admin.cluster, "weir_put_received_bytes_total"))
+    before = compressed_bytes(admin.cluster)
     wait_for("the put is taken", 30, lambda: attempt(admin.firehose.put_record_batch, "ResourceNotFound", DeliveryStreamName=name,
                                                      Records=[{"Data": data} for data in records]))
-    assert 0 < sum(metric(admin.cluster, "weir_put_received_bytes_total")) - before < sum(map(len, records)) / 4
+    assert 0 < compressed_bytes(admin.cluster) - before < sum(map(len, records)) / 4
 
 
 def test_a_closed_shard_ends_at_the_follower(admin):
@@ -173,9 +180,9 @@ def test_a_retry_is_stored_once_however_it_is_compressed(admin):
     assert stream.put(records) < 0.25
     first, filler = sent[-1], noise(10)
     stream.put(filler)  # the broker now passes over the stream's next batch
-    before = sum(metric(admin.cluster, "weir_put_received_bytes_total"))
+    before = compressed_bytes(admin.cluster)
     assert stream.kinesis._endpoint.http_session.send(first).status_code == 200
-    assert sum(metric(admin.cluster, "weir_put_received_bytes_total")) - before > sum(map(len, records))
+    assert compressed_bytes(admin.cluster) - before > sum(map(len, records))
     assert stream.get() == records + filler
 
 

@@ -162,12 +162,26 @@ bool api_is_congested(const struct api *api, uint64_t commit_us)
     return commit_us >= SLOW_COMMIT_US && api->admission.uncommitted > CALM_BYTES;
 }
 
+/* A broker's batch counts as large as it was before that broker compressed it. */
+static void count_received(struct api_admission *admission, const struct session_call *call)
+{
+    const struct bytes batch = call->attachment;
+    struct batch_header h;
+    size_t plain = batch.size;
+    if (call->caller.role == RPC_ROLE_BROKER && batch_header_decode(batch, &h) == STATUS_OK &&
+        batch_bytes(&h) == batch.size) {
+        plain = max_u64(codec_batch_plain_bytes(&h, batch), batch.size);
+    }
+    admission->received_bytes += plain;
+    admission->saved_bytes += plain - batch.size;
+}
+
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request)
 {
     struct api_admission *admission = &api->admission;
     struct shard *shard = led_shard(api, request->shard);
     bool is_first = list_empty(&admission->queue);
-    admission->received_bytes += call->attachment.size;
+    count_received(admission, call);
     if (shard == NULL || (is_first && !lacks_room(shard, call)) || needs_no_room(shard, call)) {
         api_append(api, call, request);
         return;

@@ -100,6 +100,7 @@ struct meter *api_meter(const struct api *api);
 struct api_stats {
     struct histogram committed; /* puts, from their coming to their commit */
     uint64_t put_bytes;         /* of all batches that came, stored or not */
+    uint64_t put_saved_bytes;   /* of those, by brokers' compression */
     uint64_t puts_delayed;      /* that had to wait for room in the journal */
     uint64_t referred_reads;    /* served from a follower's replica, for its leader */
     uint32_t reading;           /* reads from segments under way */

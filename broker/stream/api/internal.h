@@ -28,7 +28,7 @@ struct api_admission {
     uint64_t uncommitted;   /* bytes of the puts that have left it and await their reply */
     uint64_t overtaken;     /* bytes of replication, not yet made up for */
     struct net_timer timer; /* runs while it is not empty */
-    uint64_t received_bytes, delayed; /* for api_stats */
+    uint64_t received_bytes, saved_bytes, delayed; /* for api_stats */
 };
 
 struct pending_put {

@@ -116,6 +116,7 @@ void api_stats(const struct api *api, struct api_stats *out)
 {
     *out = (struct api_stats){.committed = api->committed,
                               .put_bytes = api->admission.received_bytes,
+                              .put_saved_bytes = api->admission.saved_bytes,
                               .puts_delayed = api->admission.delayed,
                               .referred_reads = api->referred_reads,
                               .reading = api->reading,
