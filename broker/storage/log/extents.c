@@ -190,6 +190,9 @@ static ssize_t read_extent(struct extents *x, struct view *view, const struct ex
         }
         view->bulk_fd = bulk_open(x, extent->serial, O_RDONLY);
         view->bulk_serial = extent->serial;
+        if (view->bulk_fd >= 0 && disk->is_os) { /* the kernel would read other shards' batches */
+            (void)posix_fadvise(view->bulk_fd, 0, 0, POSIX_FADV_RANDOM);
+        }
     }
     if (view->bulk_fd < 0 && view->bulk_fd != -ENOENT) {
         return view->bulk_fd;
