@@ -231,10 +231,11 @@ void exchange_undeliver(struct http_exchange *exchange)
 const struct http_header *http_header_find(const struct http_request *request, const char *name,
                                            uint32_t *out_count)
 {
+    const struct bytes wanted = bytes_of_string(name);
     const struct http_header *first = NULL;
     uint32_t count = 0;
     for (uint32_t i = 0; i < request->header_count; i++) {
-        if (http_name_equals(request->headers[i].name, name)) {
+        if (bytes_equal(request->headers[i].name, wanted)) {
             first = first == NULL ? &request->headers[i] : first;
             count++;
         }

@@ -33,10 +33,17 @@ enum state {
 
 enum { CHUNK_DIGITS_MAX = 8 };
 
+/* Each character of a token (RFC 9110, 5.6.2) in lower case, and 0 for all others. */
+static const char token_chars[UINT8_MAX + 1] =
+    "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
+    "\0!\0#$%&'\0\0*+\0-.\0"
+    "0123456789\0\0\0\0\0\0"
+    "\0abcdefghijklmnopqrstuvwxyz\0\0\0^_"
+    "`abcdefghijklmnopqrstuvwxyz\0|\0~";
+
 static bool is_tchar(uint8_t c)
 {
-    bool is_alnum = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-    return is_alnum || c == '-' || (c != 0 && strchr("!#$%&'*+.^_`|~", c) != NULL);
+    return token_chars[c] != 0;
 }
 
 bool http_is_token(struct bytes name)
@@ -107,10 +114,29 @@ static bool step_head(struct http1 *http1, uint8_t c)
     UNREACHABLE();
 }
 
+/* `at` is the first of `count` lines that step_head() has accepted: each is a token, a colon, and
+ * text up to its CRLF. Names get lower case in place. */
+static void split_fields(struct http1_head *head, uint8_t *at, uint32_t count)
+{
+    const uint8_t *end = head->buf.data + head->buf.size;
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t *name = at;
+        for (; *at != ':'; at++) {
+            *at = (uint8_t)token_chars[*at];
+        }
+        uint8_t *line_end = memchr(at, '\r', (size_t)(end - at));
+        CHECK(line_end != NULL);
+        head->headers[i] =
+            (struct http_header){.name = bytes_of(name, (size_t)(at - name)),
+                                 .value = http_trim(bytes_of(at + 1, (size_t)(line_end - at - 1)))};
+        at = line_end + 2;
+    }
+    head->header_count = count;
+}
+
 static enum http1_event head_is_complete(struct http1 *http1)
 {
     struct http1_head *head = &http1->head;
-    head->header_capacity = http1->head_lines;
     head->headers = calloc(http1->head_lines + 1, sizeof(*head->headers));
     if (head->headers == NULL) {
         return HTTP1_FAILED;
@@ -119,10 +145,10 @@ static enum http1_event head_is_complete(struct http1 *http1)
     if (http1_version_check(head, &refusal) != STATUS_OK) {
         return refuse(http1, refusal.status, refusal.why);
     }
-    /* The packaged parser must find the same lines that the rules above have found. */
-    if (http1_head_parse(head) != STATUS_OK || head->header_count != http1->head_lines) {
+    if (http1_line_parse(head, bytes_of(head->buf.data, http1->line_bytes)) != STATUS_OK) {
         return refuse(http1, 400, "The request's head is not well formed.");
     }
+    split_fields(head, head->buf.data + http1->line_bytes, http1->head_lines);
     if (http1_head_check(head, http1->limits, &refusal) != STATUS_OK) {
         return refuse(http1, refusal.status, refusal.why);
     }
@@ -168,7 +194,7 @@ static bool is_printable(const uint8_t *at)
 }
 
 /* Most of a head are names and values, whose bytes change no state. */
-static size_t skip_within_field(enum state state, struct bytes in, size_t at)
+static inline size_t skip_within_field(enum state state, struct bytes in, size_t at)
 {
     while (state == NAME && at < in.size && is_tchar(in.data[at])) {
         at++;
@@ -178,6 +204,27 @@ static size_t skip_within_field(enum state state, struct bytes in, size_t at)
     }
     while (state == VALUE && at < in.size && is_text(in.data[at])) {
         at++;
+    }
+    return at;
+}
+
+/* Takes the whole fields from `at` on that step_head() would accept. What is unusual, cut off or too
+ * much is left to it. */
+static size_t skip_fields(struct http1 *http1, struct bytes in, size_t at, size_t begin)
+{
+    const struct http_limits *limits = http1->limits;
+    while (http1->state == FIELD && http1->head_lines < limits->headers_max) {
+        size_t colon = skip_within_field(NAME, in, at);
+        if (colon == at || colon == in.size || in.data[colon] != ':') {
+            break;
+        }
+        size_t end = skip_within_field(VALUE, in, colon + 1) + 2;
+        if (end > in.size || memcmp(in.data + end - 2, "\r\n", 2) != 0 ||
+            begin + end - http1->line_bytes > limits->head_max) {
+            break;
+        }
+        http1->head_lines++;
+        at = end;
     }
     return at;
 }
@@ -199,6 +246,7 @@ static enum http1_event next_of_head(struct http1 *http1, struct bytes *in)
         is_complete = before == LAST_LF;
         taken = skip_within_field(http1->state, *in, taken);
         event = check_head_limits(http1, begin + taken);
+        taken = skip_fields(http1, *in, taken, begin);
     }
     if (event != HTTP1_MORE) {
         return event;
@@ -352,6 +400,54 @@ static enum http1_event next_of_chunks(struct http1 *http1, struct bytes *in)
         *in = bytes_of(in->data + 1, in->size - 1);
     }
     return HTTP1_MORE;
+}
+
+/* ---- responses ---- */
+
+static uint8_t *put_text(uint8_t *at, const char *text)
+{
+    return mempcpy(at, text, strlen(text));
+}
+
+/* A control character would end the line, and let whoever wrote the value write headers. */
+static uint8_t *put_value(uint8_t *at, struct bytes value)
+{
+    size_t i = 0;
+    for (; value.size - i >= sizeof(uint64_t) && is_printable(value.data + i);
+         i += sizeof(uint64_t)) {
+        memcpy(at + i, value.data + i, sizeof(uint64_t));
+    }
+    for (; i < value.size; i++) {
+        at[i] = value.data[i] < 0x20 || value.data[i] == 0x7f ? ' ' : value.data[i];
+    }
+    return at + i;
+}
+
+enum status http1_head_write(struct buf *out, uint16_t status, const char *date,
+                             const struct http_header *headers, uint32_t header_count)
+{
+    enum { FRAMING_BYTES = 64 }; /* that usually follow */
+    const char *reason = http_reason(status);
+    size_t size = sizeof("HTTP/1.1 200 \r\nDate: \r\n") + strlen(reason) + strlen(date);
+    for (uint32_t i = 0; i < header_count; i++) {
+        CHECK(http_is_token(headers[i].name));
+        size += headers[i].name.size + headers[i].value.size + strlen(": \r\n");
+    }
+    if (buf_reserve(out, size + FRAMING_BYTES) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    uint8_t *at = put_text(out->data + out->size, "HTTP/1.1 ");
+    for (unsigned unit = 100; unit > 0; unit /= 10) {
+        *at++ = (uint8_t)('0' + status / unit % 10);
+    }
+    at = put_text(put_text(at, " "), reason);
+    at = put_text(put_text(at, "\r\nDate: "), date);
+    for (uint32_t i = 0; i < header_count; i++) {
+        at = mempcpy(put_text(at, "\r\n"), headers[i].name.data, headers[i].name.size);
+        at = put_value(put_text(at, ": "), headers[i].value);
+    }
+    out->size = (size_t)(put_text(at, "\r\n") - out->data);
+    return STATUS_OK;
 }
 
 /* ---- the reader ---- */

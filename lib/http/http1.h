@@ -1,5 +1,5 @@
-/* HTTP/1.1 requests out of a stream of bytes: heads through the packaged parser, framing by rules
- * of our own that leave two readers nothing to disagree about (RFC 9112, section 11.2).
+/* HTTP/1.1 requests out of a stream of bytes: request lines through the packaged parser, fields and
+ * framing by rules of our own that leave two readers nothing to disagree about (RFC 9112, section 11.2).
  *
  * Pure: no I/O, no clock. Strict where the standard lets a recipient be lenient: every line ends
  * with CRLF, no folded lines, no blanks around names, one Host, at most one Content-Length of
@@ -18,18 +18,15 @@ struct http1_head {
     struct bytes target; /* without the scheme and host of an absolute form: "", "/...", "?..." */
     enum http_version version;
     struct http_header *headers; /* owned */
-    uint32_t header_count, header_capacity;
+    uint32_t header_count;
     bool is_chunked, expects_continue, closes;
     uint64_t body_bytes; /* Content-Length; 0 without */
 };
 void http1_head_release(struct http1_head *head);
 
-/* http1_head_*.c, one of them by what the distribution packages: fills method, target, version and
- * headers from a whole head in head->buf, which ends with its empty line and obeys http1.c's rules
- * for lines already. Names get lower case in place.
- *
- * INVALID, TOO_LARGE for more than head->header_capacity headers */
-NODISCARD enum status http1_head_parse(struct http1_head *head);
+/* http1_head_*.c, one of them by what the distribution packages: fills method, target and version from
+ * the request line, with its CRLF. INVALID */
+NODISCARD enum status http1_line_parse(struct http1_head *head, struct bytes line);
 
 /* Why a request is refused. */
 struct http_refusal {
@@ -50,9 +47,17 @@ bool http_target_is_valid(struct bytes target);
 bool http_is_token(struct bytes name);
 /* The value without blanks around it. */
 struct bytes http_trim(struct bytes value);
-bool http_name_equals(struct bytes name, const char *lower_case);
+static inline bool http_name_equals(struct bytes name, const char *lower_case)
+{
+    return bytes_equal(name, bytes_of_string(lower_case));
+}
 /* 1 to 18 digits. */
 bool http_parse_length(struct bytes text, uint64_t *out);
+
+/* Appends a response's status line, Date and headers, but not its framing or the empty line. Control
+ * characters in values become blanks. NO_MEMORY */
+NODISCARD enum status http1_head_write(struct buf *out, uint16_t status, const char *date,
+                                       const struct http_header *headers, uint32_t header_count);
 
 enum http1_event {
     HTTP1_MORE,    /* everything was consumed; feed more */

@@ -18,11 +18,6 @@ struct bytes http_trim(struct bytes value)
     return value;
 }
 
-bool http_name_equals(struct bytes name, const char *lower_case)
-{
-    return bytes_equal(name, bytes_of_string(lower_case));
-}
-
 static uint8_t to_lower(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
@@ -79,7 +74,8 @@ static bool host_is_valid(struct bytes host)
 {
     for (size_t i = 0; i < host.size; i++) {
         uint8_t c = host.data[i];
-        if (c <= 0x20 || c >= 0x7f || strchr("/?#@\\,\"<>", c) != NULL) {
+        bool is_usual = (c >= 'a' && c <= 'z') || (c >= '0' && c <= ':') || c == '.';
+        if (!is_usual && (c <= 0x20 || c >= 0x7f || strchr("/?#@\\,\"<>", c) != NULL)) {
             return false;
         }
     }

@@ -1,7 +1,6 @@
 /* HTTP/1.1 on a connection: requests one behind the other, answers in their order. */
 #include <stdio.h>
 
-#include "base/check.h"
 #include "lib/http/internal.h"
 
 /* ---- requests ---- */
@@ -145,28 +144,16 @@ static enum status add_text(struct buf *out, const char *text)
     return buf_append(out, text, strlen(text));
 }
 
-/* A control character would end the line, and let whoever wrote the value write headers. */
-static enum status add_value(struct buf *out, struct bytes value)
+static enum status add_length(struct buf *out, uint64_t length)
 {
-    size_t at = out->size;
-    enum status status = buf_append(out, value.data, value.size);
-    for (; status == STATUS_OK && at < out->size; at++) {
-        out->data[at] = out->data[at] < 0x20 || out->data[at] == 0x7f ? ' ' : out->data[at];
-    }
-    return status;
-}
-
-static enum status add_header(struct buf *out, const struct http_header *header)
-{
-    CHECK(http_is_token(header->name));
-    enum status status = buf_append(out, header->name.data, header->name.size);
-    if (status == STATUS_OK) {
-        status = add_text(out, ": ");
-    }
-    if (status == STATUS_OK) {
-        status = add_value(out, header->value);
-    }
-    return status == STATUS_OK ? add_text(out, "\r\n") : status;
+    char digits[sizeof("18446744073709551615\r\n")], *at = digits + sizeof(digits) - sizeof("\r\n");
+    memcpy(at, "\r\n", sizeof("\r\n"));
+    do {
+        *--at = (char)('0' + length % 10);
+        length /= 10;
+    } while (length > 0);
+    enum status status = add_text(out, "Content-Length: ");
+    return status == STATUS_OK ? add_text(out, at) : status;
 }
 
 /* How the client will find the end of the body, and whether more can follow. */
@@ -174,20 +161,19 @@ static enum status add_framing(struct http_exchange *exchange, uint16_t status, 
 {
     struct http_connection *connection = exchange->connection;
     struct buf *out = &exchange->answer_head;
-    char line[LINE_BYTES] = "";
+    enum status rc = STATUS_OK;
     bool is_last = exchange->node.next == &connection->exchanges;
     if (length != HTTP_LENGTH_UNKNOWN && status >= 200 && status != 204) {
-        (void)snprintf(line, sizeof(line), "Content-Length: %lld\r\n", (long long)length);
+        rc = add_length(out, (uint64_t)length);
     } else if (!exchange->is_headless && exchange->request.version == HTTP_VERSION_1_1) {
         exchange->is_chunked = true;
-        (void)snprintf(line, sizeof(line), "Transfer-Encoding: chunked\r\n");
+        rc = add_text(out, "Transfer-Encoding: chunked\r\n");
     } else if (!exchange->is_headless) {
         exchange->closes = true;
     }
     bool is_ending = connection->is_leaving || connection->is_warned;
     exchange->closes = exchange->closes || (is_ending && is_last);
     connection->is_leaving = connection->is_leaving || exchange->closes;
-    enum status rc = add_text(out, line);
     if (rc == STATUS_OK && exchange->closes) {
         rc = add_text(out, "Connection: close\r\n");
     }
@@ -198,14 +184,8 @@ enum status http1_begin_answer(struct http_exchange *exchange, uint16_t status,
                                const struct http_header *headers, uint32_t header_count,
                                int64_t length)
 {
-    struct buf *out = &exchange->answer_head;
-    char line[LINE_BYTES];
-    (void)snprintf(line, sizeof(line), "HTTP/1.1 %03u %s\r\nDate: %s\r\n", (unsigned)status % 1000,
-                   http_reason(status), http_server_date(exchange->server));
-    enum status rc = add_text(out, line);
-    for (uint32_t i = 0; rc == STATUS_OK && i < header_count; i++) {
-        rc = add_header(out, &headers[i]);
-    }
+    enum status rc = http1_head_write(&exchange->answer_head, status,
+                                      http_server_date(exchange->server), headers, header_count);
     return rc == STATUS_OK ? add_framing(exchange, status, length) : rc;
 }
 

@@ -1,5 +1,6 @@
 /* HTTP/1.1 heads and bodies: what is read, what is refused, at every split of the input. */
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -378,4 +379,37 @@ TEST(every_byte_is_judged_alike_wherever_it_stands_in_a_long_field)
             }
         }
     }
+}
+
+TEST(a_name_is_a_token_and_gets_lower_case)
+{
+    for (unsigned c = 1; c <= UINT8_MAX; c++) {
+        char in[] = "GET / HTTP/1.1\r\nHost: h\r\nA?z:\t v \r\n\r\n";
+        bool is_token = c < 0x80 && (isalnum((int)c) || strchr("!#$%&'*+-.^_`|~", (int)c) != NULL);
+        *strchr(in, '?') = (char)c;
+        struct bytes rest = bytes_of_string(in);
+        struct http1 http1;
+        http1_init(&http1, &limits);
+        assert_int_equal(http1_next(&http1, &rest),
+                         is_token || c == ':' ? HTTP1_HEAD : HTTP1_REFUSED);
+        if (is_token) {
+            const char name[] = {'a', (char)(tolower)((int)c), 'z', '\0'};
+            assert_true(http_name_equals(http1.head.headers[1].name, name));
+            assert_true(bytes_equal(http1.head.headers[1].value, bytes_of_string("v")));
+        }
+        http1_release(&http1);
+    }
+}
+
+TEST(no_value_ends_a_line_of_a_response)
+{
+    const struct http_header headers[] = {
+        {bytes_of_string("a"), bytes_of_string("12345678\r\nb: \x7f\xc3\xa4 12345678\n")},
+        {bytes_of_string("c"), {0}}};
+    struct buf out = {0};
+    assert_int_equal(http1_head_write(&out, 404, "today", headers, 2), STATUS_OK);
+    assert_int_equal(buf_append(&out, "", 1), STATUS_OK);
+    assert_string_equal((const char *)out.data, "HTTP/1.1 404 Not Found\r\nDate: today\r\n"
+                                                "a: 12345678  b:  \xc3\xa4 12345678 \r\nc: \r\n");
+    buf_release(&out);
 }
