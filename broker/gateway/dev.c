@@ -204,7 +204,7 @@ bool dev_prepare(struct gateway_request *r)
     }
     const struct form query = form_of(r, r->http->query);
     struct bytes authorization = authorization_of(r, &query);
-    struct bytes service = service_called(r, authorization);
+    struct bytes service = service_called(r, sigv4_service(authorization));
     struct service_entry *entry = entry_find(g, service);
     if (g->pass_on != NULL && (entry == NULL || is_about_functions(r, service))) {
         struct http_request *http = r->http;

@@ -54,11 +54,10 @@ static bool is_anonymous(const struct service_entry *entry, const struct http_re
            entry->service->is_public(http->path, form_action(http->query));
 }
 
-static struct service_entry *find_service(struct gateway *g, const struct http_request *http)
+static struct service_entry *find_service(struct gateway *g, const struct http_request *http,
+                                          struct bytes scope)
 {
-    const struct http_header *header = http_header_find(http, "authorization", NULL);
-    struct bytes scope = header == NULL ? (struct bytes){0} : sigv4_service(header->value);
-    scope = header == NULL && is_federation(http) ? bytes_of_string("sts") : scope;
+    scope = scope.size == 0 && is_federation(http) ? bytes_of_string("sts") : scope;
     for (uint32_t i = 0; i < GATEWAY_ENTRIES; i++) {
         struct service_entry *entry = &g->entries[i];
         if (entry->service != NULL &&
@@ -222,9 +221,9 @@ static void begin_anonymous(struct gateway_request *r)
 }
 
 /* False: the request has been rejected. */
-static bool is_served(struct gateway_request *r)
+static bool is_served(struct gateway_request *r, struct bytes scope)
 {
-    struct bytes service = service_called(r, gateway_header(r, "authorization"));
+    struct bytes service = service_called(r, scope);
     if (service.size > 0 && entry_find(r->gateway, service) == NULL) {
         reject_unserved(r, service);
         return false;
@@ -232,7 +231,7 @@ static bool is_served(struct gateway_request *r)
     return true;
 }
 
-static void dispatch(struct gateway_request *r)
+static void dispatch(struct gateway_request *r, struct bytes scope)
 {
     if (is_method(r, "OPTIONS")) {
         respond_to_preflight(r);
@@ -250,7 +249,7 @@ static void dispatch(struct gateway_request *r)
         dev_reset_cluster(r);
         return;
     }
-    if (!(gateway_is_dev(r->gateway) ? dev_prepare(r) : is_served(r))) {
+    if (!(gateway_is_dev(r->gateway) ? dev_prepare(r) : is_served(r, scope))) {
         return;
     }
     const struct gateway_service *service = r->entry->service;
@@ -276,11 +275,13 @@ static void dispatch(struct gateway_request *r)
 void gateway_on_request(struct http_request *http, void *data)
 {
     struct gateway *g = data;
-    struct gateway_request *r = request_new(g, find_service(g, http), http);
+    const struct http_header *header = http_header_find(http, "authorization", NULL);
+    struct bytes scope = header == NULL ? (struct bytes){0} : sigv4_service(header->value);
+    struct gateway_request *r = request_new(g, find_service(g, http, scope), http);
     if (r == NULL) {
         http_respond(http, 503, NULL, 0, NULL);
         return;
     }
-    dispatch(r);
+    dispatch(r, scope);
     gateway_release(r);
 }

@@ -12,11 +12,11 @@ static bool has(struct bytes text, const char *part)
 /* The number behind `name` in a header; CALL_ATTEMPT_UNKNOWN: there is none, or a greater one. */
 static uint32_t number_after(struct bytes text, const char *name)
 {
-    if (!has(text, name)) {
+    const uint8_t *at = text.size == 0 ? NULL : memmem(text.data, text.size, name, strlen(name));
+    if (at == NULL) {
         return CALL_ATTEMPT_UNKNOWN;
     }
     const uint8_t *end = text.data + text.size;
-    const uint8_t *at = (const uint8_t *)memmem(text.data, text.size, name, strlen(name));
     uint32_t number = 0;
     at += strlen(name);
     bool any = at < end && *at >= '0' && *at <= '9';

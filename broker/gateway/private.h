@@ -69,8 +69,8 @@ static inline bool has_text(struct bytes text, const char *part)
 /* dispatch.c: the HTTP server's callback; `data` is the gateway. */
 void gateway_on_request(struct http_request *http, void *data);
 
-/* unserved.c: the service that a request is for, as signatures name it. Empty: unknown. */
-struct bytes service_called(const struct gateway_request *r, struct bytes authorization);
+/* unserved.c: the service that a request is for, which is signed for `scope`. Empty: unknown. */
+struct bytes service_called(const struct gateway_request *r, struct bytes scope);
 void reject_unserved(struct gateway_request *r, struct bytes service);
 void reject_for_any_client(struct gateway_request *r, uint16_t http_status, const char *code,
                            struct bytes text);

@@ -7,13 +7,12 @@
 
 enum { SERVICE_NAME_MAX = 64 };
 
-struct bytes service_called(const struct gateway_request *r, struct bytes authorization)
+struct bytes service_called(const struct gateway_request *r, struct bytes scope)
 {
     struct bytes target = gateway_header(r, "x-amz-target");
     if (starts_with(target, "DynamoDBStreams_")) { /* it signs as DynamoDB */
         return bytes_of_string("dynamodbstreams");
     }
-    struct bytes scope = sigv4_service(authorization);
     /* Kinesis explains a wrong scope itself, as at AWS. */
     return starts_with(target, "Kinesis_") && entry_find(r->gateway, scope) == NULL
                ? bytes_of_string("kinesis")

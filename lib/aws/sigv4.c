@@ -26,26 +26,49 @@ static bool has_prefix(struct bytes text, const char *prefix)
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-static enum status check_limits(const struct sigv4_request *request, struct arena *arena,
-                                struct api_error *error)
+#define NAME(text)                                \
+    {                                             \
+        (const uint8_t *)(text), sizeof(text) - 1 \
+    }
+static const struct bytes slot_names[SIGV4_SLOTS] = {
+    [SIGV4_HOST] = NAME("host"),
+    [SIGV4_AUTHORITY] = NAME(":authority"),
+    [SIGV4_AUTHORIZATION] = NAME("authorization"),
+    [SIGV4_CONTENT_LENGTH] = NAME("content-length"),
+    [SIGV4_CONTENT_TYPE] = NAME("content-type"),
+    [SIGV4_DATE] = NAME("date"),
+    [SIGV4_AMZ_CONTENT_SHA256] = NAME("x-amz-content-sha256"),
+    [SIGV4_AMZ_DATE] = NAME("x-amz-date"),
+    [SIGV4_AMZ_SECURITY_TOKEN] = NAME("x-amz-security-token"),
+    [SIGV4_AMZ_TARGET] = NAME("x-amz-target"),
+    [SIGV4_CONTENT_ENCODING] = NAME("content-encoding"),
+};
+#undef NAME
+
+/* Fills parts->known. */
+static enum status check_limits(const struct sigv4_request *request, struct sigv4_parts *parts,
+                                struct arena *arena, struct api_error *error)
 {
-    size_t block = 0;
+    size_t block = 0, repeated = SIGV4_ONCE;
+    memset((void *)parts->known, 0, sizeof(parts->known));
     for (uint32_t i = 0; i < request->header_count; i++) {
-        block += request->headers[i].name.size + request->headers[i].value.size + 4;
+        const struct sigv4_header *header = &request->headers[i];
+        block += header->name.size + header->value.size + 4;
+        for (size_t slot = 0; slot < SIGV4_SLOTS; slot++) {
+            if (bytes_equal(header->name, slot_names[slot])) {
+                repeated = parts->known[slot] != NULL && slot < repeated ? slot : repeated;
+                parts->known[slot] = header;
+                break;
+            }
+        }
     }
     if (request->header_count > SIGV4_HEADERS_MAX || block > SIGV4_HEADER_BLOCK_MAX) {
         return refuse(error, arena, "The request has too many or too long headers.");
     }
-    static const char *const once[] = {
-        "host", ":authority",           "authorization", "content-length",       "content-type",
-        "date", "x-amz-content-sha256", "x-amz-date",    "x-amz-security-token", "x-amz-target"};
-    for (size_t i = 0; i < sizeof once / sizeof *once; i++) {
-        uint32_t count;
-        (void)sigv4_find(request, once[i], &count);
-        if (count > 1) {
-            return api_error_set(error, arena, EXCEPTION_INVALID_SIGNATURE,
-                                 "The header '%s' occurs more than once.", once[i]);
-        }
+    if (repeated < SIGV4_ONCE) {
+        return api_error_set(error, arena, EXCEPTION_INVALID_SIGNATURE,
+                             "The header '%.*s' occurs more than once.",
+                             PRINT_BYTES(slot_names[repeated]));
     }
     return STATUS_OK;
 }
@@ -70,10 +93,11 @@ static bool is_plain_path(struct bytes path)
 }
 
 /* Where the credentials are: in one Authorization header, and nowhere else. */
-static enum status check_place(const struct sigv4_request *request, const struct sigv4_rules *rules,
-                               struct arena *arena, struct api_error *error)
+static enum status check_place(const struct sigv4_request *request, const struct sigv4_parts *parts,
+                               const struct sigv4_rules *rules, struct arena *arena,
+                               struct api_error *error)
 {
-    const struct sigv4_header *authorization = sigv4_find(request, "authorization", NULL);
+    const struct sigv4_header *authorization = parts->known[SIGV4_AUTHORIZATION];
     if (query_is_signed(request->query)) {
         return refuse(error, arena,
                       authorization
@@ -94,31 +118,30 @@ static enum status check_place(const struct sigv4_request *request, const struct
     if (!path_is_good || (request->query.size && !rules->any_query)) {
         return refuse(error, arena, "The path of a request is / and it has no query.");
     }
-    if (!rules->any_encoding && sigv4_find(request, "content-encoding", NULL)) {
+    if (!rules->any_encoding && parts->known[SIGV4_CONTENT_ENCODING]) {
         return refuse(error, arena, "Content-Encoding is not accepted.");
     }
     return STATUS_OK;
 }
 
+static bool is_host(struct bytes name)
+{
+    return bytes_equal(name, slot_names[SIGV4_HOST]) ||
+           bytes_equal(name, slot_names[SIGV4_AUTHORITY]);
+}
+
 /* The header that a signed name means: HTTP/2 has :authority where HTTP/1.1 has host, and clients
  * sign either. */
 static const struct sigv4_header *signed_header(const struct sigv4_request *request,
-                                                struct bytes name, bool *is_host)
+                                                const struct sigv4_parts *parts, struct bytes name)
 {
-    *is_host = bytes_equal(name, bytes_of_string("host")) ||
-               bytes_equal(name, bytes_of_string(":authority"));
-    const struct sigv4_header *other = NULL;
     for (uint32_t i = 0; i < request->header_count; i++) {
-        const struct sigv4_header *header = &request->headers[i];
-        if (bytes_equal(header->name, name)) {
-            return header;
-        }
-        if (*is_host && (bytes_equal(header->name, bytes_of_string("host")) ||
-                         bytes_equal(header->name, bytes_of_string(":authority")))) {
-            other = header;
+        if (bytes_equal(request->headers[i].name, name)) {
+            return &request->headers[i];
         }
     }
-    return other;
+    const struct sigv4_header *host = parts->known[SIGV4_HOST];
+    return !is_host(name) ? NULL : host != NULL ? host : parts->known[SIGV4_AUTHORITY];
 }
 
 static bool is_signed(const struct sigv4_parts *parts, struct bytes name)
@@ -138,30 +161,29 @@ static enum status not_signed(struct bytes name, struct arena *arena, struct api
                          PRINT_BYTES(name));
 }
 
-/* What decides about the request is signed; what is signed is there. */
-static enum status check_signed(const struct sigv4_request *request,
-                                const struct sigv4_parts *parts, struct arena *arena,
-                                struct api_error *error)
+/* What decides about the request is signed; what is signed is there. Fills parts->named. */
+static enum status check_signed(const struct sigv4_request *request, struct sigv4_parts *parts,
+                                struct arena *arena, struct api_error *error)
 {
     bool any_host = false;
     for (uint32_t i = 0; i < parts->name_count; i++) {
-        bool is_host;
-        if (!signed_header(request, parts->names[i], &is_host)) {
+        parts->named[i] = signed_header(request, parts, parts->names[i]);
+        if (!parts->named[i]) {
             return api_error_set(error, arena, EXCEPTION_INVALID_SIGNATURE,
                                  "The signed header '%.*s' is missing.",
                                  PRINT_BYTES(parts->names[i]));
         }
-        any_host = any_host || is_host;
+        any_host = any_host || is_host(parts->names[i]);
     }
     if (!any_host) {
         return not_signed(bytes_of_string("Host"), arena, error);
     }
-    const struct sigv4_header *host = sigv4_find(request, "host", NULL);
-    const struct sigv4_header *authority = sigv4_find(request, ":authority", NULL);
+    const struct sigv4_header *host = parts->known[SIGV4_HOST];
+    const struct sigv4_header *authority = parts->known[SIGV4_AUTHORITY];
     if (host && authority && !bytes_equal(host->value, authority->value)) {
         return refuse(error, arena, "'Host' and ':authority' differ.");
     }
-    bool amz_date = sigv4_find(request, "x-amz-date", NULL) != NULL;
+    bool amz_date = parts->known[SIGV4_AMZ_DATE] != NULL;
     if (!amz_date && !is_signed(parts, bytes_of_string("date"))) {
         return not_signed(bytes_of_string("Date"), arena, error);
     }
@@ -175,10 +197,10 @@ static enum status check_signed(const struct sigv4_request *request,
 }
 
 /* The hash that the client names, where it does, is that of what came. */
-static enum status check_body(const struct sigv4_request *request, struct arena *arena,
-                              struct api_error *error)
+static enum status check_body(const struct sigv4_request *request, const struct sigv4_parts *parts,
+                              struct arena *arena, struct api_error *error)
 {
-    const struct sigv4_header *named = sigv4_find(request, "x-amz-content-sha256", NULL);
+    const struct sigv4_header *named = parts->known[SIGV4_AMZ_CONTENT_SHA256];
     if (!named) {
         return STATUS_OK;
     }
@@ -261,9 +283,33 @@ static enum status check_time(const struct sigv4_time *when, const struct sigv4_
 
 /* ---- the signature ---- */
 
-/* Blanks around a value go, those within become one. */
-static void feed_value(struct sha256 *digest, struct bytes value)
+/* Gathers short texts, because a call of the digest costs more than copying them. */
+struct feed {
+    struct sha256 digest;
+    size_t size;
+    uint8_t pending[512];
+};
+
+static inline void feed(struct feed *f, struct bytes text)
 {
+    if (text.size > sizeof(f->pending) - f->size) {
+        sha256_add(&f->digest, bytes_of(f->pending, f->size));
+        sha256_add(&f->digest, text);
+        f->size = 0;
+    } else if (text.size > 0) {
+        memcpy(f->pending + f->size, text.data, text.size);
+        f->size += text.size;
+    }
+}
+
+/* Blanks around a value go, those within become one. */
+static void feed_value(struct feed *f, struct bytes value)
+{
+    if (value.size > 0 && !memchr(value.data, ' ', value.size) &&
+        !memchr(value.data, '\t', value.size)) {
+        feed(f, value);
+        return;
+    }
     size_t at = 0;
     bool first = true;
     while (at < value.size) {
@@ -277,52 +323,53 @@ static void feed_value(struct sha256 *digest, struct bytes value)
             end++;
         }
         if (end > at && blanks && !first) {
-            sha256_add(digest, bytes_of_string(" "));
+            feed(f, bytes_of_string(" "));
         }
-        sha256_add(digest, bytes_of(value.data + at, end - at));
+        feed(f, bytes_of(value.data + at, end - at));
         first = false;
         at = end;
     }
 }
 
 /* name:value,value\n */
-static void feed_header(struct sha256 *digest, const struct sigv4_request *request,
-                        struct bytes name)
+static void feed_header(struct feed *f, const struct sigv4_request *request, struct bytes name,
+                        const struct sigv4_header *first)
 {
-    bool is_host;
-    const struct sigv4_header *header = signed_header(request, name, &is_host);
-    sha256_add(digest, name);
-    sha256_add(digest, bytes_of_string(":"));
-    feed_value(digest, header->value);
+    feed(f, name);
+    feed(f, bytes_of_string(":"));
+    feed_value(f, first->value);
     const struct sigv4_header *end = request->headers + request->header_count;
-    for (const struct sigv4_header *other = header + 1; other < end; other++) {
-        if (!is_host && bytes_equal(other->name, name)) {
-            sha256_add(digest, bytes_of_string(","));
-            feed_value(digest, other->value);
+    for (const struct sigv4_header *other = first + 1; other < end; other++) {
+        if (bytes_equal(other->name, name)) {
+            feed(f, bytes_of_string(","));
+            feed_value(f, other->value);
         }
     }
-    sha256_add(digest, bytes_of_string("\n"));
+    feed(f, bytes_of_string("\n"));
 }
 
 /* SHA-256 of the canonical request: the bytes as they came. */
 static void hash_request(const struct sigv4_request *request, const struct sigv4_parts *parts,
                          uint8_t out[SHA256_BYTES])
 {
-    struct sha256 digest = sha256_begin();
+    struct feed f;
+    f.digest = sha256_begin();
+    f.size = 0;
     const struct bytes place[] = {request->method, request->path, request->query};
     for (size_t i = 0; i < sizeof(place) / sizeof(*place); i++) {
-        sha256_add(&digest, place[i]);
-        sha256_add(&digest, bytes_of_string("\n"));
+        feed(&f, place[i]);
+        feed(&f, bytes_of_string("\n"));
     }
     for (uint32_t i = 0; i < parts->name_count; i++) {
-        feed_header(&digest, request, parts->names[i]);
+        feed_header(&f, request, parts->names[i], parts->named[i]);
     }
-    sha256_add(&digest, bytes_of_string("\n"));
-    sha256_add(&digest, parts->signed_headers);
+    feed(&f, bytes_of_string("\n"));
+    feed(&f, parts->parameters.signed_headers);
     char body[2 * SHA256_BYTES + 2] = "\n";
     hex_write(request->body_hash, SHA256_BYTES, body + 1);
-    sha256_add(&digest, bytes_of_string(body));
-    sha256_end(&digest, out);
+    feed(&f, bytes_of(body, sizeof(body) - 1));
+    sha256_add(&f.digest, bytes_of(f.pending, f.size));
+    sha256_end(&f.digest, out);
 }
 
 static void sign(const struct sigv4_request *request, const struct sigv4_parts *parts,
@@ -365,17 +412,16 @@ static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_
                          "The security token included in the request is invalid.");
 }
 
-static struct sigv4_result claimed_caller(const struct sigv4_request *request,
-                                          const struct sigv4_parts *parts,
+static struct sigv4_result claimed_caller(const struct sigv4_parts *parts,
                                           const struct sigv4_time *when,
                                           const struct sigv4_rules *rules)
 {
     struct sigv4_result result = {.signed_ms = when->unix_ms};
     memcpy(result.access_key, parts->access_key.data, parts->access_key.size);
     memcpy(result.signature, parts->signature_bytes, sizeof(result.signature));
-    const struct sigv4_header *token = sigv4_find(request, "x-amz-security-token", NULL);
+    const struct sigv4_header *token = parts->known[SIGV4_AMZ_SECURITY_TOKEN];
     result.token = token ? token->value : bytes_of(NULL, 0);
-    (void)snprintf(result.region, sizeof(result.region), "%s", rules->region);
+    memcpy(result.region, rules->region, strnlen(rules->region, SIGV4_REGION_MAX));
     return result;
 }
 
@@ -384,7 +430,7 @@ static enum status check_signature(const struct sigv4_request *request,
                                    const struct sigv4_rules *rules, struct arena *arena,
                                    struct sigv4_result *out, struct api_error *error)
 {
-    struct sigv4_result result = claimed_caller(request, parts, when, rules);
+    struct sigv4_result result = claimed_caller(parts, when, rules);
     char date[SIGV4_DATE_BYTES] = {0};
     memcpy(date, when->text, sizeof date - 1);
     uint8_t key[SIGV4_KEY_BYTES] = {0};
@@ -434,8 +480,7 @@ static bool is_our_key(struct bytes id)
     return id.size == ID_CHARACTERS && (has_prefix(id, "WEIR") || has_prefix(id, "WEIT"));
 }
 
-static enum status accept_unverified(const struct sigv4_request *request,
-                                     const struct sigv4_parts *parts, const struct sigv4_time *when,
+static enum status accept_unverified(const struct sigv4_parts *parts, const struct sigv4_time *when,
                                      const struct sigv4_rules *rules, struct arena *arena,
                                      struct sigv4_result *out, struct api_error *error)
 {
@@ -444,7 +489,7 @@ static enum status accept_unverified(const struct sigv4_request *request,
                              "Weir does not implement the service '%.*s'.",
                              PRINT_BYTES(short_form(parts->service)));
     }
-    struct sigv4_result result = claimed_caller(request, parts, when, rules);
+    struct sigv4_result result = claimed_caller(parts, when, rules);
     if (is_region_name(parts->region)) {
         (void)snprintf(result.region, sizeof(result.region), "%.*s", PRINT_BYTES(parts->region));
     }
@@ -474,15 +519,15 @@ enum status sigv4_verify(const struct sigv4_request *request, const struct sigv4
 {
     struct sigv4_parts parts;
     struct sigv4_time when;
-    enum status status = check_limits(request, arena, error);
+    enum status status = check_limits(request, &parts, arena, error);
     if (status == STATUS_OK) {
-        status = check_place(request, rules, arena, error);
+        status = check_place(request, &parts, rules, arena, error);
     }
     if (status == STATUS_OK) {
-        status = sigv4_parse(request, arena, &parts, &when, error);
+        status = sigv4_parse(&parts, arena, &when, error);
     }
     if (status == STATUS_OK && rules->is_dev) {
-        return accept_unverified(request, &parts, &when, rules, arena, out, error);
+        return accept_unverified(&parts, &when, rules, arena, out, error);
     }
     if (status == STATUS_OK) {
         status = check_signed(request, &parts, arena, error);
@@ -494,7 +539,7 @@ enum status sigv4_verify(const struct sigv4_request *request, const struct sigv4
         status = check_scope(&parts, &when, rules, arena, error);
     }
     if (status == STATUS_OK) {
-        status = check_body(request, arena, error);
+        status = check_body(request, &parts, arena, error);
     }
     struct sigv4_request canonical = *request;
     if (status == STATUS_OK && request->query.size > 0) {

@@ -1,4 +1,3 @@
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/date.h"
@@ -7,23 +6,6 @@
 #include "lib/aws/sigv4_private.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
-
-const struct sigv4_header *sigv4_find(const struct sigv4_request *request, const char *name,
-                                      uint32_t *out_count)
-{
-    const struct sigv4_header *found = NULL;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < request->header_count; i++) {
-        if (bytes_equal(request->headers[i].name, bytes_of_string(name))) {
-            found = found ? found : &request->headers[i];
-            count++;
-        }
-    }
-    if (out_count) {
-        *out_count = count;
-    }
-    return found;
-}
 
 /* ---- time ---- */
 
@@ -148,31 +130,28 @@ static struct bytes split(struct bytes text, uint8_t byte, struct bytes *rest)
 
 /* "Credential=..., SignedHeaders=..., Signature=..." with or without blanks. False: something is
  * there twice. What is not known is passed over. */
-static bool read_parameters(struct bytes text, struct sigv4_parts *parts)
+static bool read_parameters(struct bytes text, struct sigv4_parameters *out)
 {
-    const struct {
-        const char *name;
-        struct bytes *value;
-    } known[] = {{"Credential", &parts->credential},
-                 {"SignedHeaders", &parts->signed_headers},
-                 {"Signature", &parts->signature}};
+    *out = (struct sigv4_parameters){0};
     while (text.size) {
         struct bytes value;
         struct bytes name = trimmed(split(split(text, ',', &text), '=', &value));
-        for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-            if (!bytes_equal(name, bytes_of_string(known[i].name))) {
-                continue;
-            }
-            if (known[i].value->size) {
-                return false;
-            }
-            *known[i].value = trimmed(value);
+        struct bytes *to = bytes_equal(name, bytes_of_string("Credential")) ? &out->credential
+                           : bytes_equal(name, bytes_of_string("SignedHeaders"))
+                               ? &out->signed_headers
+                           : bytes_equal(name, bytes_of_string("Signature")) ? &out->signature
+                                                                             : NULL;
+        if (to != NULL && to->size) {
+            return false;
+        }
+        if (to != NULL) {
+            *to = trimmed(value);
         }
     }
     return true;
 }
 
-static enum status missing_parts(const struct sigv4_parts *parts, bool has_date,
+static enum status missing_parts(const struct sigv4_parameters *parts, bool has_date,
                                  struct arena *arena, struct api_error *error)
 {
     return api_error_set(
@@ -192,7 +171,7 @@ static enum status read_credential(struct sigv4_parts *parts, struct arena *aren
     struct bytes *const elements[] = {&parts->access_key, &parts->date, &parts->region,
                                       &parts->service, &parts->term};
     enum { ELEMENTS = sizeof elements / sizeof *elements };
-    struct bytes rest = parts->credential;
+    struct bytes rest = parts->parameters.credential;
     size_t count = 0;
     for (; count < ELEMENTS && rest.data; count++) {
         *elements[count] = split(rest, '/', &rest);
@@ -200,8 +179,9 @@ static enum status read_credential(struct sigv4_parts *parts, struct arena *aren
     if (count != ELEMENTS || rest.data || !parts->access_key.size ||
         parts->access_key.size > SIGV4_ACCESS_KEY_MAX ||
         memchr(parts->access_key.data, 0, parts->access_key.size)) {
-        struct bytes shown = bytes_of(parts->credential.data,
-                                      parts->credential.size < 256 ? parts->credential.size : 256);
+        struct bytes shown = bytes_of(
+            parts->parameters.credential.data,
+            parts->parameters.credential.size < 256 ? parts->parameters.credential.size : 256);
         return api_error_set(error, arena, EXCEPTION_INCOMPLETE_SIGNATURE,
                              "Credential must have exactly 5 slash-delimited elements, e.g. "
                              "keyid/date/region/service/term, got '%.*s'",
@@ -213,7 +193,7 @@ static enum status read_credential(struct sigv4_parts *parts, struct arena *aren
 /* Of "KEY/DATE/REGION/SERVICE/aws4_request", from 0 on. */
 static struct bytes credential_part(struct bytes authorization, int index)
 {
-    struct sigv4_parts parts = {0};
+    struct sigv4_parameters parts;
     struct bytes rest;
     (void)split(authorization, ' ', &rest);
     if (!read_parameters(rest, &parts)) {
@@ -246,13 +226,15 @@ static int compare(struct bytes a, struct bytes b)
 static enum status read_signed_headers(struct sigv4_parts *parts, struct arena *arena,
                                        struct api_error *error)
 {
-    struct bytes rest = parts->signed_headers;
+    struct bytes rest = parts->parameters.signed_headers;
     bool good = true;
+    parts->name_count = 0;
     while (good && rest.data) {
         struct bytes name = split(rest, ';', &rest);
         good = name.size > 0 && parts->name_count < SIGV4_SIGNED_MAX;
         for (size_t i = 0; good && i < name.size; i++) {
-            good = !isupper(name.data[i]) && name.data[i] > ' ' && name.data[i] < 0x7f;
+            uint8_t c = name.data[i];
+            good = c > 'Z' ? c < 0x7f : c > ' ' && c < 'A';
         }
         if (good && parts->name_count) {
             good = compare(parts->names[parts->name_count - 1], name) < 0;
@@ -273,13 +255,15 @@ static enum status read_signed_headers(struct sigv4_parts *parts, struct arena *
 static void read_signature(struct sigv4_parts *parts)
 {
     uint8_t out[SIGV4_SIGNATURE_BYTES], lower_case = 0x20; /* the bit is also set in 0 to 9 */
-    if (parts->signature.size != 2 * sizeof out) {
+    const struct bytes signature = parts->parameters.signature;
+    memset(parts->signature_bytes, 0, sizeof out);
+    if (signature.size != 2 * sizeof out) {
         return;
     }
     for (size_t i = 0; i < 2 * sizeof out; i++) {
-        lower_case &= parts->signature.data[i];
+        lower_case &= signature.data[i];
     }
-    if (lower_case != 0 && hex_read(parts->signature.data, sizeof out, out)) {
+    if (lower_case != 0 && hex_read(signature.data, sizeof out, out)) {
         memcpy(parts->signature_bytes, out, sizeof out);
     }
 }
@@ -300,38 +284,36 @@ static enum status read_algorithm(struct bytes authorization, struct arena *aren
     return STATUS_OK;
 }
 
-enum status sigv4_parse(const struct sigv4_request *request, struct arena *arena,
-                        struct sigv4_parts *out, struct sigv4_time *out_time,
+enum status sigv4_parse(struct sigv4_parts *parts, struct arena *arena, struct sigv4_time *out_time,
                         struct api_error *error)
 {
-    struct bytes authorization = sigv4_find(request, "authorization", NULL)->value;
-    struct sigv4_parts parts = {0};
     struct bytes rest = {0};
-    enum status status = read_algorithm(authorization, arena, &rest, error);
+    enum status status =
+        read_algorithm(parts->known[SIGV4_AUTHORIZATION]->value, arena, &rest, error);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct sigv4_header *date = sigv4_find(request, "x-amz-date", NULL);
+    const struct sigv4_header *date = parts->known[SIGV4_AMZ_DATE];
     if (!date) {
-        date = sigv4_find(request, "date", NULL);
+        date = parts->known[SIGV4_DATE];
     }
-    if (!read_parameters(rest, &parts)) {
+    struct sigv4_parameters *given = &parts->parameters;
+    if (!read_parameters(rest, given)) {
         return api_error_set(error, arena, EXCEPTION_INCOMPLETE_SIGNATURE,
                              "Authorization header has a parameter twice.");
     }
-    if (!parts.credential.size || !parts.signature.size || !parts.signed_headers.size || !date) {
-        return missing_parts(&parts, date != NULL, arena, error);
+    if (!given->credential.size || !given->signature.size || !given->signed_headers.size || !date) {
+        return missing_parts(given, date != NULL, arena, error);
     }
     status = parse_time(date, arena, out_time, error);
     if (status == STATUS_OK) {
-        status = read_credential(&parts, arena, error);
+        status = read_credential(parts, arena, error);
     }
     if (status == STATUS_OK) {
-        status = read_signed_headers(&parts, arena, error);
+        status = read_signed_headers(parts, arena, error);
     }
     if (status == STATUS_OK) {
-        read_signature(&parts);
-        *out = parts;
+        read_signature(parts);
     }
     return status;
 }

@@ -11,11 +11,32 @@ enum {
     SIGV4_TIME_BYTES = 17, /* "20150830T123600Z" */
 };
 
-/* An Authorization header, taken apart; everything borrowed from it. */
+/* The headers that the checks ask for. Those before SIGV4_ONCE may occur only once. */
+enum sigv4_slot {
+    SIGV4_HOST,
+    SIGV4_AUTHORITY,
+    SIGV4_AUTHORIZATION,
+    SIGV4_CONTENT_LENGTH,
+    SIGV4_CONTENT_TYPE,
+    SIGV4_DATE,
+    SIGV4_AMZ_CONTENT_SHA256,
+    SIGV4_AMZ_DATE,
+    SIGV4_AMZ_SECURITY_TOKEN,
+    SIGV4_AMZ_TARGET,
+    SIGV4_ONCE,
+    SIGV4_CONTENT_ENCODING = SIGV4_ONCE,
+    SIGV4_SLOTS,
+};
+
+/* A request's head, taken apart; everything borrowed from it. */
 struct sigv4_parts {
-    struct bytes credential, signed_headers, signature;
+    const struct sigv4_header *known[SIGV4_SLOTS]; /* NULL: there is none */
+    struct sigv4_parameters {
+        struct bytes credential, signed_headers, signature;
+    } parameters;                                         /* of the Authorization header */
     struct bytes access_key, date, region, service, term; /* of the credential */
     struct bytes names[SIGV4_SIGNED_MAX];                 /* of the signed headers */
+    const struct sigv4_header *named[SIGV4_SIGNED_MAX];   /* the first header of each */
     uint32_t name_count;
     uint8_t signature_bytes[SIGV4_SIGNATURE_BYTES];
 };
@@ -25,15 +46,10 @@ struct sigv4_time {
     char text[SIGV4_TIME_BYTES];
 };
 
-/* The first header of a name, or NULL; *out_count (may be NULL) tells how many there are. */
-const struct sigv4_header *sigv4_find(const struct sigv4_request *request, const char *name,
-                                      uint32_t *out_count);
-
-/* The Authorization header's parts, and the time that the request says it was signed at. INVALID
- * with *error filled. */
-NODISCARD enum status sigv4_parse(const struct sigv4_request *request, struct arena *arena,
-                                  struct sigv4_parts *out, struct sigv4_time *out_time,
-                                  struct api_error *error);
+/* Adds to the `known` headers what the Authorization header says, and gives the time that the request
+ * says it was signed at. INVALID with *error filled. */
+NODISCARD enum status sigv4_parse(struct sigv4_parts *parts, struct arena *arena,
+                                  struct sigv4_time *out_time, struct api_error *error);
 
 /* A query as it is signed, in the arena. INVALID: no form, or a name twice; NO_MEMORY. */
 NODISCARD enum status sigv4_query(struct bytes query, struct arena *arena, struct bytes *out);

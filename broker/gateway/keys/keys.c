@@ -255,7 +255,8 @@ enum sigv4_key keys_signing_key(const struct keys *keys, enum signing_service se
         return SIGV4_KEY_UNAVAILABLE;
     }
     memcpy(out_key, key, SIGV4_KEY_BYTES);
-    (void)snprintf(out_principal, SIGV4_PRINCIPAL_BYTES, "%s", found->principal);
+    size_t size = strnlen(found->principal, SIGV4_PRINCIPAL_BYTES - 1);
+    *(char *)mempcpy(out_principal, found->principal, size) = '\0';
     return SIGV4_KEY_FOUND;
 }
 

@@ -39,28 +39,6 @@ void put_refuse_ordering(struct gateway_request *r, struct bytes stream)
                    PRINT_BYTES(stream), gateway_account(r->gateway));
 }
 
-static void answer_one(struct put *put)
-{
-    struct gateway_request *r = put->r;
-    const struct put_entry *e = &put->entries[0];
-    if (e->state == PUT_THROTTLED && put->quota != NULL) {
-        gateway_reject_status(r, STATUS_THROTTLED, put->quota);
-    } else if (e->state == PUT_THROTTLED) {
-        refuse_throttled(r, e->shard, put->stream);
-    } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
-        put_refuse_ordering(r, bytes_of_string(put->stream));
-    } else if (e->state == PUT_FAILED) {
-        gateway_reject_status(r, e->status, NULL);
-    } else {
-        struct value *output = value_new(&r->arena, VALUE_STRUCT);
-        add_success(r, output, e, shard_name(r, e->shard));
-        if (put->encrypted) {
-            value_add_text(&r->arena, output, "EncryptionType", "KMS");
-        }
-        answer(r, output);
-    }
-}
-
 static void add_failure(struct put *put, struct value *to, const struct put_entry *e)
 {
     struct arena *arena = &put->r->arena;
@@ -90,7 +68,7 @@ enum { RESULT_BYTES_MAX = 112, RESULTS_FRAME_BYTES = 80 };
     ((uint8_t *)((is_json) ? mempcpy(at, json, sizeof(json) - 1) \
                            : mempcpy(at, cbor, sizeof(cbor) - 1)))
 
-static uint8_t *put_result(uint8_t *at, bool is_json, const struct put_entry *e)
+static inline uint8_t *put_result(uint8_t *at, bool is_json, const struct put_entry *e)
 {
     at = PUT_EITHER(at, is_json, "{\"SequenceNumber\":\"", "\242\156SequenceNumber\170\070");
     sequence_of(e, (char *)at);
@@ -99,6 +77,33 @@ static uint8_t *put_result(uint8_t *at, bool is_json, const struct put_entry *e)
     shard_id_text((uint32_t)e->shard, (char *)at);
     at += strlen("shardId-000000000000");
     return PUT_EITHER(at, is_json, "\"},", "");
+}
+
+/* PutRecords' output, but for its encryption type and its end. */
+static uint8_t *put_results(uint8_t *at, bool is_json, const struct put *put)
+{
+    at = is_json ? at : cbor_put_head(at, HEAD_MAP, 2U + put->encrypted);
+    at = PUT_EITHER(at, is_json, "{\"FailedRecordCount\":0,\"Records\":[",
+                    "\161FailedRecordCount\000\147Records");
+    at = is_json ? at : cbor_put_head(at, HEAD_LIST, put->count);
+    for (uint32_t i = 0; i < put->count; i++) {
+        at = put_result(at, is_json, &put->entries[i]);
+    }
+    if (is_json) {
+        at[-1] = ']'; /* instead of the last comma */
+    }
+    return at;
+}
+
+/* The same of PutRecord, whose output is one result. */
+static uint8_t *put_only_result(uint8_t *at, bool is_json, const struct put *put)
+{
+    uint8_t *end = put_result(at, is_json, &put->entries[0]);
+    if (is_json) {
+        return end - strlen("},");
+    }
+    (void)cbor_put_head(at, HEAD_MAP, 2U + put->encrypted);
+    return end;
 }
 
 static void answer_stored(const struct put *put)
@@ -110,21 +115,29 @@ static void answer_stored(const struct put *put)
         gateway_reject_status(put->r, STATUS_NO_MEMORY, NULL);
         return;
     }
-    uint8_t *at = is_json ? body.data : cbor_put_head(body.data, HEAD_MAP, 2U + put->encrypted);
-    at = PUT_EITHER(at, is_json, "{\"FailedRecordCount\":0,\"Records\":[",
-                    "\161FailedRecordCount\000\147Records");
-    at = is_json ? at : cbor_put_head(at, HEAD_LIST, put->count);
-    for (uint32_t i = 0; i < put->count; i++) {
-        at = put_result(at, is_json, &put->entries[i]);
-    }
-    if (is_json) {
-        at[-1] = ']'; /* instead of the last comma */
-    }
+    uint8_t *at = (put->single ? put_only_result : put_results)(body.data, is_json, put);
     if (put->encrypted) {
         at = PUT_EITHER(at, is_json, ",\"EncryptionType\":\"KMS\"", "\156EncryptionType\143KMS");
     }
     body.size = (size_t)(PUT_EITHER(at, is_json, "}", "") - body.data);
     gateway_respond(put->r, 200, &body);
+}
+
+static void answer_one(struct put *put)
+{
+    struct gateway_request *r = put->r;
+    const struct put_entry *e = &put->entries[0];
+    if (e->state == PUT_THROTTLED && put->quota != NULL) {
+        gateway_reject_status(r, STATUS_THROTTLED, put->quota);
+    } else if (e->state == PUT_THROTTLED) {
+        refuse_throttled(r, e->shard, put->stream);
+    } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
+        put_refuse_ordering(r, bytes_of_string(put->stream));
+    } else if (e->state == PUT_FAILED) {
+        gateway_reject_status(r, e->status, NULL);
+    } else {
+        answer_stored(put);
+    }
 }
 
 static void answer_all(struct put *put)
