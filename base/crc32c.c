@@ -91,6 +91,7 @@ __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(uint32_t cr
         data += 3 * (size_t)STREAM_BYTES;
         size -= 3 * (size_t)STREAM_BYTES;
     }
+#    pragma GCC unroll 8
     for (; size >= 8; data += 8, size -= 8) {
         uint64_t word;
         memcpy(&word, data, 8);
@@ -119,6 +120,7 @@ __attribute__((target("+crc"))) static uint32_t crc_by_instruction(uint32_t crc,
 
 static uint32_t (*crc_function)(uint32_t, const uint8_t *, size_t);
 static pthread_once_t once = PTHREAD_ONCE_INIT;
+static _Atomic bool is_chosen; /* cheaper to ask than `once` */
 
 static void choose(void)
 {
@@ -146,10 +148,13 @@ static void choose(void)
         crc_function = crc_by_instruction;
     }
 #endif
+    is_chosen = true;
 }
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 {
-    (void)pthread_once(&once, choose);
+    if (!is_chosen) {
+        (void)pthread_once(&once, choose);
+    }
     return ~crc_function(~crc, data, size);
 }

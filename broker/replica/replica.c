@@ -282,6 +282,19 @@ uint64_t replica_deadline(const struct replica *r)
     return r->role == REPLICA_LEADING ? leader_deadline(r) : REPLICA_NEVER;
 }
 
+struct replica_outline replica_outline(const struct replica *r)
+{
+    return (struct replica_outline){.role = r->role,
+                                    .open = r->open,
+                                    .stalled = r->role == REPLICA_LEADING && r->stalled,
+                                    .epoch = r->epoch,
+                                    .promised = r->promised,
+                                    .end = r->last.end,
+                                    .commit = r->commit,
+                                    .log_start = r->log_start,
+                                    .seal_end = r->seal_end};
+}
+
 void replica_view(const struct replica *r, struct replica_view *out)
 {
     *out = (struct replica_view){

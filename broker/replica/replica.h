@@ -304,6 +304,15 @@ bool replica_follows(const struct replica *r, uint32_t epoch);
  * (docs/internals/replication.md, "Referred reads"). 0: it does not follow that leader. */
 uint64_t replica_readable_end(const struct replica *r, uint32_t epoch, uint64_t commit);
 
+/* The part of struct replica_view that the shell needs after every step. */
+struct replica_outline {
+    enum replica_role role;
+    bool open, stalled; /* stalled: replica_slot() says NO_QUORUM */
+    uint32_t epoch, promised;
+    uint64_t end, commit, log_start, seal_end;
+};
+struct replica_outline replica_outline(const struct replica *r);
+
 /* For readers, status pages and invariants. */
 struct replica_member_view {
     struct replica_id id;

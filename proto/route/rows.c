@@ -36,7 +36,10 @@ static uint32_t index_of(const void *rows, uint32_t count, size_t row_bytes, uin
 
 const void *route_row(const void *rows, uint32_t count, size_t row_bytes, uint32_t id)
 {
-    uint32_t i = index_of(rows, count, row_bytes, id);
+    uint32_t i = count == 0 ? 0 : id - id_at(rows, row_bytes, 0); /* unless rows were deleted */
+    if (i >= count || id_at(rows, row_bytes, i) != id) {
+        i = index_of(rows, count, row_bytes, id);
+    }
     return i < count && id_at(rows, row_bytes, i) == id ? (const char *)rows + i * row_bytes : NULL;
 }
 

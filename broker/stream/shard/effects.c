@@ -281,17 +281,16 @@ static void carry_out(struct shard *shard, const struct replica_effect *e,
 
 static void note_view(struct shard *shard)
 {
-    struct replica_view view;
-    replica_view(shard->replica, &view);
+    const struct replica_outline view = replica_outline(shard->replica);
     shard->role = view.role;
     shard_log_set_read(shard->log, view.role == REPLICA_LEADING);
     shard->epoch = view.epoch;
     shard->log_start = view.log_start;
     shard->seal_end = view.seal_end;
-    shard->sealed = view.sealed;
+    shard->sealed = view.seal_end != 0 && view.seal_end <= view.commit;
     CHECK(shard->open == (view.role == REPLICA_LEADING && view.open));
     /* After a failed write the core is ahead of the log, and nothing is written any more. */
-    CHECK(shard->set->out || shard->end == view.last.end);
+    CHECK(shard->set->out || shard->end == view.end);
     CHECK(shard->commit == view.commit);
     resign_check(shard, &view);
 }

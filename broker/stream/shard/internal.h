@@ -164,7 +164,7 @@ void shard_append_seal(struct shard *shard, uint32_t epoch);
 
 /* resign.c: at STEP_DOWN, and after each step. */
 void resign_stepped_down(struct shard *shard, uint32_t epoch);
-void resign_check(struct shard *shard, const struct replica_view *view);
+void resign_check(struct shard *shard, const struct replica_outline *view);
 
 /* archive.c */
 /* NULL: nothing was told, or it is void. */

@@ -55,19 +55,20 @@ static bool may_give_up(struct shards *set, uint64_t now_ms)
     return true;
 }
 
-void resign_check(struct shard *shard, const struct replica_view *view)
+void resign_check(struct shard *shard, const struct replica_outline *view)
 {
-    uint64_t now_ms = shard->set->hooks.now_ms(shard->set->hooks.context);
-    struct replica_slot slot;
     shard->is_alone = shard->is_alone && shard->open;
-    bool stalled = shard->is_alone || replica_slot(shard->replica, &slot) == STATUS_NO_QUORUM;
+    bool stalled = shard->is_alone || view->stalled;
     if (view->role != REPLICA_FOLLOWING || view->promised != shard->left_epoch) {
         shard->left_epoch = 0; /* whoever we promised more to knows */
     }
     shard->is_stalled = shard->is_stalled && stalled;
     if (!stalled && shard->left_epoch == 0) {
         shard->resign_ms = UINT64_MAX;
-    } else if (shard->resign_ms == UINT64_MAX || now_ms >= shard->resign_ms) {
+        return;
+    }
+    uint64_t now_ms = shard->set->hooks.now_ms(shard->set->hooks.context);
+    if (shard->resign_ms == UINT64_MAX || now_ms >= shard->resign_ms) {
         shard->resign_ms = now_ms + SHARD_RESIGN_MS;
         if (stalled && !shard->is_alone && !may_give_up(shard->set, now_ms)) {
             return; /* it may go on by itself; else it has its turn */
@@ -86,10 +87,9 @@ void shard_alone(struct shard *shard, bool alone)
     if (!shard->open || shard->is_alone == alone) {
         return;
     }
-    struct replica_view view;
     shard->is_alone = alone;
     shard->resign_ms = shard->is_stalled ? shard->resign_ms : UINT64_MAX; /* it may wait its turn */
-    replica_view(shard->replica, &view);
+    const struct replica_outline view = replica_outline(shard->replica);
     resign_check(shard, &view);
     deadline_set(shard, deadline_next(shard));
     shards_schedule(shard->set);
