@@ -1,6 +1,8 @@
 /* The hot paths of a record, the same work at every run: tests/bench/paths counts what they cost.
  *
  * usage: weir_bench_paths calls        PutRecords and GetRecords at a broker with two followers
+ *        weir_bench_paths single       PutRecord there: a batch for each record
+ *        weir_bench_paths heads        an SDK's request head, its signature, and the response's head
  *        weir_bench_paths read HOW     a backlog of small records: json, cbor or fan-out
  *        weir_bench_paths few|many     the grouping of puts: 12 shards, or 200 among 6,000 streams
  *        weir_bench_paths bytes        what a store writes for a byte of payload, in percent */
@@ -10,6 +12,7 @@
 #include <string.h>
 
 #include "broker/stream/quota/quota.h"
+#include "tests/bench/head_paths.h"
 #include "tests/bench/put_paths.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
@@ -109,6 +112,22 @@ static void calls(void)
     }
     testbed_close(&testbed);
     free(body);
+}
+
+static void single_puts(void)
+{
+    enum { SINGLE_PUTS = 500 };
+    char data[SMALL_RECORD_BYTES / 3 * 4 + 1] = "";
+    memset(data, 'a', sizeof(data) - 1);
+    testbed_open(&testbed);
+    give_rights();
+    for (int i = 0; i < SINGLE_PUTS; i++) {
+        assert_int_equal(
+            testbed_call(&testbed, "PutRecord",
+                         "{\"StreamName\":\"s\",\"PartitionKey\":\"key\",\"Data\":\"%s\"}", data),
+            200);
+    }
+    testbed_close(&testbed);
 }
 
 static void subscribe_to_backlog(void)
@@ -278,6 +297,10 @@ int main(int argc, char **argv)
     (void)setenv("TMPDIR", "/dev/shm", 0);
     if (argc == 2 && strcmp(argv[1], "calls") == 0) {
         calls();
+    } else if (argc == 2 && strcmp(argv[1], "single") == 0) {
+        single_puts();
+    } else if (argc == 2 && strcmp(argv[1], "heads") == 0) {
+        exchange_heads(CALLS * RECORDS);
     } else if (argc == 3 && strcmp(argv[1], "read") == 0) {
         read_backlog(argv[2]);
     } else if (argc == 2 && strcmp(argv[1], "few") == 0) {
@@ -292,7 +315,8 @@ int main(int argc, char **argv)
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));
         print_bytes_of_clicks();
     } else {
-        (void)fprintf(stderr, "usage: weir_bench_paths calls|read HOW|few|many|bytes\n");
+        (void)fprintf(stderr,
+                      "usage: weir_bench_paths calls|single|heads|read HOW|few|many|bytes\n");
         return 2;
     }
     return 0;
