@@ -34,11 +34,12 @@ def page(cluster, broker, path=""):
 
 @contextlib.contextmanager
 def counting(cluster):
-    """Yields how much the counters of broker-1 have risen. "idle" bounds the mails that connections and load reports account for."""
+    """Yields how much the counters of broker-1 have risen. "idle" bounds the mails of connections and reports: each second a group
+    sends one of its load and up to five of its usage, and gets their answers."""
     risen, before, began = collections.Counter(), page(cluster, 0), time.monotonic()
     yield risen
     risen.update({name: value - before.get(name, 0) for name, value in page(cluster, 0).items()})
-    risen["idle"] = 30 + 2 * GROUPS * (time.monotonic() - began)
+    risen["idle"] = 30 + 2 * 6 * GROUPS * (time.monotonic() - began)
 
 
 def clients(cluster, service, key=None):
