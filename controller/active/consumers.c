@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/stream_name.h"
 #include "controller/active/leases.h"
 #include "lib/delivery/spec/spec.h"
 #include "proto/schema/command_version.h"
@@ -437,8 +438,11 @@ void handle_lease_checkpoint(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_INVALID, NULL, "a call has 1 to %d checkpoints",
                             COMMAND_CHECKPOINT_ITEMS_MAX);
     } else {
-        bool knows_memos = command_version_is_known(c, COMMAND_VERSION_6);
-        for (size_t i = 0; !knows_memos && i < in->n_items; i++) {
+        /* A slice's memo holds only together with its cursors. A worker of 1.1 repeats the one that it
+         * got with the lease, also after it has deleted such a cursor. */
+        bool keeps_memos =
+            command_version_is_known(c, COMMAND_VERSION_6) && !stream_is_of_topics(in->application);
+        for (size_t i = 0; !keeps_memos && i < in->n_items; i++) {
             in->items[i]->memo.len = 0;
         }
         Weir__CmdLeaseCheckpoint checkpoint = WEIR__CMD_LEASE_CHECKPOINT__INIT;

@@ -1,17 +1,22 @@
 /* LEASE_SYNC, LEASE_CHECKPOINT and APP_CONTROL against a real controller. */
 #include <stdio.h>
+#include <sys/stat.h>
 
+#include "base/stream_name.h"
+#include "controller/state/secret/secret.h"
 #include "proto/schema/lease.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
+#include "proto/schema/topic.pb-c.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/rpc/rig.h"
 
-static char stream_name[] = "orders", app_name[] = "app";
+static char stream_name[] = "orders", app_name[32];
 
 static int open_rig(void **state)
 {
     (void)rig_setup(state);
     struct rig *rig = *state;
+    (void)snprintf(app_name, sizeof(app_name), "app");
     for (uint32_t id = 1; id <= 3; id++) {
         rig_broker_up(rig, id, 1);
     }
@@ -27,6 +32,8 @@ struct worker {
     uint8_t incarnation[16];
     uint64_t shard[8], counter[8], bytes[8];
     size_t count;
+    char memo[8];     /* of its checkpoints */
+    size_t memos_got; /* with its leases */
 };
 
 static enum status call_sync(struct rig *rig, struct worker *worker, bool join, bool leaving)
@@ -59,6 +66,7 @@ static void join_and_start(struct rig *rig, struct worker *worker, size_t count)
         assert_non_null(reply);
         for (size_t i = 0; i < reply->n_assigned; i++) {
             assert_string_equal(reply->assigned[i]->stream, stream_name);
+            worker->memos_got += reply->assigned[i]->memo.len > 0;
             worker->shard[worker->count] = reply->assigned[i]->shard;
             worker->counter[worker->count++] = reply->assigned[i]->counter;
         }
@@ -81,6 +89,7 @@ static enum status checkpoint(struct rig *rig, struct worker *worker, size_t at,
     item.shard = worker->shard[at];
     item.counter = counter;
     item.checkpoint = &position;
+    item.memo = (ProtobufCBinaryData){strlen(worker->memo), (uint8_t *)worker->memo};
     call.application = app_name;
     call.worker = worker->name;
     call.incarnation = (ProtobufCBinaryData){.data = worker->incarnation, .len = 16};
@@ -187,6 +196,55 @@ TEST_IN(open_rig, rig_teardown, what_was_prepared_and_its_note_are_told_to_the_n
         weir__lease_sync_reply__free_unpacked(reply, NULL);
     }
     assert_int_equal(found, 1);
+}
+
+static void create_topic(struct rig *rig)
+{
+    char path[4096], name[] = "news";
+    (void)snprintf(path, sizeof(path), "%s/cluster.key", rig->dir);
+    FILE *file = fopen(path, "we");
+    assert_non_null(file);
+    assert_true(fprintf(file, "%064d\n", 1) > 0 && fchmod(fileno(file), 0600) == 0);
+    assert_int_equal(fclose(file), 0);
+    assert_int_equal(
+        secret_ring_open(path, net_tls_identity(rig->tls)->cluster, &rig->secrets, NULL),
+        STATUS_OK);
+    rig_restart(rig);
+    for (uint32_t id = 1; id <= 3; id++) {
+        rig_broker_up(rig, id, 1);
+    }
+    Weir__TopicControl create = WEIR__TOPIC_CONTROL__INIT;
+    create.action = WEIR__TOPIC_CONTROL__ACTION__CREATE;
+    create.name = name;
+    assert_int_equal(rig_call(rig, RPC_TOPIC_CONTROL, &create.base), STATUS_OK);
+}
+
+static void become_worker(struct rig *rig)
+{
+    struct net_tls *admin = rig->user_tls;
+    rig->user_tls = certs_tls(&rig->certs, CLUSTER_ONE, "worker", "delivery");
+    rig_restart(rig);
+    net_tls_close(admin);
+}
+
+static size_t memos_passed_on(struct rig *rig)
+{
+    struct worker first = {.name = "w", .incarnation = {1}, .memo = "memo"},
+                  second = {.name = "w", .incarnation = {2}};
+    join_and_start(rig, &first, 3);
+    assert_int_equal(checkpoint(rig, &first, 0, first.counter[0], 10, false), STATUS_OK);
+    join_and_start(rig, &second, 3);
+    return second.memos_got;
+}
+
+TEST_IN(open_rig, rig_teardown, a_checkpoint_stores_no_memo_for_a_slice_of_topics)
+{
+    struct rig *rig = *state;
+    create_topic(rig);
+    become_worker(rig);
+    assert_int_equal(memos_passed_on(rig), 1);
+    (void)snprintf(app_name, sizeof(app_name), TOPICS_NAME_PREFIX "2.0");
+    assert_int_equal(memos_passed_on(rig), 0);
 }
 
 TEST_IN(open_rig, rig_teardown, a_second_process_of_the_same_name_fences_the_first)
