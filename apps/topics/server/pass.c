@@ -126,10 +126,11 @@ static int by_rank(const void *a, const void *b)
     return (x->rank > y->rank) - (x->rank < y->rank);
 }
 
-/* Those of a load are in order already. */
+/* Those of a load are in order already. A continued message may have fewer matches than at first. */
 static void sort_matches(struct pass *pass)
 {
-    for (size_t i = 1; pass->match_count >= LONG_MESSAGE_MATCHES && i < pass->match_count; i++) {
+    bool needs_order = pass->match_count >= LONG_MESSAGE_MATCHES || pass->progress.is_kept;
+    for (size_t i = 1; needs_order && i < pass->match_count; i++) {
         if (pass->matches[i - 1].rank > pass->matches[i].rank) {
             array_sort(pass->matches, pass->match_count, sizeof(*pass->matches), by_rank);
             return;
