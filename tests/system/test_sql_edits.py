@@ -2,10 +2,10 @@
 
 Each kind of query gets a new WHERE, a further column and, if it has one, a longer window. Every row has a time t.
 """
-import itertools
 import json
 import pathlib
 import re
+import time
 
 import pytest
 from old_programs import programs_of
@@ -165,7 +165,7 @@ def test_29_edits(own_cluster, monkeypatch, tmp_path):
 
 
 def test_edits_of_stopped_applications_with_further_state(own_cluster, monkeypatch, tmp_path):
-    own_cluster.create("names", 1)
+    own_cluster.run("weirctl", "stream", "create", "names", "--shards", "1", "--retention", "7d")
     own_cluster.create("others", 1)
     own_cluster.run("weir", "put", "names", stdin=lines({"k": k, "name": k.upper()} for k in "abcz"))
     day = Day(own_cluster, monkeypatch, tmp_path, {
@@ -193,53 +193,119 @@ def test_edits_of_stopped_applications_with_further_state(own_cluster, monkeypat
     assert [(row["name"], row["s"]) for row in day.added("named-column")] == [("A", 18), ("B", 18)] * 2 + [("C", 1)]
 
 
-def test_the_window_of_a_day_needs_only_its_own_records(own_cluster, monkeypatch):
-    def sql(where=""):
-        return ("CREATE TABLE f (v INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts);" +
-                output("s", f"SELECT SUM(v) AS total FROM f {where} GROUP BY TUMBLE(ts, INTERVAL '1' DAY)"))
+def windows_of_a_day(time_column, slide, size, where=""):
+    windows = {"s": "TUMBLE(TABLE f, DESCRIPTOR(t), INTERVAL '1' DAY)",
+               "p": "CUMULATE(TABLE f, DESCRIPTOR(t), INTERVAL '12' HOUR, INTERVAL '1' DAY)",
+               "u": f"HOP(TABLE f, DESCRIPTOR(t), INTERVAL {slide}, INTERVAL {size})"}
+    return f"CREATE TABLE f (v INT, {time_column});" + "".join(
+        output(name, f"SELECT SUM(v) AS total FROM TABLE({window}) {where} GROUP BY window_start, window_end") for name, window in windows.items())
 
-    def edit(*options):
-        return own_cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql("WHERE v <> 4"), check=False)
 
-    app = Application(own_cluster, sql(), {"v": 1, "ts": stamp(0)})
+def try_update(cluster, sql, *options):
+    return cluster.run("weirctl", "sql", "update", "a", "-", *options, stdin=sql, check=False)
+
+
+def expect_silent_update(cluster, sql):
+    wait_for("the age of the open windows", 30, lambda: "lost" not in try_update(cluster, sql, "--dry-run").stdout)
+    result = try_update(cluster, sql)
+    assert (result.returncode, result.stderr) == (0, "")
+    wait_for("the update", 60, lambda: "the update keeps" in cluster.log("analyst-1"))
+
+
+def test_windows_in_event_time_need_only_the_records_since_their_start(own_cluster, monkeypatch):
+    old, new = (windows_of_a_day("t TIMESTAMP(3), WATERMARK FOR t AS t", "'12' HOUR", "'1' DAY", where) for where in ("", "WHERE v <> 4"))
+    app = Application(own_cluster, old, {"v": 1, "t": stamp(40000)})
     expire_input(own_cluster, monkeypatch)
     for second in 1, 2, 3:
-        app.put({"v": 2, "ts": stamp(second)})
-    assert "--accept-loss" in edit().stderr
-    for v in 4, 8:
-        app.put({"v": v, "ts": stamp(DAYS + v)})
-    wait_for("the age of the new window", 30, lambda: "lost" not in edit("--dry-run").stdout)
-    result = edit()
-    assert (result.returncode, result.stderr) == (0, "")
-    wait_for("the update", 60, lambda: "the update keeps" in own_cluster.log("analyst-1"))
-    app.put({"v": 16, "ts": stamp(DAYS + 16)}, {"v": 0, "ts": stamp(2 * DAYS)})
-    assert rows_of(own_cluster, "s") == [(1 + 3 * 2,), (8 + 16,)]
+        app.put({"v": 2, "t": stamp(40000 + second)})
+    assert try_update(own_cluster, new, "--dry-run").stdout.count("lost") >= 3
+    assert "--accept-loss" in try_update(own_cluster, new).stderr
+    for v in 4, 8:  # less than a day after the expired record
+        app.put({"v": v, "t": stamp(86400 + v)})
+    expect_silent_update(own_cluster, new)
+    app.put({"v": 16, "t": stamp(86400 + 16)}, {"v": 0, "t": stamp(2 * DAYS)})
+    assert [[total for total, in rows_of(own_cluster, name)] for name in "spu"] == [[7, 24], [7, 7, 24, 24], [7, 7, 24, 24]]
 
 
-def test_warnings_behind_a_table_whose_records_have_expired(own_cluster, monkeypatch):
-    def sql(added="", length="'2' HOUR"):
-        joined = f"SELECT tier, COUNT(*) AS n {added} FROM f JOIN tiers FOR SYSTEM_TIME AS OF PROCTIME() ON f.k = tiers.k GROUP BY tier"
-        return ("CREATE TABLE f (k INT, v INT); CREATE TABLE tiers (k INT PRIMARY KEY, tier STRING);\n" +
-                output("s", joined) + "\n" + output("p", f"{joined}, TUMBLE(PROCTIME(), INTERVAL {length})"))
+def test_windows_by_arrival_need_only_the_records_since_their_start(own_cluster, monkeypatch):
+    old, new, newest = (windows_of_a_day("t AS PROCTIME()", "'40' MINUTE", "'80' MINUTE", where) for where in ("", "WHERE v <> 4", "WHERE v <> 8"))
+    app = Application(own_cluster, old, {"v": 1})
+    own_cluster.run("weirctl", "stream", "retention", "f", "1h")
+    midnight = 2 * 1440 - int(time.time()) // 60 % 1440  # in so many minutes
+    restart_later(own_cluster, monkeypatch, f"+{midnight + 5}m")
+    app.put({"v": 4}, {"v": 8})
+    expect_silent_update(own_cluster, new)
+    app.put({"v": 16})
+    restart_later(own_cluster, monkeypatch, f"+{midnight + 70}m")
+    app.put({"v": 4})
+    assert try_update(own_cluster, newest, "--dry-run").stdout.count("lost") == 3
+    restart_later(own_cluster, monkeypatch, f"+{midnight + 1445}m")
+    app.put({"v": 4})
+    assert [[total for total, in rows_of(own_cluster, name) if total != 1] for name in "spu"] == [[24], [24, 24], [24, 24]]
 
+
+TIERS = {"table": "CREATE TABLE t (k INT PRIMARY KEY, tier STRING) WITH ('stream' = 'tiers');",
+         "view": """CREATE TABLE tiers (k INT, tier STRING);
+                    CREATE VIEW t AS SELECT k, tier FROM tiers QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY PROCTIME() DESC) = 1;"""}
+
+
+def order(second, k=1, v=1):
+    return {"k": k, "v": v, "ts": stamp(second)}
+
+
+def by_tier(table, in_window="", in_total="", where_of_total="", length="'10' MINUTE"):
+    joined = "FROM f JOIN t FOR SYSTEM_TIME AS OF PROCTIME() ON f.k = t.k"
+    return ("CREATE TABLE f (k INT, v INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts);" + TIERS[table] +
+            output("s", f"SELECT tier, COUNT(*) AS n {in_window} {joined} GROUP BY tier, TUMBLE(ts, INTERVAL {length})") +
+            output("p", f"SELECT tier, COUNT(*) AS n {in_total} {joined} {where_of_total} GROUP BY tier"))
+
+
+def replace_a_tier_in_an_open_window(c, monkeypatch, table, expiring):
+    """The window has two rows of the tier basic, and one of gold. Only the stream `expiring` has lost records."""
     def set_tier(tier):
         c.run("weir", "put", "tiers", stdin=lines([{"k": 1, "tier": tier}]))
         app.records += 1
-        app.put({"k": 1, "v": 1})
+        wait_for("the tier", 60, lambda: checkpointed(c) == app.records)
 
-    c = own_cluster
-    c.run("weirctl", "stream", "create", "tiers", "--shards", "1", "--retention", "3h")
-    app = Application(c, sql(), {"k": 0})
+    c.create("tiers", 1)
+    app = Application(c, by_tier(table), order(0, k=0))
     set_tier("basic")
-    restart_later(c, monkeypatch, "+210m")
-    wait_for("the expiry", 30, lambda: not c.run("weir", "get", "tiers").stdout)
+    c.run("weirctl", "stream", "retention", expiring, "1h")
+    restart_later(c, monkeypatch, "+90m")
+    wait_for("the expiry", 30, lambda: not c.run("weir", "get", expiring).stdout)
+    for second in 600, 1200, 1800:
+        app.put(order(second, k=0))
+    app.put(order(2400), order(2401))
     set_tier("gold")
-    warnings = c.run("weirctl", "sql", "update", "a", "-", stdin=sql(", SUM(v) AS total", "'4' HOUR")).stderr
-    assert re.findall(r"line (\d) may lack rows whose partner", warnings) == ["2", "3"]
+    app.put(order(2402), order(2403, k=0))
+    return app
+
+
+@pytest.mark.parametrize("table", TIERS)
+def test_a_rebuild_behind_a_table_needs_consent_once_its_records_have_expired(own_cluster, monkeypatch, table):
+    c, added = own_cluster, ", SUM(v) AS total"
+    app = replace_a_tier_in_an_open_window(c, monkeypatch, table, "tiers")
+    for state, sql in {"window": by_tier(table, in_window=added), "running aggregate": by_tier(table, in_total=added)}.items():
+        refusal = try_update(c, sql)
+        assert refusal.returncode != 0 and f"the state of the {state} of line" in refusal.stderr
+    app.update(by_tier(table, where_of_total="WHERE v > 0"), order(2404, v=0), order(3000, k=0))
+    assert sorted(rows_of(c, "s")) == [("basic", 2), ("gold", 2)]
+    assert dict(rows_of(c, "p")) == {"basic": 2, "gold": 1}
+
+    warnings = try_update(c, by_tier(table, added, added, "WHERE v > 0", "'2' HOUR"), "--accept-loss").stderr
+    assert re.findall(r"so the rebuilt (.*) of line \d may lack rows whose partner", warnings) == ["window", "running aggregate"]
     # The stream f has all its records.
     assert "longer than this input is retained" not in warnings
     assert "partial_totals" not in c.json("weirctl", "sql", "describe", "a")
-    wait_for("the new totals", 60, lambda: {("basic", 1, None), ("gold", 1, 1)} <= set(rows_of(c, "s")))
+    wait_for("the new totals", 60, lambda: {("basic", 2, None), ("gold", 1, 1)} <= set(rows_of(c, "p")))
+
+
+@pytest.mark.parametrize("table", TIERS)
+def test_a_rebuild_behind_a_retained_table_finds_replaced_rows(own_cluster, monkeypatch, table):
+    app = replace_a_tier_in_an_open_window(own_cluster, monkeypatch, table, "f")
+    expect_silent_update(own_cluster, by_tier(table, in_window=", SUM(v) AS total"))
+    app.put(order(3000, k=0))
+    assert sorted(rows_of(own_cluster, "s")) == [("basic", 2, 2), ("gold", 1, 1)]
 
 
 def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
@@ -276,33 +342,3 @@ def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
         assert last("s") == dict.fromkeys(keys, (3 + 4 + 1, 5, 4)) | {-1: (None, 1, 0)}
         assert last("p") == {"seven": (3 + 4 + 1, 5)}
         assert "--accept-loss" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql("", "WHERE v <> 5"), check=False).stderr
-
-
-def test_edits_behind_a_table_whose_records_have_expired(own_cluster, monkeypatch):
-    """The joined stream retains all its records, but a rebuild would not find a row that has been replaced."""
-    c = own_cluster
-    joined = "SELECT e.k, SUM(v) AS n FROM e JOIN names FOR SYSTEM_TIME AS OF PROCTIME() ON e.k = names.k GROUP BY e.k"
-    sql = (TABLE + "CREATE TABLE names (k STRING PRIMARY KEY, name STRING);" + output("totals", joined)
-           + output("minutes", joined + ", TUMBLE(ts, INTERVAL '1' MINUTE)"))
-    for name in "e", "totals", "minutes":
-        c.create(name, 1)
-    c.run("weirctl", "stream", "create", "names", "--shards", "1", "--retention", "1h")
-    c.run("weir", "put", "names", stdin=lines([{"k": "a", "name": "A"}]))
-    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
-    wait_for("the table", 60, lambda: checkpointed(c) == 1)
-    restart_later(c, monkeypatch, "+3h")
-    filtered, seconds = sql.replace("GROUP", "WHERE v > 0 GROUP"), itertools.count(0, 100)
-
-    def update(new, *options):
-        return c.run("weirctl", "sql", "update", "a", "-", *options, stdin=new, check=False)
-
-    def has_recent_window():
-        c.run("weir", "put", "e", stdin=lines([{"k": "a", "v": 1, "w": 1, "ts": stamp(next(seconds))}]))
-        return re.search(r"rebuilt +window", update(filtered, "--dry-run").stdout)
-
-    wait_for("a window of retained records", 60, has_recent_window)
-    refusal = update(sql.replace("SUM(v)", "SUM(w)", 1))
-    assert refusal.returncode != 0 and "running aggregate of line 1 would be lost" in refusal.stderr
-    accepted = update(filtered)
-    assert accepted.returncode == 0, accepted.stderr
-    assert re.findall(r"so the rebuilt (.*) of line 1 may lack", accepted.stderr) == ["window"]

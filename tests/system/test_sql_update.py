@@ -479,7 +479,7 @@ def test_later_queries_see_a_table_whose_records_have_expired(own_cluster, tmp_p
     said = app.store("update", one=f"SELECT a.k, v + w AS s {join}", latest=f"SELECT a.k, w AS s {app.JOIN}", timed=f"SELECT a.k, w AS s {app.BY_TIME}",
                      sums=f"SELECT a.k, SUM(w) AS s {app.JOIN} GROUP BY a.k", total="SELECT SUM(w) AS s FROM e",
                      viewed=f"SELECT a.k, d AS s {app.JOIN.replace('JOIN e', 'JOIN (SELECT k, 2 * w AS d FROM e)').replace(' ON', ' AS e ON')}").stderr
-    assert "expired" not in said
+    assert said.count("expired") == said.count("rebuilt running aggregate") == 1  # sums: a replaced row would be missing
     app.ask(one=[1, 21], latest=[20], timed=[20], sums=[40], viewed=[40])
     own_cluster.local("kill", "analyst-1")
     own_cluster.local("start", "analyst-1")

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "lib/sql/operator/standard.h"
+#include "lib/sql/operator/temporal.h"
 #include "lib/sql/plan/partition.h"
 
 enum { SAMPLES_MAX = 256, SAMPLE_MS = 250, QUIET_SAMPLE_MS = 10 * MS_SECOND };
@@ -193,11 +194,13 @@ bool trail_is_due(const struct trail *trail, int64_t now_ms, bool has_news)
            now_ms - trail->samples[count - 1].time >= (has_news ? SAMPLE_MS : QUIET_SAMPLE_MS);
 }
 
-static void pass_progress(struct op *op, void *context)
+static void pass_progress(struct op *op, unsigned side, void *context)
 {
     const struct walk *walk = context;
     struct progress *in = &stage_of(walk, op)->in;
-    if (op->table == walk->stage->op && !walk->stage->has_own_times) {
+    const bool is_table =
+        op->table == walk->stage->op || (operator_is_temporal(op) && side == TEMPORAL_TABLE);
+    if (is_table && !walk->stage->has_own_times) {
         return; /* the times at which a table changes are not those of the joined rows */
     }
     in->low = walk->out.low < in->low ? walk->out.low : in->low;
@@ -244,7 +247,7 @@ static int64_t since_of(const struct trail *trail, struct stage *stage, struct p
     }
     /* An empty window cannot say what it needs, but the watermark has closed all older ones. */
     if (!op->is_open_ended && op->follows_watermark && low != INT64_MIN) {
-        int64_t closed = time_before(low, operator_reach(op, low) + 1);
+        int64_t closed = time_before(operator_oldest_start(op, low), 1);
         return closed > since ? closed : since;
     }
     if (op->table) { /* it only reads one */
@@ -284,7 +287,7 @@ void trail_sample(struct trail *trail, int64_t now_ms)
             entry->high = walk.out.high;
             entry->since = since_of(trail, stage, &walk.out);
         }
-        operator_each_reader(stage->op, pass_progress, &walk);
+        operator_each_edge(stage->op, pass_progress, &walk);
     }
 }
 

@@ -89,8 +89,19 @@ static int64_t state_from_ms(const struct outlook *o)
                : (int64_t)max_u64((uint64_t)last->reread_ms, (uint64_t)last->rewind_ms);
 }
 
-/* A window in event time stays open while its input is quiet or slow. Only its task knows since when.
- * Behind a watermark, that is all that counts: at 9:00, the window of a day holds only nine hours. */
+/* By arrival time. The state before a window counts with its whole length. */
+static int64_t oldest_arrival(const struct outlook *o, const struct op_diff *old)
+{
+    const int64_t time_ms = o->report.time_ms;
+    if (old->op->own_time || !old->op->kind->oldest_start) {
+        return time_ms - old->reach_ms;
+    }
+    return operator_oldest_start(old->op, time_ms - 1) -
+           (old->reach_ms - operator_reach(old->op, 0));
+}
+
+/* A window needs the records since the start of the oldest open one: at 9:00, that of a day holds nine hours.
+ * In event time it stays open while its input is quiet or slow, so only its task knows when they arrived. */
 static bool is_retained(const struct outlook *o, const struct op_diff *old,
                         const struct retained *r)
 {
@@ -99,23 +110,38 @@ static bool is_retained(const struct outlook *o, const struct op_diff *old,
     }
     const bool is_traced =
         old->may_be_older && old->op->follows_watermark && o->report.from_ms != FROM_MS_DRAINED;
-    if (!is_traced && o->report.time_ms - old->reach_ms < r->from_ms) {
+    if (!is_traced && oldest_arrival(o, old) < r->from_ms) {
         return false;
     }
     return !old->may_be_older || o->leaves_age_to_worker || state_from_ms(o) >= r->from_ms;
 }
 
+/* The join itself holds only the table's present rows. */
+static bool lacks_partners(const struct outlook *o, const struct op_diff *old)
+{
+    bool lacks = false;
+    for (size_t i = 0; !old->op->held && i < PLAN_INPUTS_MAX; i++) {
+        lacks |= (old->joined_inputs >> i & 1) && o->retention.inputs[i].from_ms != 0;
+    }
+    return lacks;
+}
+
 static bool is_lost(const struct outlook *o, const struct op_diff *old)
 {
-    bool lacks_input = o->p->starts_over;
+    bool lacks_input = o->p->starts_over || (o->has_snapshots && lacks_partners(o, old));
     for (size_t i = 0; o->has_snapshots && !lacks_input && i < PLAN_INPUTS_MAX; i++) {
         lacks_input = (old->inputs >> i & 1) && !is_retained(o, old, &o->retention.inputs[i]);
     }
     return lacks_input;
 }
 
+/* A further aggregate of a total may begin with the retained records, but it must have all of those. */
 static bool is_lost_in_update(const struct outlook *o, const struct op_diff *old)
 {
+    if (old->other && o->diff->after.operators[old->other->number].rereads &&
+        lacks_partners(o, old)) {
+        return true;
+    }
     return !old->op->kind->takes_any_order && !old->op->table &&
            (!op_diff_continues(old) || old->drops_aggregates) && is_lost(o, old);
 }
@@ -193,9 +219,10 @@ static void warn_of_replaced_rows(const struct outlook *o, const struct op_diff 
                            (!op_diff_continues(own) || own->rereads);
     for (size_t i = 0; is_filled && i < plan->input_count; i++) {
         const struct plan_input *input = &plan->inputs[i];
-        if ((own->inputs >> i & 1) && input->is_table && find_expired(o, input)) {
+        if ((own->joined_inputs >> i & 1) && find_expired(o, input)) {
             sql_error_add(
-                &out->warnings, input->source_place, NULL,
+                &out->warnings, input->source_place,
+                "no row is missing if the table has not changed since the oldest record of that state",
                 "warning: records of this table have expired, so the rebuilt %s of line %u may lack rows whose partner has since been replaced or deleted",
                 own->op->kind->name, own->op->line);
         }

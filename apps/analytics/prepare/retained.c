@@ -102,9 +102,7 @@ static struct retained find_retained(const struct preparation *p, const struct p
         r.from_ms = p->now_ms; /* the next puts may delete any record that it still has */
         return r;
     }
-    /* A table often has no record for hours, so that is no sign of a shorter retention. */
-    if (earliest_ms >= latest_ms || (!is_cut && own.status == WEIR_OK) ||
-        (input->is_table && r.from_ms != 0)) {
+    if (earliest_ms >= latest_ms || (!is_cut && own.status == WEIR_OK)) {
         return r;
     }
     const int64_t first_ms = first_arrival(p, stream, &own);

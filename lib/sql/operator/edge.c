@@ -171,6 +171,17 @@ int64_t edge_first_end(struct edge *edge)
     return end == TIME_NEVER ? 0 : end;
 }
 
+/* The length is that of later windows. On the day of 25 hours, it must count twice. */
+int64_t edge_start(struct edge *edge, int64_t time)
+{
+    const int64_t length = edge_reach(edge, time);
+    if (length == 0) {
+        return time;
+    }
+    const int64_t end = end_after(edge, time), start = end - length;
+    return end_after(edge, start - 1) < end ? start : start - length;
+}
+
 static bool falls(const struct edge *edge, const struct column *const *terms, size_t row)
 {
     for (size_t i = 0; i < edge->terms->count; i++) {

@@ -201,6 +201,11 @@ static int64_t tumble_first_end(struct op *op)
     return edge_first_end(&CONTAINER_OF(op, struct tumble, op)->edge);
 }
 
+static int64_t tumble_start(struct op *op, int64_t time)
+{
+    return edge_start(&CONTAINER_OF(op, struct tumble, op)->edge, time);
+}
+
 static int64_t tumble_since(struct op *op, struct progress *progress)
 {
     (void)operator_holds_back(op, progress);
@@ -328,6 +333,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .finish = finish_by_time,
                                               .reach = tumble_reach,
                                               .first_end = tumble_first_end,
+                                              .oldest_start = tumble_start,
                                               .since = tumble_since,
                                               .partition = tumble_partition,
                                               .split = tumble_split,

@@ -86,12 +86,15 @@ static int64_t last_end_at(const struct hop_window *w, int64_t time)
            floor_to(time - w->offset_ms, w->cumulates ? w->size_ms : w->slide_ms);
 }
 
+static int64_t first_end_at(const struct hop_window *w, int64_t time)
+{
+    int64_t base = w->offset_ms + w->size_ms;
+    return base + floor_to(time - base, w->slide_ms) + w->slide_ms;
+}
+
 static void enter_pane(struct hop *hop, int64_t time)
 {
-    const struct hop_window *w = &hop->window;
-    int64_t base = w->offset_ms + w->size_ms;
-    int64_t first = base + floor_to(time - base, w->slide_ms) + w->slide_ms;
-    int64_t last = last_end_at(w, time);
+    int64_t first = first_end_at(&hop->window, time), last = last_end_at(&hop->window, time);
     if (first != hop->first_end || last != hop->last_end) {
         close_pane(hop);
         hop->first_end = first;
@@ -176,6 +179,12 @@ static int64_t hop_reach(struct op *op, int64_t time)
 {
     (void)time;
     return CONTAINER_OF(op, struct hop, op)->window.size_ms;
+}
+
+static int64_t hop_oldest_start(struct op *op, int64_t time)
+{
+    const struct hop_window *w = &CONTAINER_OF(op, struct hop, op)->window;
+    return (w->cumulates ? last_end_at(w, time) : first_end_at(w, time)) - w->size_ms;
 }
 
 static bool hop_partition(const struct op *op, const bool *const in[2], bool *out)
@@ -271,6 +280,7 @@ struct op *hop_new(struct arena *arena, const struct terms *keys, const struct h
                                               .finish = finish_by_time,
                                               .reach = hop_reach,
                                               .first_end = hop_first_end,
+                                              .oldest_start = hop_oldest_start,
                                               .partition = hop_partition,
                                               .split = hop_split,
                                               .persist = hop_persist,

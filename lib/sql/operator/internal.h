@@ -202,7 +202,8 @@ bool edge_rejects(struct edge *edge, struct op *op, const struct column *const *
                   size_t row);
 /* How long the windows around that time are; 0: time does not end them. */
 int64_t edge_reach(struct edge *edge, int64_t time);
-int64_t edge_first_end(struct edge *edge); /* see operator_kind.first_end */
+int64_t edge_first_end(struct edge *edge);           /* see operator_kind.first_end */
+int64_t edge_start(struct edge *edge, int64_t time); /* see operator_kind.oldest_start */
 /* As operator_since(), for the open window. */
 int64_t edge_since(struct edge *edge);
 unsigned edge_compare(const struct edge *edge, const struct edge *old); /* see operator_kind */

@@ -103,6 +103,13 @@ int64_t operator_reach(struct op *op, int64_t time)
     return op->kind->reach ? op->kind->reach(op, time) : 0;
 }
 
+int64_t operator_oldest_start(struct op *op, int64_t time)
+{
+    return op->kind->oldest_start && time_is_valid(time)
+               ? op->kind->oldest_start(op, time)
+               : time_before(time, operator_reach(op, time));
+}
+
 int64_t operator_since(struct op *op, struct progress *progress)
 {
     if (op->kind->since) {

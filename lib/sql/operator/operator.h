@@ -149,6 +149,8 @@ struct operator_kind {
     int64_t (*reach)(struct op *op, int64_t time);
     /* The end of a window near time 0, which shows their offset; NULL or 0: they have no fixed ends. */
     int64_t (*first_end)(struct op *op);
+    /* The start of the oldest window that has `time`; NULL: its windows have no fixed starts. */
+    int64_t (*oldest_start)(struct op *op, int64_t time);
     /* As operator_since(); NULL: it follows from `reach` and `next_time`. */
     int64_t (*since)(struct op *op, struct progress *progress);
     /* Those that get its rows, other than `next`; NULL: none. */
@@ -273,6 +275,8 @@ void operator_time(struct op *op, int64_t now);
 int64_t operator_next_time(struct op *op);
 void operator_finish(struct op *op);
 int64_t operator_reach(struct op *op, int64_t time);
+/* No earlier row matters for what it emits after `time`. At 9:00, that is midnight for the window of a day. */
+int64_t operator_oldest_start(struct op *op, int64_t time);
 /* A time T such that its state is rebuilt by its input from the first row of T or later on, whatever
  * earlier rows lack or are added. INT64_MIN: it needs all; TIME_NEVER: none. `progress` is that of its
  * input, and becomes that of its output. Only between two records. */

@@ -508,7 +508,7 @@ static void top_release(struct op *op)
         .name = (text), .takes_stragglers = true, .rows = top_rows, .time = top_time,            \
         .next_time = top_next, .finish = finish_by_time, .reach = top_reach, .since = top_since, \
         .persist = top_persist, .describe = top_describe, .release = top_release,                \
-        .first_end = top_first_end, .compare = top_compare                                       \
+        .first_end = top_first_end, .oldest_start = top_start, .compare = top_compare            \
     }
 
 struct op *top_new(struct arena *arena, const struct top_options *options)

@@ -31,6 +31,7 @@ void top_put_only_row(struct top *top);
 /* For its operator_kind. */
 int64_t top_next(struct op *op);
 int64_t top_first_end(struct op *op);
+int64_t top_start(struct op *op, int64_t time);
 int64_t top_reach(struct op *op, int64_t time);
 int64_t top_since(struct op *op, struct progress *progress);
 unsigned top_compare(struct op *op, struct op *old);

@@ -17,6 +17,11 @@ int64_t top_reach(struct op *op, int64_t time)
     return edge_reach(&CONTAINER_OF(op, struct top, op)->edge, time);
 }
 
+int64_t top_start(struct op *op, int64_t time)
+{
+    return edge_start(&CONTAINER_OF(op, struct top, op)->edge, time);
+}
+
 int64_t top_since(struct op *op, struct progress *progress)
 {
     (void)operator_holds_back(op, progress);

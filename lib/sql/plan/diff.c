@@ -1,6 +1,7 @@
 #include "lib/sql/plan/diff.h"
 
 #include "lib/sql/operator/lineage.h"
+#include "lib/sql/operator/temporal.h"
 
 /* A plan with its lineage. */
 struct traced {
@@ -388,8 +389,8 @@ static void find_restatements(const struct traced *t)
     }
 }
 
-/* A rebuild inherits the present rows of such a table of the old plan. So what follows it needs only the
- * table's changes within its own reach. The new plan still reads all retained ones. */
+/* Such a table of the old plan does not lengthen the reach of what follows it into the joined stream. For the
+ * table's own records, see op_diff.joined_inputs. */
 static bool passes_on_table(const struct traced *t, const struct op_diff *own)
 {
     return t->side == &t->diff->before && !t->diff->forbids_heirs &&
@@ -400,11 +401,19 @@ static void pass_reach(struct op *reader, unsigned side, void *context)
 {
     const struct edge_walk *walk = context;
     struct op_diff *next = diff_of(walk->traced, reader);
+    next->sources |= walk->writer->sources;
+    if (operator_is_temporal(reader) && side == TEMPORAL_TABLE) {
+        next->joined_inputs |= walk->writer->sources;
+    }
+    if (op_diff_continues(walk->writer) && lineage_of(walk->traced, walk->writer->op)->retracts) {
+        return; /* its current rows rebuild the reader */
+    }
     const bool fills_table = reader->held && side == lineage_of(walk->traced, reader)->held.side;
     const bool is_inherited = fills_table && passes_on_table(walk->traced, next);
     const int64_t reach_ms = is_inherited ? 0 : walk->writer->reach_ms;
     next->reach_ms = reach_ms > next->reach_ms ? reach_ms : next->reach_ms;
     next->inputs |= walk->writer->inputs;
+    next->joined_inputs |= walk->writer->joined_inputs;
     next->may_be_older |= !is_inherited && walk->writer->may_be_older;
     next->table_inputs |= fills_table ? walk->writer->inputs : 0;
 }
@@ -429,7 +438,7 @@ static void find_reaches(const struct traced *t)
         struct op_diff *own = diff_of(t, plan->streams[i].op);
         for (size_t k = 0; k < plan->input_count; k++) {
             if (plan->inputs[k].stream == i || plan->streams[i].kind == STREAM_ERRORS) {
-                own->inputs |= 1U << k;
+                own->sources = own->inputs |= 1U << k;
                 own->reach_ms = 0;
             }
         }
@@ -442,9 +451,7 @@ static void find_reaches(const struct traced *t)
             own->reach_ms = TIME_NEVER;
         }
         own->may_be_older |= op->is_open_ended && !operator_is_endless(op);
-        if (!op_diff_continues(own) || !lineage_of(t, op)->retracts) {
-            operator_each_edge(op, pass_reach, &(struct edge_walk){t, own});
-        }
+        operator_each_edge(op, pass_reach, &(struct edge_walk){t, own});
     }
 }
 

@@ -16,6 +16,10 @@ struct op_diff {
     bool is_carried;       /* `other` has other filters or aggregates: see plan_diff_carry() */
     bool drops_aggregates; /* only of the old plan: `other` lacks some of its own */
     uint32_t inputs;       /* bits, by their index in the plan */
+    uint32_t sources;      /* the same, with those that reach it only as rows of kept state */
+    /* The inputs of the tables that its rows were joined with. A rebuild needs all their records: a table keeps
+     * only its present rows, and the one that was replaced a minute ago may have been put a year ago. */
+    uint32_t joined_inputs;
     bool
         is_inherited; /* the rows of the table that it holds or reads pass from the old plan to the new */
     /* Only of the new plan: */
