@@ -323,6 +323,7 @@ static void revive_stream(struct db *db, const struct archive_plan *plan)
 static bool team_allows_revival(struct db *db, const Weir__ClusterSettings *settings,
                                 const struct archive_plan *plan, struct db_result *result)
 {
+    CHECK(plan->deleted != NULL);
     const Weir__StreamAttributes *a = plan->deleted->stream->attributes;
     uint64_t open = 0;
     for (size_t i = 0; i < plan->deleted->n_shards; i++) {
