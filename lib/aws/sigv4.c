@@ -56,7 +56,7 @@ static enum status check_limits(const struct sigv4_request *request, struct sigv
         block += header->name.size + header->value.size + 4;
         for (size_t slot = 0; slot < SIGV4_SLOTS; slot++) {
             if (bytes_equal(header->name, slot_names[slot])) {
-                repeated = parts->known[slot] != NULL && slot < repeated ? slot : repeated;
+                repeated = slot < repeated && parts->known[slot] != NULL ? slot : repeated;
                 parts->known[slot] = header;
                 break;
             }

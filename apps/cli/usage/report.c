@@ -12,7 +12,7 @@ struct usage_text {
 
 static struct usage_text usage_date(const char *format, uint64_t unix_ms)
 {
-    struct usage_text out;
+    struct usage_text out = {0};
     (void)date_write(out.text, sizeof(out.text), format, unix_ms);
     return out;
 }
