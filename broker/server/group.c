@@ -400,6 +400,7 @@ static void connect_parts(struct group *g)
                                   .serve = group_serve,
                                   .link = routing_link,
                                   .kept = shards_kept(g->shards),
+                                  .api = g->api,
                                   .context = g};
     g->caller = (struct caller){.loop = g->loop, .group = g};
     g->data_keys.shards = g->shards;

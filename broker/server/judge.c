@@ -9,6 +9,7 @@
 #include "lib/access/native.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/history.pb-c.h"
+#include "proto/schema/locate.pb-c.h"
 #include "proto/schema/monitor.pb-c.h"
 
 #define REVOKED  "the access key is disabled or deleted, or its session has expired"
@@ -30,6 +31,8 @@ static const ProtobufCMessageDescriptor *shard_request(enum rpc_method method)
         return &weir__get_hot_keys__descriptor;
     case RPC_RESOLVE:
         return &weir__resolve__descriptor;
+    case RPC_LOCATE:
+        return &weir__locate__descriptor;
     default:
         return NULL;
     }

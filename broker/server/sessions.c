@@ -11,6 +11,7 @@
 #include "broker/server/server_internal.h"
 #include "proto/net/flat.h"
 #include "proto/schema/archive.pb-c.h"
+#include "proto/schema/locate.pb-c.h"
 #include "proto/schema/monitor.pb-c.h"
 
 enum scope {
@@ -30,6 +31,7 @@ static const struct method {
     {RPC_READ, SCOPE_GROUP, &weir__read__descriptor},
     {RPC_SUBSCRIBE, SCOPE_GROUP, &weir__subscribe__descriptor},
     {RPC_RESOLVE, SCOPE_GROUP, &weir__resolve__descriptor},
+    {RPC_LOCATE, SCOPE_GROUP, &weir__locate__descriptor},
     {RPC_PRODUCER_MARK, SCOPE_GROUP, &weir__producer_mark__descriptor},
     {RPC_HOT_KEYS, SCOPE_GROUP, &weir__get_hot_keys__descriptor},
     {RPC_ARCHIVE_FETCH, SCOPE_GROUP, &weir__read__descriptor},

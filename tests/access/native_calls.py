@@ -320,6 +320,8 @@ def methods():
             yield frames(method, rule, since="2ec14c71")
         elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL"):
             yield frames(method, rule, is_released=False)
+        elif method == "LOCATE":
+            yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}, is_released=False)
         elif rule != "NO_RULE":
             yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}) if check == "ON_SHARD" else frames(method, rule)
 

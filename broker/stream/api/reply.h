@@ -11,6 +11,7 @@ struct wish {
     bool limited, tip, uncounted;
     bool is_native; /* not for GetRecords or SubscribeToShard */
     bool is_fetch;  /* ARCHIVE_FETCH */
+    bool is_stored; /* for Kafka's readers: batches are decrypted, but not converted */
     /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
      * undo that: the reply still has all that was committed then. */
     bool is_confirmed;

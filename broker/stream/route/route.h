@@ -17,6 +17,8 @@
 
 #define ROUTE_UNREACHABLE "the shard's leader cannot be reached"
 
+struct api;
+
 /* A part of this broker that serves calls or sends them on. It may run on another event loop than
  * the router; its callbacks and `kept` belong to its own. */
 struct route_exit {
@@ -25,6 +27,7 @@ struct route_exit {
     /* An open session for such calls to that broker's replica of the shard; NULL while there is none. */
     struct session *(*link)(void *context, uint64_t shard, uint32_t broker, enum rpc_method method);
     struct kept *kept;
+    struct api *api; /* of a group, else NULL; valid until the last mail of its loop has run */
     void *context;
 };
 
