@@ -55,7 +55,7 @@ enum format_role {
     /* Batches in place of records that were given up (proto/wire/filler.h). */                    \
     X(FILLER, "filler", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* Snapshots for deduplication (broker/stream/shard/producer_snapshot.c). */                   \
-    X(PRODUCERS, "producers", 2, 1, FORMAT_OF_BROKERS)                                             \
+    X(PRODUCERS, "producers", 3, 1, FORMAT_OF_BROKERS)                                             \
     /* Records of queues (broker/queue/core). A header has the version needed to read it: 1. */    \
     X(LEDGER, "ledger", 2, 1, FORMAT_OF_BROKERS)                                                   \
     /* The records in streams of topics (proto/schema/topic.proto). */                             \
