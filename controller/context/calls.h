@@ -23,6 +23,7 @@
 #include "proto/schema/raft.pb-c.h"
 #include "proto/schema/rights.pb-c.h"
 #include "proto/schema/risk.pb-c.h"
+#include "proto/schema/scram.pb-c.h"
 #include "proto/schema/service.pb-c.h"
 #include "proto/schema/space.pb-c.h"
 #include "proto/schema/table.pb-c.h"

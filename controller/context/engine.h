@@ -34,6 +34,7 @@ struct engine {
     uint64_t rights_ring_version; /* of the keys among them */
     uint64_t rights_keys_since;   /* rights_keys_since() */
     struct key_pair *key_pairs;   /* controller/gateway/key_pairs.h */
+    struct verifiers *verifiers;  /* controller/gateway/verifiers.h */
     struct client nobody;         /* of sessions that are not open yet */
 
     bool is_changing_rights;

@@ -11,6 +11,7 @@
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
 #include "controller/gateway/key_pairs.h"
+#include "controller/gateway/verifiers.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/rights.h"
@@ -422,7 +423,8 @@ void controller_close(struct controller *c)
         stamps_close(c);
     }
     while (c->node->checkpoint != NULL || c->node->hash_job != NULL ||
-           c->node->signing_key_job != NULL || key_pairs_are_busy(c) || backup_under_way(c)) {
+           c->node->signing_key_job != NULL || key_pairs_are_busy(c) || verifiers_are_busy(c) ||
+           backup_under_way(c)) {
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
     }
     c->engine->closing = true;
@@ -437,6 +439,7 @@ void controller_close(struct controller *c)
         raft_node_close(c->engine->raft);
     }
     key_pairs_release(c);
+    verifiers_release(c);
     backup_release(c);
     pipeline_release(&c->engine->pipeline);
     dispatch_deferred(c);

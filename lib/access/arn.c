@@ -19,6 +19,7 @@ static const struct {
     [ARN_SQL] = {"arn:aws:kinesisanalytics:", ":application/", false},
     [ARN_FUNCTION] = {"arn:aws:lambda:", ":function:", false},
     [ARN_MAPPING] = {"arn:aws:lambda:", ":event-source-mapping:", false},
+    [ARN_GROUP] = {"arn:aws:kafka:", ":group/", false},
     [ARN_APPLICATION] = {"arn:aws:weir:", ":application/", false},
     [ARN_TARGET] = {"arn:aws:weir:", ":target/", false},
     [ARN_SCHEMA] = {"arn:aws:weir:", ":schema/", false},

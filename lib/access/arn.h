@@ -18,6 +18,7 @@ enum arn_kind {
     ARN_SQL,          /* kinesisanalytics:application/NAME */
     ARN_FUNCTION,     /* lambda:function:NAME */
     ARN_MAPPING,      /* lambda:event-source-mapping:UUID */
+    ARN_GROUP,        /* kafka:group/NAME */
     ARN_APPLICATION,  /* weir:application/NAME */
     ARN_TARGET,       /* weir:target/NAME */
     ARN_SCHEMA,       /* weir:schema/NAME */

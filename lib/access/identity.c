@@ -12,7 +12,7 @@ static const struct {
 } kinds[] = {
     {"stream/", ARN_STREAM},           {"queue/", ARN_QUEUE},       {"topic/", ARN_TOPIC},
     {"application/", ARN_APPLICATION}, {"delivery/", ARN_DELIVERY}, {"target/", ARN_TARGET},
-    {"schema/", ARN_SCHEMA},           {"sql/", ARN_SQL},
+    {"schema/", ARN_SCHEMA},           {"sql/", ARN_SQL},           {"group/", ARN_GROUP},
 };
 
 static bool find_resource(const char *text, struct access_lookup lookup, struct arena *arena,

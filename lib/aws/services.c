@@ -6,6 +6,7 @@ const char *const signing_services[SIGNING_SERVICES] = {
 #define SERVICE(id, folder, name) [SIGNING_##id] = (name),
 #include "lib/aws/services.def"
 #undef SERVICE
+    [SIGNING_KAFKA] = SIGNING_KAFKA_NAME,
 };
 
 enum signing_service signing_service_of(const char *name)

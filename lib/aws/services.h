@@ -8,6 +8,7 @@ enum signing_service {
 #define SERVICE(id, folder, name) SIGNING_##id,
 #include "lib/aws/services.def"
 #undef SERVICE
+    SIGNING_KAFKA, /* no service of the gateway: it signs the tokens of Kafka's clients */
     SIGNING_SERVICES,
 };
 
@@ -18,11 +19,14 @@ _Static_assert(SIGNING_KINESIS == 0 && SIGNING_DYNAMODB == 1 && SIGNING_CLOUDWAT
                    SIGNING_FIREHOSE == 3,
                "add new services at the end of lib/aws/services.def");
 
+#define SIGNING_KAFKA_NAME "kafka-cluster"
+
 /* The length of all names together, for the size limits of messages that carry them. */
 struct signing_names {
 #define SERVICE(id, folder, name) char of_##id[sizeof(name) - 1];
 #include "lib/aws/services.def"
 #undef SERVICE
+    char of_kafka[sizeof(SIGNING_KAFKA_NAME) - 1];
 };
 enum { SIGNING_NAMES_BYTES = sizeof(struct signing_names) };
 

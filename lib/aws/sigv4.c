@@ -514,6 +514,19 @@ static enum status accept_unverified(const struct sigv4_parts *parts, const stru
 
 /* ---- all checks, in order ---- */
 
+enum status sigv4_check_parts(const struct sigv4_request *request, const struct sigv4_parts *parts,
+                              const struct sigv4_time *when, const struct sigv4_rules *rules,
+                              struct arena *arena, struct sigv4_result *out,
+                              struct api_error *error)
+{
+    if (rules->is_dev) {
+        return accept_unverified(parts, when, rules, arena, out, error);
+    }
+    enum status status = check_scope(parts, when, rules, arena, error);
+    return status == STATUS_OK ? check_signature(request, parts, when, rules, arena, out, error)
+                               : status;
+}
+
 enum status sigv4_verify(const struct sigv4_request *request, const struct sigv4_rules *rules,
                          struct arena *arena, struct sigv4_result *out, struct api_error *error)
 {

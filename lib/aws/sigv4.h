@@ -1,8 +1,9 @@
 /* AWS Signature Version 4: who sent a request, proven by an HMAC over what they sent.
  *
  * The one verifier, called before anything else looks at a request; nobody else reads credentials.
- * Only the Authorization header counts: signatures in the query, of other versions and of unsigned
- * bodies are refused. Pure but for libcrypto's digests: the caller gives time and keys. Any thread.
+ * In a request only the Authorization header counts: signatures in the query, of other versions and
+ * of unsigned bodies are refused. Pure but for libcrypto's digests: the caller gives time and keys.
+ * Any thread.
  *
  * docs/operating/security.md; AWS's "Signature Version 4 signing process". */
 #pragma once
@@ -19,6 +20,7 @@ enum {
     SIGV4_REGION_MAX = 32,
     SIGV4_SIGNATURE_BYTES = 32,
     SIGV4_SKEW_DEFAULT_MS = 5 * 60 * 1000,
+    SIGV4_PRESIGNED_SECONDS_MAX = 900,
 };
 
 struct sigv4_header {
@@ -76,6 +78,18 @@ struct sigv4_rules {
 NODISCARD enum status sigv4_verify(const struct sigv4_request *request,
                                    const struct sigv4_rules *rules, struct arena *arena,
                                    struct sigv4_result *out, struct api_error *error);
+
+struct sigv4_presigned {
+    struct sigv4_result caller; /* its token is in the arena */
+    uint64_t expires_ms;        /* of the URL; 0 with `is_dev` */
+    struct bytes claimed_key;   /* also after an error; any text, or empty */
+};
+
+/* The same for a URL that is a credential, and is never requested: a presigned
+ * "https://HOST/?Action=ACTION". Only its parameter User-Agent is not signed. */
+NODISCARD enum status sigv4_verify_presigned(struct bytes url, const char *action,
+                                             const struct sigv4_rules *rules, struct arena *arena,
+                                             struct sigv4_presigned *out, struct api_error *error);
 
 /* The service in the scope of an Authorization header, borrowed from it, before anything is
  * checked: whose request it is. {NULL, 0}: it names none. */

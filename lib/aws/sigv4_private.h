@@ -51,6 +51,13 @@ struct sigv4_time {
 NODISCARD enum status sigv4_parse(struct sigv4_parts *parts, struct arena *arena,
                                   struct sigv4_time *out_time, struct api_error *error);
 
+/* The scope and the signature of a request with a canonical query. The time is not checked. */
+NODISCARD enum status sigv4_check_parts(const struct sigv4_request *request,
+                                        const struct sigv4_parts *parts,
+                                        const struct sigv4_time *when,
+                                        const struct sigv4_rules *rules, struct arena *arena,
+                                        struct sigv4_result *out, struct api_error *error);
+
 /* A query as it is signed, in the arena. INVALID: no form, or a name twice; NO_MEMORY. */
 NODISCARD enum status sigv4_query(struct bytes query, struct arena *arena, struct bytes *out);
 

@@ -41,7 +41,8 @@ static bool has_star(const struct template *pattern)
 static bool is_new(const char *service, const char *action)
 {
     return strcmp(service, "sqs:") == 0 || strcmp(service, "sns:") == 0 ||
-           strcmp(service, "lambda:") == 0 || strstr(action, "Queue") != NULL ||
+           strcmp(service, "lambda:") == 0 || strcmp(service, "kafka-cluster:") == 0 ||
+           strstr(action, "Queue") != NULL ||
            (strstr(action, "InstanceProfile") != NULL && strstr(action, "ForRole") == NULL) ||
            strcmp(action, "PutKeyPolicy") == 0 || strcmp(action, "ListKeyPolicies") == 0 ||
            strcmp(action, "ListGrants") == 0 || strcmp(action, "ShareTarget") == 0 ||

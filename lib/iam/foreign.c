@@ -45,11 +45,17 @@ static bool can_be(const struct field *field, const char *text)
     return field->has_variable || template_matches(field->tokens, field->count, &subject);
 }
 
+/* The ARNs for the actions of kafka-cluster have the service kafka. */
+static bool is_our_service(const char *name)
+{
+    return strcmp(name, "kafka") == 0 || actions_have_service(bytes_of_string(name));
+}
+
 static bool describe_resource(const struct template *pattern, const struct iam_place *place,
                               char out[IAM_ADVICE_BYTES])
 {
     struct field field[FIELDS];
-    if (!split(pattern, field) || !actions_have_service(bytes_of_string(field[SERVICE].text))) {
+    if (!split(pattern, field) || !is_our_service(field[SERVICE].text)) {
         return false;
     }
     const char *service = field[SERVICE].text;

@@ -92,6 +92,7 @@ static inline bool audit_action_is_change(struct bytes action)
                                          "Verify",
                                          "Generate",
                                          "Consume",
+                                         "AlterGroup",
                                          "Simulate",
                                          "ShowPolicies",
                                          "CheckPolicies",

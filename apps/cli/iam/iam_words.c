@@ -188,6 +188,8 @@ static const char *write_policy(const struct program *program, const struct verb
                       arena_format(arena, "%s%s/consumer/%s:*\"", prefix, stream, application));
         add_statement(&s, verb->application,
                       arena_format(arena, "\"arn:aws:weir:*:*:application/%s\"", application));
+        add_statement(&s, "\"kafka-cluster:*Group\"",
+                      arena_format(arena, "\"arn:aws:kafka:*:*:group/%s\"", application));
     }
     add_tables(&s, application, program->delivery.table);
     if (verb->function != NULL) {

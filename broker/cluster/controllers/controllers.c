@@ -530,7 +530,8 @@ enum status controllers_open(const struct controllers_options *options, const ch
                                   .route = options->view.route,
                                   .clock = options->clock,
                                   .writer = options->writer,
-                                  .taken = keys_taken};
+                                  .taken = keys_taken,
+                                  .needs_verifiers = options->needs_verifiers};
     c->rights = (struct rights_fetch){.loop = options->loop,
                                       .rights = options->view.rights,
                                       .route = options->view.route,

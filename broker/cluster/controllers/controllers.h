@@ -47,6 +47,7 @@ struct controllers_options {
     struct cluster_view view; /* this thread's; only `writer` changes it */
     struct view_writer writer;
     struct cluster_clock *clock; /* is told what the controllers' clocks say */
+    bool needs_verifiers;        /* it takes SCRAM logins */
     void *context;
     /* For orders_obey() of every group, in the order of the calls. */
     void (*on_order)(void *context, enum rpc_method method, struct bytes body);

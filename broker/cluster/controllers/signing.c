@@ -1,6 +1,7 @@
 #include "broker/cluster/controllers/signing.h"
 
 #include "base/list.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 
 static void take(struct signing *s, struct bytes body)
@@ -85,11 +86,43 @@ static void ask(struct signing *s, struct session *session)
     }
 }
 
+static void on_verifiers(struct session_request *request, const struct session_reply *reply)
+{
+    struct signing *s = CONTAINER_OF(request, struct signing, verifiers_request);
+    Weir__Verifiers *in = reply->status == STATUS_OK
+                              ? weir__verifiers__unpack(NULL, reply->body.size, reply->body.data)
+                              : NULL;
+    s->asks_verifiers = false;
+    s->verifiers_ms = net_now_ms(s->loop) + (in != NULL ? SIGNING_DERIVING_MS : SIGNING_RETRY_MS);
+    if (in != NULL && in->n_verifiers > 0) {
+        status_ignore(
+            cluster_view_write(&s->writer, (struct view_update){VIEW_VERIFIERS, .verifiers = in}),
+            "verifiers cannot fail");
+    }
+    weir__verifiers__free_unpacked(in, NULL);
+}
+
+static void ask_verifiers(struct signing *s, struct session *session)
+{
+    enum { IDS_MAX = 1024 };
+    const char *ids[IDS_MAX];
+    Weir__GetVerifiers message = WEIR__GET_VERIFIERS__INIT;
+    message.ids = (char **)(uintptr_t)ids;
+    message.n_ids = min_u64(keys_without_verifier(s->keys, ids, IDS_MAX), IDS_MAX);
+    s->asks_verifiers =
+        message.n_ids > 0 &&
+        session_call(session, RPC_VERIFIERS, (struct session_payload){.body = &message.base},
+                     SIGNING_TIMEOUT_MS, &s->verifiers_request, on_verifiers) == STATUS_OK;
+}
+
 void signing_look(struct signing *s, struct session *session)
 {
     uint64_t now_ms = net_now_ms(s->loop);
     if (!may_ask(s, session)) {
         return;
+    }
+    if (s->needs_verifiers && !s->asks_verifiers && now_ms >= s->verifiers_ms) {
+        ask_verifiers(s, session);
     }
     bool are_newer = route_settings(s->route)->keys_version > keys_version(s->keys);
     if (now_ms < (are_newer ? s->retry_ms : s->not_before_ms)) {

@@ -65,6 +65,9 @@ enum status cluster_view_apply(const struct cluster_view *view, const struct vie
         }
         keys_take_none(view->keys);
         return STATUS_OK;
+    case VIEW_VERIFIERS:
+        keys_take_verifiers(view->keys, update->verifiers);
+        return STATUS_OK;
     case VIEW_RIGHTS:
         return apply_rights(view->rights, update->rights, update->rights_count);
     case VIEW_QUEUES:

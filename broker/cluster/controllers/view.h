@@ -16,9 +16,10 @@ struct cluster_view {
 
 /* Only read, so several threads may apply one at the same time. */
 struct view_update {
-    enum { VIEW_METADATA, VIEW_KEYS, VIEW_RIGHTS, VIEW_QUEUES } kind;
+    enum { VIEW_METADATA, VIEW_KEYS, VIEW_VERIFIERS, VIEW_RIGHTS, VIEW_QUEUES } kind;
     const Weir__MetadataUpdate *metadata;
-    const Weir__SigningKeys *keys;   /* NULL: the controllers have none */
+    const Weir__SigningKeys *keys; /* NULL: the controllers have none */
+    const Weir__Verifiers *verifiers;
     Weir__RightsRows *const *rights; /* the parts of one reply; none: there are no users yet */
     size_t rights_count;
     const Weir__QueueRows *queues;

@@ -22,6 +22,8 @@ struct signing_key {
     char id[ID_MAX + 1], principal[PRINCIPAL_MAX + 1];
     uint32_t day_count;
     struct signing_day day[KEYS_DAYS];
+    bool has_verifier;
+    struct scram_verifier verifier;
 };
 
 struct keys {
@@ -69,6 +71,18 @@ void keys_dates(uint64_t wall_ms, char out[KEYS_DAYS][SIGV4_DATE_BYTES])
     for (uint64_t d = 0; d < KEYS_DAYS; d++) {
         sigv4_date(wall_ms + d * DAY_MS - DAY_MS, out[d]);
     }
+}
+
+static int compare_id(const void *id, const void *key)
+{
+    return strcmp(id, ((const struct signing_key *)key)->id);
+}
+
+static struct signing_key *find(const struct keys *keys, const char *access_key)
+{
+    return keys->count == 0
+               ? NULL
+               : bsearch(access_key, keys->key, keys->count, sizeof(*keys->key), compare_id);
 }
 
 /* ---- taking ---- */
@@ -139,6 +153,15 @@ static void take_dates(struct keys *keys)
     }
 }
 
+/* An ID never gets another secret. */
+static void keep_verifier(struct signing_key *to, const struct signing_key *before)
+{
+    if (before != NULL) {
+        to->has_verifier = before->has_verifier;
+        to->verifier = before->verifier;
+    }
+}
+
 enum status keys_take(struct keys *keys, const Weir__SigningKeys *reply)
 {
     if (reply->n_keys > KEYS_MAX || !tokens_are_good(reply)) {
@@ -155,6 +178,7 @@ enum status keys_take(struct keys *keys, const Weir__SigningKeys *reply)
             wipe_keys(key, count);
             return STATUS_INVALID;
         }
+        keep_verifier(&key[i], find(keys, key[i].id));
     }
     if (sessions_take(keys->sessions, reply) != STATUS_OK) {
         wipe_keys(key, count);
@@ -216,18 +240,6 @@ bool keys_are_due(const struct keys *keys, uint64_t version, uint64_t wall_ms)
 }
 
 /* ---- looking up ---- */
-
-static int compare_id(const void *id, const void *key)
-{
-    return strcmp(id, ((const struct signing_key *)key)->id);
-}
-
-static const struct signing_key *find(const struct keys *keys, const char *access_key)
-{
-    return keys->count == 0
-               ? NULL
-               : bsearch(access_key, keys->key, keys->count, sizeof(*keys->key), compare_id);
-}
 
 /* NULL: that day has not been fetched, or not for this service. */
 static const uint8_t *key_of_day(const struct signing_key *key, enum signing_service service,
@@ -302,6 +314,45 @@ enum sigv4_key keys_session_key(const struct keys *keys, const struct session_sc
         return SIGV4_KEY_UNAVAILABLE;
     }
     memcpy(out_principal, principal, SIGV4_PRINCIPAL_BYTES);
+    return SIGV4_KEY_FOUND;
+}
+
+/* ---- SCRAM ---- */
+
+void keys_take_verifiers(struct keys *keys, const Weir__Verifiers *reply)
+{
+    for (size_t i = 0; i < reply->n_verifiers; i++) {
+        const Weir__Verifiers__Verifier *from = reply->verifiers[i];
+        struct signing_key *key = find(keys, from->id);
+        if (key != NULL && from->stored_key.len == SCRAM_KEY_BYTES &&
+            from->server_key.len == SCRAM_KEY_BYTES) {
+            memcpy(key->verifier.stored_key, from->stored_key.data, SCRAM_KEY_BYTES);
+            memcpy(key->verifier.server_key, from->server_key.data, SCRAM_KEY_BYTES);
+            key->has_verifier = true;
+        }
+    }
+}
+
+size_t keys_without_verifier(const struct keys *keys, const char **out_ids, size_t most)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (!keys->key[i].has_verifier && count++ < most) {
+            out_ids[count - 1] = keys->key[i].id;
+        }
+    }
+    return count;
+}
+
+enum sigv4_key keys_verifier(const struct keys *keys, const char *access_key,
+                             struct scram_verifier *out, char out_principal[SIGV4_PRINCIPAL_BYTES])
+{
+    const struct signing_key *found = find(keys, access_key);
+    if (found == NULL || !found->has_verifier) {
+        return found == NULL && keys->taken ? SIGV4_KEY_UNKNOWN : SIGV4_KEY_UNAVAILABLE;
+    }
+    *out = found->verifier;
+    (void)snprintf(out_principal, SIGV4_PRINCIPAL_BYTES, "%s", found->principal);
     return SIGV4_KEY_FOUND;
 }
 

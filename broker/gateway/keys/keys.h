@@ -13,8 +13,10 @@
 
 #include "base/status.h"
 #include "broker/gateway/keys/iterator.h"
+#include "lib/aws/scram.h"
 #include "lib/aws/sigv4.h"
 #include "proto/schema/metadata.pb-c.h"
+#include "proto/schema/scram.pb-c.h"
 
 enum {
     KEYS_DAYS = 3,
@@ -66,6 +68,16 @@ struct session_scope {
 enum sigv4_key keys_session_key(const struct keys *keys, const struct session_scope *scope,
                                 uint8_t out_key[SIGV4_KEY_BYTES],
                                 char out_principal[SIGV4_PRINCIPAL_BYTES]);
+
+/* ---- SCRAM: a verifier comes after its key, and stays for as long as that is enabled ---- */
+
+/* Ignores those that are malformed, or of keys that it does not have. */
+void keys_take_verifiers(struct keys *keys, const Weir__Verifiers *reply);
+/* Returns how many keys lack one, and lists the first `most`. Borrowed until the next keys_take(). */
+size_t keys_without_verifier(const struct keys *keys, const char **out_ids, size_t most);
+/* UNAVAILABLE before the first answer, and until the key's verifier has come. */
+enum sigv4_key keys_verifier(const struct keys *keys, const char *access_key,
+                             struct scram_verifier *out, char out_principal[SIGV4_PRINCIPAL_BYTES]);
 
 /* Borrowed until the next keys_take(). NULL: none are known. */
 const struct token_keys *keys_tokens(const struct keys *keys);

@@ -189,6 +189,7 @@ static const char *resource_named(struct iam_call *call, const char *action, con
                  {"iam:PassRole", ARN_ROLE},
                  {"dynamodb:", ARN_TABLE},
                  {"firehose:", ARN_DELIVERY},
+                 {"kafka-cluster:", ARN_GROUP},
                  {"kinesisanalytics:", ARN_SQL},
                  {"weir:", ARN_APPLICATION},
                  {"kms:", ARN_KEY},

@@ -19,7 +19,7 @@
     "\"firehose:Describe*\", \"firehose:List*\", \"kinesis:Describe*\", \"kinesis:List*\", "    \
     "\"kinesisanalytics:Describe*\", \"kinesisanalytics:List*\", \"sns:Get*\", \"sns:List*\", " \
     "\"sqs:Get*\", \"sqs:List*\", \"weir:Describe*\", \"weir:ListEvents\", "                    \
-    "\"lambda:Get*\", \"lambda:List*\""
+    "\"lambda:Get*\", \"lambda:List*\", \"kafka-cluster:Describe*\""
 
 #define BESIDE_LAMBDA                                                                       \
     "\"cloudwatch:GetMetricData\", \"cloudwatch:ListMetrics\", \"kms:ListAliases\", "       \
@@ -171,7 +171,7 @@ const struct rights_builtin rights_builtins[] = {
            "\"kinesisanalytics:Describe*\", \"kinesisanalytics:Discover*\", "
            "\"kinesisanalytics:List*\", \"kms:Describe*\", \"kms:Get*\", \"kms:List*\", "
            "\"sqs:Get*\", \"sqs:List*\", \"sqs:Receive*\", \"sns:Get*\", \"sns:List*\", "
-           "\"lambda:Get*\", \"lambda:List*\""),
+           "\"lambda:Get*\", \"lambda:List*\", \"kafka-cluster:Describe*\""),
      false},
     {"/", "SecretsManagerReadWrite", "Listing keys.",
      ALLOW("\"kms:DescribeKey\", \"kms:ListAliases\", \"kms:ListKeys\""), false},
@@ -180,7 +180,7 @@ const struct rights_builtin rights_builtins[] = {
      ALLOW("\"kinesis:*\", \"firehose:*\", \"kinesisanalytics:*\", \"dynamodb:*\", "
            "\"cloudwatch:*\", \"kms:GenerateDataKey\", \"kms:Decrypt\", \"kms:DescribeKey\", "
            "\"iam:PassRole\", \"weir:*Application\", \"weir:DescribeCluster\", \"sqs:*\", "
-           "\"sns:*\", \"lambda:*\""),
+           "\"sns:*\", \"lambda:*\", \"kafka-cluster:*\""),
      false},
     {"/", "WeirOperator", "Viewing and operating the cluster, without records.",
      ALLOW(VIEWING ", \"weir:OperateCluster\", \"weir:ReadAudit\", \"weir:ReadLogs\", "
