@@ -41,6 +41,7 @@ LAYERS = {
     "lib/team": "lib/iam/rights proto/schema",
     "lib/dynamodb": "",
     "lib/gzip": "",
+    "lib/kafka_batch": "lib/gzip proto/wire",
     "lib/record": "lib/gzip",
     "lib/record/file": "lib/gzip lib/record",
     "lib/topics": "lib/aws proto/schema",

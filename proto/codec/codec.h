@@ -5,6 +5,9 @@
  *   0  u32  plain_bytes    of the records, 1 to BATCH_PAYLOAD_MAX
  *   4  ...  one zstd frame (codec 1), or one lz4 block (codec 2), to the end
  *
+ * With codec 3 it is Kafka's record batch, which begins with the same number. Only brokers open that
+ * (lib/kafka_batch); they send other readers ordinary records.
+ *
  * Whoever stores a batch keeps it as it came; whoever looks at its records opens it with
  * codec_open(). With encryption at rest the order is: compress, then encrypt; so decrypt, then
  * codec_open().
@@ -17,7 +20,7 @@
 #include "base/status.h"
 #include "proto/wire/batch.h"
 
-enum codec { CODEC_NONE = 0, CODEC_ZSTD = 1, CODEC_LZ4 = 2 };
+enum codec { CODEC_NONE = 0, CODEC_ZSTD = 1, CODEC_LZ4 = 2, CODEC_KAFKA = 3 };
 
 /* "none", "zstd", "lz4"; "unknown" for other numbers. */
 const char *codec_name(unsigned codec);
@@ -36,7 +39,7 @@ void coder_release(struct coder *coder);
 /* The records of a data batch whose CRC was checked: `payload` itself when it is not compressed,
  * else bytes of the coder, valid until its next use.
  *
- * UNSUPPORTED  a codec that this version does not know
+ * UNSUPPORTED  CODEC_KAFKA, or a codec that this version does not know
  * CORRUPT      it does not decompress to exactly as many bytes as it says, or says too many
  * NO_MEMORY */
 NODISCARD enum status codec_open(struct coder *coder, const struct batch_header *h,

@@ -1,6 +1,6 @@
 # Under a sanitizer optimising takes longer than a test's run of most code. Not of these libraries.
 set(weir_busy_libraries
-    base proto_.* http aws iam dynamodb analytics_.* sql_.* broker_storage_journal broker_storage_log broker_replica broker_stream_shard
+    base proto_.* kafka_batch http aws iam dynamodb analytics_.* sql_.* broker_storage_journal broker_storage_log broker_replica broker_stream_shard
     controller_core_balance controller_state_command controller_state_db controller_core_election controller_core_lease controller_core
     controller_raft.* controller_state_watch)
 

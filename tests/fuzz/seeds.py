@@ -263,7 +263,22 @@ def write_parquet():
         write("parquet", name, file.getvalue().to_pybytes())
 
 
+def write_kafka_batches():
+    """As kafka-python builds them, and with Snappy as librdkafka frames it."""
+    import snappy
+    from kafka.record.default_records import DefaultRecordBatchBuilder
+    for codec, name in enumerate(("none", "gzip", "xerial", "lz4", "zstd")):
+        builder = DefaultRecordBatchBuilder(2, codec, False, 7, 0, 3, 1 << 20)
+        for i, (key, value) in enumerate(((b"key", b"value" * 30), (None, None), (b"\xff" * 190, b""), (b"\xfe", b"v"))):
+            builder.append(i, 1000 - i, key, value, [("a", b"b"), ("c", None)][:i])
+        batch = bytes(builder.build())
+        write("kafka_batch", name, batch)
+        if name == "none":
+            write("kafka_batch", "snappy", batch[:22] + b"\x02" + batch[23:61] + snappy.compress(batch[61:]))
+
+
 def main():
+    write_kafka_batches()
     write_iceberg()
     write_parquet()
     write_messages()

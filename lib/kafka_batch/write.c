@@ -1,0 +1,128 @@
+/* The stored payload, its copy for a Fetch, and new batches. */
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/minmax.h"
+#include "base/varint.h"
+#include "lib/kafka_batch/internal.h"
+
+static void put_checksum(uint8_t *at, size_t size)
+{
+    put_be32(at + AT_CRC, crc32c(0, at + AT_ATTRIBUTES, size - AT_ATTRIBUTES));
+}
+
+void kafka_payload_make(const struct kafka_batch *batch, bool uses_append_time, uint8_t *at)
+{
+    put_u32(at, batch->plain_bytes);
+    put_u32(at + 4, batch->data_bytes);
+    if (batch->claims_append_time != uses_append_time ||
+        get_be64(at + AT_MAX_TIME) != (uint64_t)batch->created_max_ms) {
+        unsigned others = get_be16(at + AT_ATTRIBUTES) & ~(unsigned)ATTRIBUTE_APPEND_TIME;
+        put_be16(at + AT_ATTRIBUTES,
+                 (uint16_t)(others | (uses_append_time ? ATTRIBUTE_APPEND_TIME : 0)));
+        put_be64(at + AT_MAX_TIME, (uint64_t)batch->created_max_ms);
+        put_checksum(at, batch->bytes.size);
+    }
+}
+
+enum status kafka_payload_copy(const struct batch_header *h, struct bytes payload,
+                               uint64_t base_offset, struct buf *out)
+{
+    if (payload.size < KAFKA_BATCH_HEADER_BYTES) {
+        return STATUS_CORRUPT;
+    }
+    const size_t size = payload.size;
+    enum status status = buf_append(out, payload.data, size);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    uint8_t *at = out->data + out->size - size;
+    put_be64(at + AT_BASE_OFFSET, base_offset);
+    put_be32(at + AT_LEADER_EPOCH, h->epoch);
+    if ((get_be16(at + AT_ATTRIBUTES) & ATTRIBUTE_APPEND_TIME) != 0) {
+        put_be64(at + AT_MAX_TIME, h->append_ms);
+        put_checksum(at, size);
+    }
+    return STATUS_OK;
+}
+
+/* ---- building ---- */
+
+static uint64_t length_of(struct bytes nullable)
+{
+    return zigzag(nullable.data == NULL ? -1 : (int64_t)nullable.size);
+}
+
+static uint8_t *put_nullable(uint8_t *at, struct bytes nullable)
+{
+    at = put_varint(at, length_of(nullable));
+    if (nullable.size > 0) {
+        memcpy(at, nullable.data, nullable.size);
+    }
+    return at + nullable.size;
+}
+
+enum status kafka_builder_add(struct kafka_builder *b, struct bytes key, struct bytes value)
+{
+    const size_t header = b->count == 0 ? KAFKA_BATCH_HEADER_BYTES : 0;
+    enum status status =
+        buf_reserve(b->out, header + KAFKA_RECORD_OVERHEAD_MAX + key.size + value.size);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (b->count == 0) {
+        b->begin = b->out->size;
+    }
+    const uint64_t delta = zigzag(b->count);
+    const size_t size = 3 + varint_bytes(delta) + varint_bytes(length_of(key)) + key.size +
+                        varint_bytes(length_of(value)) + value.size;
+    uint8_t *at = put_varint(b->out->data + b->out->size + header, zigzag((int64_t)size));
+    *at++ = 0; /* attributes */
+    *at++ = 0; /* time delta */
+    at = put_nullable(put_nullable(put_varint(at, delta), key), value);
+    *at++ = 0; /* headers */
+    b->out->size = (size_t)(at - b->out->data);
+    b->count++;
+    return STATUS_OK;
+}
+
+static void put_header(const struct kafka_builder *b, uint32_t offsets)
+{
+    uint8_t *at = b->out->data + b->begin;
+    const size_t size = b->out->size - b->begin;
+    put_be64(at + AT_BASE_OFFSET, b->base_offset);
+    put_be32(at + AT_LENGTH, (uint32_t)(size - AT_LEADER_EPOCH));
+    put_be32(at + AT_LEADER_EPOCH, b->leader_epoch);
+    at[AT_MAGIC] = MAGIC;
+    put_be16(at + AT_ATTRIBUTES, b->uses_append_time ? ATTRIBUTE_APPEND_TIME : 0);
+    put_be32(at + AT_LAST_DELTA, offsets - 1);
+    put_be64(at + AT_BASE_TIME, b->time_ms);
+    put_be64(at + AT_MAX_TIME, b->time_ms);
+    memset(at + AT_PRODUCER_ID, 0xff, AT_COUNT - AT_PRODUCER_ID); /* all three are -1 */
+    put_be32(at + AT_COUNT, b->count);
+    put_checksum(at, size);
+}
+
+void kafka_builder_finish(struct kafka_builder *b)
+{
+    if (b->count > 0) {
+        put_header(b, b->count);
+    }
+}
+
+enum status kafka_batch_append_empty(uint64_t base_offset, uint64_t end_offset,
+                                     uint32_t leader_epoch, struct buf *out)
+{
+    CHECK(base_offset < end_offset);
+    enum status status = buf_reserve(out, KAFKA_BATCH_HEADER_BYTES);
+    if (status == STATUS_OK) {
+        const uint32_t offsets = (uint32_t)min_u64(end_offset - base_offset, INT32_MAX);
+        const struct kafka_builder b = {.out = out,
+                                        .base_offset = end_offset - offsets,
+                                        .leader_epoch = leader_epoch,
+                                        .time_ms = UINT64_MAX, /* -1: none */
+                                        .begin = out->size};
+        out->size += KAFKA_BATCH_HEADER_BYTES;
+        put_header(&b, offsets);
+    }
+    return status;
+}
