@@ -240,10 +240,11 @@ void archive_row_trim(struct archive_row *row, uint64_t offset)
 {
     CHECK(row->first.offset < offset && offset <= row->tip.end);
     bool is_all = offset == row->tip.end;
-    move_first(row,
-               &(struct archive_start){.offset = offset,
-                                       .bytes = is_all ? row->tip.bytes : row->first.bytes,
-                                       .pieces = is_all ? row->tip.pieces : row->first.pieces});
+    move_first(row, &(struct archive_start){.offset = offset,
+                                            .bytes = is_all ? row->tip.bytes : row->first.bytes,
+                                            .pieces = is_all ? row->tip.pieces : row->first.pieces,
+                                            .ordinal = is_all ? row->tip.ordinal_end
+                                                              : row->first.ordinal});
 }
 
 static bool begin(struct archive_row *row, const struct archive_change *change,
@@ -261,6 +262,8 @@ static bool begin(struct archive_row *row, const struct archive_change *change,
     row->first.offset = row->tip.end = change->tip.end;
     row->tip.epoch = change->tip.epoch;
     row->tip.crc = change->tip.crc;
+    row->first.ordinal = row->tip.ordinal_end = change->tip.ordinal_end;
+    row->tip.created_max_ms = change->tip.created_max_ms;
     return true;
 }
 
@@ -353,6 +356,8 @@ static bool jump(struct archive_row *row, const struct archive_change *change)
     row->tip.end = change->tip.end;
     row->tip.epoch = change->tip.epoch;
     row->tip.crc = change->tip.crc;
+    row->tip.ordinal_end = max_u64(row->tip.ordinal_end, change->tip.ordinal_end);
+    row->tip.created_max_ms = max_u64(row->tip.created_max_ms, change->tip.created_max_ms);
     return true;
 }
 

@@ -42,10 +42,11 @@ struct archive_object {
 /* Where the archive of a shard ends. */
 struct archive_tip {
     uint64_t end;
-    uint32_t epoch, crc, generation; /* of the batch that ends there */
-    uint64_t last_ms;                /* its append time; 0: nothing is archived */
-    uint64_t bytes, pieces;          /* since the chain began; bytes of batches only */
-    bool is_sealed;                  /* that batch is the SEAL */
+    uint32_t epoch, crc, generation;      /* of the batch that ends there */
+    uint64_t last_ms;                     /* its append time; 0: nothing is archived */
+    uint64_t bytes, pieces;               /* since the chain began; bytes of batches only */
+    bool is_sealed;                       /* that batch is the SEAL */
+    uint64_t ordinal_end, created_max_ms; /* of that batch; 0 unless it has format 2 */
 };
 
 /* Where it begins for readers: at a piece or the tip, unless an operator has moved it. */
@@ -53,6 +54,7 @@ struct archive_start {
     uint64_t offset;
     uint64_t bytes, pieces; /* of the chain below it */
     uint64_t until_ms;      /* no batch of the piece there is younger; 0: not known, or no piece */
+    uint64_t ordinal;       /* no record from `offset` on has a lower one */
 };
 
 enum archive_range_kind {

@@ -149,6 +149,7 @@ static enum status tell(void *context, const struct archive_row *row,
     message.since_ms = row->since_ms;
     message.tip = archive_tip_message(probe != NULL ? probe : &row->tip, &arena);
     message.first = row->first.offset;
+    message.first_ordinal = row->first.ordinal;
     message.gaps = gaps;
     message.n_gaps = archive_row_gaps(row, gaps);
     message.is_probe = probe != NULL || row->chain_ms == 0;

@@ -7,6 +7,7 @@ static struct shard_tell tell_of(const Weir__ArchiveTell *request)
 {
     struct shard_tell tell = {.since_ms = request->since_ms,
                               .first = request->first,
+                              .first_ordinal = request->first_ordinal,
                               .gaps = request->gaps,
                               .gap_values = request->n_gaps,
                               .is_probe = request->is_probe};

@@ -46,6 +46,12 @@ uint64_t shard_first(const struct shard *shard)
     return archive != NULL ? min_u64(archive->first, shard->log_start) : 0;
 }
 
+uint64_t shard_archive_first_ordinal(const struct shard *shard)
+{
+    const struct shard_archive *archive = archive_told(shard);
+    return archive != NULL ? archive->first_ordinal : 0;
+}
+
 /* A segment's base, because the producer table is kept there. A copy has a committed batch at
  * least, the SEAL, and the calls that may be retried and do not fit into that table. */
 static uint64_t find_copy_start(const struct shard *shard)
@@ -199,6 +205,7 @@ NODISCARD static enum status note_told(struct shard *shard, const struct shard_t
         archive->since_ms = tell->since_ms;
         archive->end = tell->tip.end;
         archive->first = tell->first;
+        archive->first_ordinal = tell->first_ordinal;
         shard_touch(shard);
         shard_archive_refresh(shard);
     }

@@ -7,7 +7,7 @@
 struct shard_tell {
     uint64_t since_ms; /* it counts only if the stream's is the same */
     struct log_point tip;
-    uint64_t first;
+    uint64_t first, first_ordinal;
     const uint64_t *gaps; /* base/gaps.h; copied */
     size_t gap_values;
     bool is_probe; /* only compare the tip */
@@ -34,6 +34,8 @@ void shard_archive_refresh(struct shard *shard);
 /* The oldest offset that readers can have (A13). Of an archived stream 0 until a worker has told
  * it, because only the archive can say that a record is gone. */
 uint64_t shard_first(const struct shard *shard);
+/* No archived record that readers can have has a lower ordinal. 0 until a worker has told it. */
+uint64_t shard_archive_first_ordinal(const struct shard *shard);
 
 /* Whether to ask a worker now if the batch that ends at *out_end is a control batch
  * (docs/decisions/0168-quiet-archived-shards.md). Without an answer it is due again after a pause. */

@@ -38,9 +38,9 @@ struct input_batches {
 };
 
 struct shard_archive {
-    uint64_t since_ms;   /* of the stream when the next four were told; 0: they are void */
-    uint64_t end, first; /* of the archive */
-    uint64_t *gaps;      /* ascending and disjoint */
+    uint64_t since_ms; /* of the stream when the next five were told; 0: they are void */
+    uint64_t end, first, first_ordinal; /* of the archive */
+    uint64_t *gaps;                     /* ascending and disjoint */
     size_t gap_values;
     uint64_t copy_start;      /* what the core was told last */
     struct log_point checked; /* the newest tip that the log was found to have */

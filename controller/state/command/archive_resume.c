@@ -49,6 +49,8 @@ static Weir__ResumePoint point_at(const struct archive_tip *tip)
     point.epoch = tip->epoch;
     point.crc = tip->crc;
     point.generation = tip->generation;
+    point.ordinal_end = tip->ordinal_end;
+    point.created_max_ms = tip->created_max_ms;
     return point;
 }
 
