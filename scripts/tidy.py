@@ -86,7 +86,8 @@ LAYERS = {
     "broker/server": "lib/usage lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
-                     "broker/queue/router broker/stream/history broker/stream/quota broker/queue/leader broker/queue/relay broker/stream/route proto/wire",
+                     "broker/queue/router broker/stream/history broker/stream/quota broker/queue/leader broker/queue/relay broker/stream/route proto/wire "
+                     "broker/kafka",
     "controller/core/election": "",
     "controller/core": "",
     "controller/core/lag": "",
@@ -134,6 +135,7 @@ LAYERS = {
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
+    "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights proto/* broker/gateway broker/gateway/keys broker/stream/*",
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
@@ -174,7 +176,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/usage/", "lib/team/",
-        "broker/stream/quota/",
+        "broker/kafka/wire/", "broker/stream/quota/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.
@@ -227,7 +229,7 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
         yield number, f"{home} may not depend on {folder}"
     elif (home, name) == ("controller/active", "engine.h"):
         yield number, "a duty gets what context.h has, and not the engine"
-    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console")
+    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console", "broker/kafka")
           and name not in (folder.split("/")[-1] + ".h", "mutant.h")):
         yield number, f"{folder}/{name} is private to {folder}"
 

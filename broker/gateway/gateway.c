@@ -193,6 +193,11 @@ void gateway_adopt(struct gateway *g, uint32_t listener, int fd)
     http_server_adopt(g->server, listener, fd);
 }
 
+struct gate *gateway_gate(const struct gateway *g)
+{
+    return http_server_gate(g->server);
+}
+
 /* ---- events ---- */
 
 void gateway_on_rights_changed(struct gateway *g)

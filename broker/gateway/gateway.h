@@ -20,6 +20,7 @@
 
 struct catalog;
 struct front;
+struct gate;
 struct gateway;
 struct gateway_service;
 struct route_exit;
@@ -82,6 +83,9 @@ NODISCARD enum status gateway_listen(struct gateway *gateway, const char *host, 
 
 /* As http_server_adopt(). */
 void gateway_adopt(struct gateway *gateway, uint32_t listener, int fd);
+
+/* The admission of its connections, which other public ports share. Borrowed until gateway_close(). */
+struct gate *gateway_gate(const struct gateway *gateway);
 
 /* ---- events ---- */
 

@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "proto/net/net.h"
 
+struct gate;
 struct http_server;
 
 /* ---- requests ---- */
@@ -190,3 +191,6 @@ struct http_stats {
     size_t unverified;              /* bytes now */
 };
 struct http_stats http_server_stats(const struct http_server *server);
+
+/* The admission of its connections (proto/net/gate.h), borrowed. */
+struct gate *http_server_gate(const struct http_server *server);

@@ -212,6 +212,11 @@ void http_server_each_door(const struct http_server *server,
     }
 }
 
+struct gate *http_server_gate(const struct http_server *server)
+{
+    return server->gate;
+}
+
 struct http_stats http_server_stats(const struct http_server *server)
 {
     return server->stats;

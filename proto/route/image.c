@@ -46,6 +46,7 @@ static Weir__BrokerInfo *write_broker(const struct route_broker *row, struct bro
     out->info.id = row->id;
     out->info.name = BORROW(row->name);
     out->info.zone = BORROW(row->zone);
+    out->info.kafka_listeners = BORROW(row->kafka_listeners);
     out->info.boot = row->boot;
     out->info.alive = row->alive;
     out->info.disk_gen = row->disks.gen[0];

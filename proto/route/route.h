@@ -18,6 +18,7 @@
 #include "base/status.h"
 #include "proto/schema/metadata.pb-c.h"
 
+enum { ROUTE_LISTENERS_BYTES = 2048 };
 enum { ROUTE_PARENTS_MAX = 2, ROUTE_VOTERS_MAX = 2 * REPLICAS_PER_SHARD };
 
 /* The replicas that vote. */
@@ -32,6 +33,7 @@ struct route;
 struct route_broker {
     uint32_t id;
     char name[NODE_NAME_BYTES], zone[ZONE_BYTES], host[HOST_BYTES];
+    char kafka_listeners[ROUTE_LISTENERS_BYTES]; /* as in BrokerInfo */
     uint16_t port;
     uint64_t boot;
     struct disk_set disks; /* in service */

@@ -124,6 +124,7 @@ NODISCARD static enum status take_broker(struct route *route, const Weir__Broker
                                : disk_set_of(&info->disk_gen, 1);
     if (info->id == 0 || !copy_text(row.name, sizeof(row.name), info->name) ||
         !copy_text(row.zone, sizeof(row.zone), info->zone) ||
+        !copy_text(row.kafka_listeners, sizeof(row.kafka_listeners), info->kafka_listeners) ||
         !take_address(info->address, row.host, &row.port)) {
         return error_set(error, STATUS_INVALID, "metadata: the row of broker %u is not well formed",
                          info->id);

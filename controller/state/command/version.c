@@ -55,6 +55,7 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_QUEUE, 4},
     {&weir__cmd_ring__descriptor, 10 /* managed */, 4},
     {&weir__cmd_register_broker__descriptor, 320 /* disks */, 4},
+    {&weir__cmd_register_broker__descriptor, 1300 /* kafka_listeners */, 7},
     {&weir__cmd_broker_down__descriptor, 320 /* disk_gen */, 4},
     {&weir__cmd_shards_dropped__descriptor, 320 /* disk_gen */, 4},
     {&weir__cmd_move_begin__item__descriptor, 320 /* to_disk_gen */, 4},
